@@ -17,7 +17,7 @@ use std::thread;
 use std::time::Duration;
 
 use support::Server;
-use tocsin::engine::{GroupOrigin, NotifyAnswer, NotifyRequest, Report};
+use tocsin::engine::{GroupOrigin, NotifyRequest, Report, RequestStatus};
 use tocsin::history::{Copied, Fact, History, Rules, Settings, recorded_until};
 use tocsin::model::{
     Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome,
@@ -63,7 +63,7 @@ fn main() {
     let began = Instant::now();
     let (mut rows, mut copied) = (history.rows(), Copied::create(&copy).expect("a copy"));
     while let Some(piece) = rows.next_piece().expect("a piece") {
-        copied.take(&piece).expect("rows");
+        copied.write_chunk(&piece).expect("rows");
     }
     copied.finish().expect("a copy");
     println!("{:<28} {:>8.1?}", "export", began.elapsed());
@@ -234,7 +234,7 @@ fn facts(number: u64, at: Timestamp, instances: u64) -> [Fact; 6] {
             alerts: vec![Arc::clone(alert)],
             muted: Vec::new(),
         }),
-        answer: NotifyAnswer::Accepted,
+        answer: RequestStatus::Accepted,
     };
     [
         fact(0, changed(&firing, Change::Firing)),

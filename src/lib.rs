@@ -13,7 +13,7 @@ cfg_if::cfg_if! {
         mod events;
         mod explain;
         mod forward;
-        mod in_place;
+        mod blocking;
         mod lz4;
         mod metrics;
 

@@ -24,7 +24,7 @@ impl Compressor {
 }
 
 /// Decompresses a block. Returns `None` if it is corrupt.
-pub fn expand(compressed: &[u8]) -> Option<Vec<u8>> {
+pub fn decompress_block(compressed: &[u8]) -> Option<Vec<u8>> {
     let (length, rest) = uncompressed_size(compressed).ok()?;
     // LZ4 expands by at most 255:1, so a larger length is corrupt and must not be allocated.
     (length <= rest.len().saturating_mul(255)).then_some(())?;

@@ -26,9 +26,9 @@ use super::http::min_rate::SendMonitor;
 use super::http::request_body::BodyLimits;
 use super::http::response::{self, Response};
 use super::http::route::{NoRoute, Route, route, strip_route_prefix};
-use super::http::web_config::Web;
+use super::http::web_config::WebConfig;
 use super::metrics::{self, ApiMetrics};
-use super::ui_files::PageFiles;
+use super::ui_files::UiFiles;
 use super::v1::alert_table::AlertTableCache;
 use super::v1::{self, operations};
 use super::v2::intake::Intake;
@@ -54,7 +54,7 @@ pub struct ApiConfig {
     pub limits: BodyLimits,
     pub origins: Origins,
     /// The web UI's static files.
-    pub page: PageFiles,
+    pub page: UiFiles,
     pub get_limit: GetLimit,
     /// `--web.timeout`; zero means no timeout.
     pub timeout: Duration,
@@ -122,7 +122,7 @@ impl Api {
             response = self.config.origins.allow(response::no_store(response), origin.as_ref());
             response.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), self.id.clone());
             let sender = forwarding_path.rsplit(',').next().filter(|id| !id.is_empty());
-            if let Some(path) = sender.and_then(|sender| self.config.daemon.path_to_people(sender))
+            if let Some(path) = sender.and_then(|sender| self.config.daemon.notifying_path(sender))
                 && let Ok(path) = HeaderValue::try_from(path)
             {
                 response.headers_mut().insert(HeaderName::from_static(TOCSIN_PATH), path);
@@ -211,7 +211,7 @@ impl Api {
             Route::Ready => operations::ready(daemon, request.uri().query()).await,
             Route::Reload => operations::reload(daemon).await,
             Route::Metrics => {
-                daemon.publish().await;
+                daemon.update_metrics().await;
                 metrics::render(&self.config.registry)
             }
             Route::Alertmanagers => operations::alertmanagers(daemon),
@@ -310,7 +310,12 @@ fn silence_id(path: &str) -> &str {
 
 /// Serves the listener's connections until `stop` is cancelled, then waits for the requests in
 /// flight. The caller sets the deadline for that wait.
-pub async fn serve(mut listener: Listener, api: Arc<Api>, web: Arc<Web>, stop: CancellationToken) {
+pub async fn serve(
+    mut listener: Listener,
+    api: Arc<Api>,
+    web: Arc<WebConfig>,
+    stop: CancellationToken,
+) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
@@ -333,7 +338,7 @@ pub async fn serve(mut listener: Listener, api: Arc<Api>, web: Arc<Web>, stop: C
 async fn serve_connection(
     connection: Connection,
     api: Arc<Api>,
-    web: Arc<Web>,
+    web: Arc<WebConfig>,
     stop: CancellationToken,
 ) {
     let peer = connection.peer();
@@ -343,7 +348,7 @@ async fn serve_connection(
     let get_limit = api.config.get_limit.clone();
     let header_timeout = async {
         tokio::time::sleep(HEADER_TIMEOUT).await;
-        if activity.has_asked() {
+        if activity.has_received_request() {
             std::future::pending::<()>().await;
         }
     };
@@ -352,7 +357,7 @@ async fn serve_connection(
     let ended = tokio::select! {
         biased;
         ended = serve_requests(connection, &activity, &monitor, api, web, stop) => ended,
-        () = activity.displaced() => {
+        () = activity.evicted() => {
             metrics.displaced.inc();
             Err("closed to admit a new connection (--web.max-connections)".into())
         }
@@ -372,7 +377,7 @@ async fn serve_requests(
     activity: &Activity,
     monitor: &SendMonitor,
     api: Arc<Api>,
-    web: Arc<Web>,
+    web: Arc<WebConfig>,
     stop: CancellationToken,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let peer = connection.peer();
@@ -386,13 +391,13 @@ async fn serve_requests(
         async move {
             let exchange = activity.request();
             if request.body().is_end_stream() {
-                exchange.is_whole();
+                exchange.mark_complete();
             }
             request.extensions_mut().insert(Arc::clone(&exchange));
             request.extensions_mut().insert(peer);
             let is_http1 = request.version() <= Version::HTTP_11;
             let mut response = web.guard(request, peer, |request| api.handle(request)).await;
-            if is_http1 && activity.is_crowded() {
+            if is_http1 && activity.is_near_limit() {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
             Ok::<_, Infallible>(response::with_guard(response, monitor.track_response()))

@@ -13,7 +13,7 @@ use xxhash_rust::xxh64::Xxh64;
 
 use super::http::etag::with_etag;
 use super::http::response::{self, Response};
-use crate::daemon::{PageMode, page_folder};
+use crate::daemon::{UiMode, read_ui_folder};
 
 /// Security headers for the HTML page: no inline scripts, no external resources and no framing.
 const PAGE_HEADERS: [(&str, &str); 3] = [
@@ -45,8 +45,8 @@ const EMBEDDED: [(&str, &[u8]); 31] = embedded!(
 
 /// The web UI's static files.
 #[derive(Debug)]
-pub struct PageFiles {
-    mode: PageMode,
+pub struct UiFiles {
+    mode: UiMode,
     /// For UI development: a folder that is read on every request instead of the embedded files.
     folder: Option<PathBuf>,
     embedded: Arc<Bundle>,
@@ -59,10 +59,10 @@ struct Bundle {
     files: Vec<(String, Bytes)>,
 }
 
-impl PageFiles {
+impl UiFiles {
     /// Serves the files in `folder` if it is given, and the embedded ones otherwise.
     #[must_use]
-    pub fn new(mode: PageMode, folder: Option<PathBuf>) -> Self {
+    pub fn new(mode: UiMode, folder: Option<PathBuf>) -> Self {
         let files =
             EMBEDDED.iter().map(|(name, text)| ((*name).to_owned(), Bytes::from_static(text)));
         Self { mode, folder, embedded: Arc::new(Bundle::new(files.collect())) }
@@ -70,7 +70,7 @@ impl PageFiles {
 
     async fn version(&self) -> Arc<Bundle> {
         let Some(folder) = self.folder.clone() else { return Arc::clone(&self.embedded) };
-        let read = tokio::task::spawn_blocking(move || page_folder(&folder));
+        let read = tokio::task::spawn_blocking(move || read_ui_folder(&folder));
         Arc::new(Bundle::new(read.await.unwrap_or_default()))
     }
 
@@ -91,7 +91,7 @@ impl PageFiles {
         let preload = |(name, _): &(String, Bytes)| {
             format!("<link rel=\"modulepreload\" href=\"ui/{}/{name}\">", version.hash)
         };
-        let mode = if self.mode == PageMode::ReadOnly { " read-only" } else { "" };
+        let mode = if self.mode == UiMode::ReadOnly { " read-only" } else { "" };
         let page = String::from_utf8_lossy(page)
             .replace("/VERSION/", &format!("/{}/", version.hash))
             .replace("SETTINGS", &format!("{settings}{mode}"))
@@ -164,14 +164,14 @@ mod tests {
     fn embeds_every_file_of_the_folder() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/api/ui");
         let mut on_disk: Vec<String> =
-            page_folder(&folder).into_iter().map(|(name, _)| name).collect();
+            read_ui_folder(&folder).into_iter().map(|(name, _)| name).collect();
         on_disk.sort();
         assert_eq!(on_disk, EMBEDDED.map(|(name, _)| name));
     }
 
     #[tokio::test]
     async fn files_are_immutable_only_under_the_current_hash() {
-        let files = PageFiles::new(PageMode::Full, None);
+        let files = UiFiles::new(UiMode::Full, None);
         let cache_control = async |hash: &str| {
             let response = files.file(&format!("/ui/{hash}/app.js"), &HeaderMap::new()).await;
             response.headers()[CACHE_CONTROL].clone()
@@ -183,7 +183,7 @@ mod tests {
 
     #[tokio::test]
     async fn redirects_a_route_prefix_to_a_trailing_slash() {
-        let files = PageFiles::new(PageMode::ReadOnly, None);
+        let files = UiFiles::new(UiMode::ReadOnly, None);
         let response = files.page("/some/path", &HeaderMap::new(), "").await;
         assert_eq!(response.headers()[LOCATION], "path/");
         let response = files.page("/some/path/", &HeaderMap::new(), "").await;

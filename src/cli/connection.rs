@@ -83,7 +83,7 @@ impl Connection {
         runtime.block_on(async {
             let mut response = client.stream(request).await.with_context(|| self.no_response())?;
             if response.status() != StatusCode::OK {
-                let response = response.whole().await.with_context(|| self.no_response())?;
+                let response = response.read_to_end().await.with_context(|| self.no_response())?;
                 let error =
                     self.read(&response, path)?["error"].as_str().unwrap_or_default().to_owned();
                 bail!("{} returned {}: {error}", self.display_url(), response.status);
@@ -117,7 +117,7 @@ impl Connection {
             target.query_pairs_mut().extend_pairs(query);
         }
         let request = Request {
-            max_answer: MAX_RESPONSE_BYTES,
+            max_response_bytes: MAX_RESPONSE_BYTES,
             ..Request::new(method, target, self.timeout)
         };
         Ok((client, request))

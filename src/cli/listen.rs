@@ -6,13 +6,13 @@ use anyhow::Context as _;
 
 use crate::config::FileKind;
 use crate::daemon::{Options, SIDECAR_ADDRESS};
-use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, activated};
+use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, systemd_listeners};
 
 /// Binds the sockets without accepting connections yet.
 pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     let limit = ConnectionLimit::new(options.max_connections);
     if options.systemd_socket {
-        let listeners = activated(&limit)?;
+        let listeners = systemd_listeners(&limit)?;
         anyhow::ensure!(!listeners.is_empty(), "--web.systemd-socket: systemd passed no sockets");
         return Ok(listeners);
     }

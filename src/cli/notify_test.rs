@@ -16,7 +16,7 @@ use crate::config::{AlertmanagerFile, Config};
 use crate::daemon::{load_templates, matcher_mode};
 use crate::model::{MatcherMode, Timestamp, printable};
 use crate::notify::{
-    Context, Delivered, Failure, Integration, Metrics, Sample, SeriesLabels,
+    Delivered, Failure, Integration, Metrics, NotifyContext, Sample, SeriesLabels,
     build_receiver_integrations,
 };
 use crate::template::Zone;
@@ -101,12 +101,12 @@ impl Test {
             bail!("no receivers to test: pass an alertmanager.yml with --config.file");
         };
         let receiver = self.find(file)?;
-        let context = Arc::new(Context {
+        let context = Arc::new(NotifyContext {
             templates: load_templates(&file.templates)?,
             external_url: self.external_url.trim_end_matches('/').into(),
             zone: Zone::local("Local", TimeZone::system),
             clock: now,
-            may_execute: self.allow_exec,
+            allow_exec: self.allow_exec,
         });
         let integrations = build_receiver_integrations(receiver, &context)?;
         if integrations.is_empty() {
@@ -163,7 +163,7 @@ impl TestReport {
     fn add(&mut self, integration: &Integration, result: Option<Result<Delivered, Failure>>) {
         let outcome = match result {
             None => "skipped: send_resolved is false".to_owned(),
-            Some(Ok(delivered)) => match delivered.answer() {
+            Some(Ok(delivered)) => match delivered.response_text() {
                 response if response.is_empty() => "delivered".to_owned(),
                 response => format!("delivered: {response}"),
             },

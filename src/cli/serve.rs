@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::listen::{bind, external_url, is_standalone, own_names, route_prefix};
 use crate::api::{
-    Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, PageFiles, Web, serve,
+    Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, UiFiles, WebConfig, serve,
 };
 use crate::daemon::{Daemon, Options, start_logging, systemd};
 use crate::journal::{Disk, Files};
@@ -94,9 +94,10 @@ pub(super) async fn serve_on(
 ) -> anyhow::Result<()> {
     tracing::info!(version = env!("CARGO_PKG_VERSION"), "Starting tocsin");
     if is_standalone(&options.config_files) {
-        options.cluster = options.cluster.or_by_default();
+        options.cluster = options.cluster.with_default_listen_address();
     }
-    let web = Arc::new(Web::load(options.web_config_file.as_deref()).context("--web.config.file")?);
+    let web =
+        Arc::new(WebConfig::load(options.web_config_file.as_deref()).context("--web.config.file")?);
     let external_url = external_url(&options, &listeners);
     let registry = Registry::new();
     let addresses = listeners.iter().filter_map(Listener::local_addr).collect();
@@ -144,7 +145,7 @@ fn api(
             own_names(external_url),
             options.ui_mode,
         ),
-        page: PageFiles::new(options.ui_mode, options.ui_folder.clone()),
+        page: UiFiles::new(options.ui_mode, options.ui_folder.clone()),
         get_limit: GetLimit::new(options.get_concurrency),
         timeout: options.request_timeout,
         route_prefix: route_prefix(options)?,

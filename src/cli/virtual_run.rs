@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Options, Plan, PlanDefinition, Report,
-    StoreLimits,
+    Action, Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, Report,
+    ReportLevel, StoreLimits,
 };
 use crate::model::{Alert, DeliveryOutcome, LabelSet, MatcherMode, Silence, Timestamp};
 
@@ -38,7 +38,7 @@ pub(super) struct VirtualRun {
 impl VirtualRun {
     pub(super) fn new(plan: &Arc<Plan>, start: Timestamp) -> Self {
         let mut run = Self { engine: Engine::new(StoreLimits::default()), now: start };
-        run.engine.report(Detail::Changes);
+        run.engine.set_report_level(ReportLevel::Changes);
         run.handle(Event::PlanApplied(Arc::clone(plan)));
         run.handle(Event::Delivery(DeliveryEvent::Started {
             cluster: Cluster::default(),

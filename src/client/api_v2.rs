@@ -250,7 +250,7 @@ impl ApiV2 {
     async fn send(&self, operation: &Operation, url: Url, body: Bytes) -> Result<Bytes, ApiError> {
         let timeout = self.deadline.saturating_duration_since(Instant::now());
         let mut request = Request::new(operation.method.clone(), url, timeout);
-        request.max_answer = MAX_RESPONSE_BYTES;
+        request.max_response_bytes = MAX_RESPONSE_BYTES;
         request.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
         if !body.is_empty() {
             request

@@ -43,7 +43,7 @@ impl Default for PushOptions {
 /// How much of a response body an error message includes.
 const MAX_ERROR_BYTES: usize = 4096;
 const BACKOFF: Backoff =
-    Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(5) };
+    Backoff { initial: Duration::from_millis(50), max: Duration::from_secs(5) };
 
 /// A failed push.
 #[derive(Debug, thiserror::Error)]
@@ -157,7 +157,7 @@ impl Client {
             let Some(reason) = self.attempt(body.clone()).await? else {
                 return Ok(());
             };
-            let pause = BACKOFF.pause(attempts - 1, fastrand::f64());
+            let pause = BACKOFF.delay(attempts - 1, fastrand::f64());
             if Instant::now() + pause >= deadline {
                 return Err(PushError::Unavailable { url: self.url.clone(), attempts, reason });
             }

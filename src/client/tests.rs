@@ -189,7 +189,7 @@ async fn retries_temporary_failures() {
 
 #[tokio::test]
 async fn undelivered_alerts_stay_due() {
-    let nobody = crate::net::testing::Nobody::new();
+    let nobody = crate::net::testing::ClosedPort::new();
     let closed = Endpoint::parse(&nobody.url()).unwrap();
     let options =
         PushOptions { give_up_after: Duration::from_millis(200), ..PushOptions::default() };

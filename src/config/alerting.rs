@@ -63,7 +63,7 @@ impl AlertingConfig {
         );
         let entries = fields.items("alertmanagers").into_iter().filter_map(|entry| {
             if entry.is_null() {
-                entry.fault("empty or null alertmanager entry");
+                entry.error("empty or null alertmanager entry");
                 return None;
             }
             entry.fields(|fields| AlertmanagerConfig::decode(fields, names))
@@ -119,7 +119,7 @@ fn check_api_version(fields: &mut Fields<'_>) {
             "expected Alertmanager api version to be one of [v2] but got v1",
             "Alertmanager removed API v1 in 0.27: set `api_version: v2` or remove the key",
         ),
-        other => version.fault(format!(
+        other => version.error(format!(
             "expected Alertmanager api version to be one of [v2] but got {other:.40}"
         )),
     }

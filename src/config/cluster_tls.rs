@@ -40,7 +40,7 @@ impl ClusterTls {
         let found = server.as_ref().is_some_and(|server| !server.is_null());
         let server = server.filter(|_| found).and_then(|server| server.fields(decode_server)?);
         if !found {
-            fields.value().fault("missing 'tls_server_config' entry in the TLS configuration");
+            fields.value().error("missing 'tls_server_config' entry in the TLS configuration");
         }
         if fields.value_of("tls_client_config").is_some_and(|client| client.is_null()) {
             fields.error_at_value(
@@ -58,7 +58,7 @@ fn decode_server(fields: &mut Fields<'_>) -> Option<ServerTls> {
     let parts =
         ["cert_file", "cert", "key_file", "key", "client_ca_file", "client_ca", "client_auth_type"];
     if fields.present(&parts).is_empty() {
-        fields.value().fault("missing one of cert or cert_file");
+        fields.value().error("missing one of cert or cert_file");
     }
     ServerTls::decode(fields)
 }

@@ -28,9 +28,9 @@ pub type Environment = dyn Fn(&str) -> Option<String> + Send + Sync;
 pub type Commit = Box<dyn FnOnce() + Send>;
 
 /// A subscriber's reason for rejecting a configuration.
-pub type Refusal = Box<dyn std::error::Error + Send + Sync>;
+pub type SubscriberError = Box<dyn std::error::Error + Send + Sync>;
 
-type Prepare = Box<dyn FnMut(&Arc<Config>) -> Result<Commit, Refusal> + Send>;
+type Prepare = Box<dyn FnMut(&Arc<Config>) -> Result<Commit, SubscriberError> + Send>;
 
 /// Reloads the config files on request and passes the result to its subscribers.
 ///
@@ -106,7 +106,7 @@ impl Coordinator {
     /// runs if no subscriber rejects that configuration.
     pub fn subscribe(
         &mut self,
-        prepare: impl FnMut(&Arc<Config>) -> Result<Commit, Refusal> + Send + 'static,
+        prepare: impl FnMut(&Arc<Config>) -> Result<Commit, SubscriberError> + Send + 'static,
     ) {
         self.subscribers.push(Box::new(prepare));
     }
@@ -443,7 +443,7 @@ mod tests {
         );
         fixture.write("p.yml", "alertng: {}");
         let error = fixture.coordinator.reload(at(2)).unwrap_err();
-        assert_eq!(error.faults().len(), 2, "{error}");
+        assert_eq!(error.diagnostics().len(), 2, "{error}");
         assert!(fixture.calls().is_empty() && Arc::ptr_eq(&config, fixture.coordinator.current()));
 
         let paths = fixture.coordinator.paths().to_vec();

@@ -56,7 +56,7 @@ impl ConfigError {
 
     /// Returns the diagnostics in file order. Empty for errors without a position.
     #[must_use]
-    pub fn faults(&self) -> &[Diagnostic] {
+    pub fn diagnostics(&self) -> &[Diagnostic] {
         match self {
             Self::Invalid(diagnostics) => diagnostics,
             _ => &[],
@@ -67,7 +67,7 @@ impl ConfigError {
     /// only the offending key or value, and never a secret.
     #[must_use]
     pub fn render(&self, color: bool) -> String {
-        let diagnostics = self.faults();
+        let diagnostics = self.diagnostics();
         if diagnostics.is_empty() {
             return format!("error: {self}");
         }

@@ -30,7 +30,7 @@ mod tests;
 pub use alerting::AlertmanagerConfig;
 pub use alertmanager::AlertmanagerFile;
 pub use cluster_tls::ClusterTls;
-pub use coordinator::{Config, Coordinator, Refusal, ReloadStatus};
+pub use coordinator::{Config, Coordinator, ReloadStatus, SubscriberError};
 pub use discovery::{
     AttachMetadata, ConsulSdConfig, DnsRecordType, DnsSdConfig, FileSdConfig, HttpSdConfig,
     KubernetesAccess, KubernetesRole, KubernetesSdConfig, SdConfig, StaticConfig,

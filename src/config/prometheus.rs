@@ -95,7 +95,7 @@ fn external_labels(
 ) -> LabelSet {
     let labels = value.entries().into_iter().filter_map(|(name, value)| {
         if !names.is_label_name(name) {
-            value.key_fault(format!("{name:?} is not a valid label name"));
+            value.key_error(format!("{name:?} is not a valid label name"));
         }
         let text = if value.is_null() { String::new() } else { String::decode(&value)? };
         let text = expand(&text, |variable| expand_variable(variable, environment));

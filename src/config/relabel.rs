@@ -30,7 +30,7 @@ impl RelabelConfigs {
 
     /// The rules as configured, with the label name validation scheme.
     #[must_use]
-    pub fn written(&self) -> (&[RelabelConfig], NameValidation) {
+    pub fn configured(&self) -> (&[RelabelConfig], NameValidation) {
         (&self.written, self.names)
     }
 
@@ -50,7 +50,7 @@ impl RelabelConfigs {
         let mut configs = Self { names, ..Self::default() };
         for item in fields.items(key) {
             if item.is_null() {
-                item.fault(null_rule);
+                item.error(null_rule);
             } else if let Some((config, rule)) =
                 item.fields(|fields| decode(fields, names)).flatten()
             {
@@ -101,7 +101,7 @@ fn decode_label_names(value: &Value<'_>) -> Vec<SmolStr> {
     let names = value.items().into_iter().filter_map(|item| {
         let name = if item.is_null() { String::null() } else { String::decode(&item) }?;
         if name.is_empty() {
-            item.fault("\"\" is not a valid label name");
+            item.error("\"\" is not a valid label name");
         }
         Some(SmolStr::new(name))
     });
@@ -111,14 +111,14 @@ fn decode_label_names(value: &Value<'_>) -> Vec<SmolStr> {
 impl Decode for RelabelAction {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let action = String::decode(value)?.parse();
-        action.map_err(|error: RelabelError| value.fault(error.to_string())).ok()
+        action.map_err(|error: RelabelError| value.error(error.to_string())).ok()
     }
 }
 
 impl Decode for Regex {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let regex = Self::relabel(&String::decode(value)?);
-        regex.map_err(|error| value.fault(error.to_string())).ok()
+        regex.map_err(|error| value.error(error.to_string())).ok()
     }
 
     /// As in Prometheus, null is the regex that matches only the empty string.

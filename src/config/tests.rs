@@ -23,7 +23,7 @@ pub(super) fn error_report(
         let error = error(text);
         let rendered = format!("{error} {error:?} {}", error.render(false));
         assert!(!rendered.contains("hunter2"), "{name}: {rendered}");
-        assert!(error.faults().iter().all(|diagnostic| diagnostic.position.line() > 0));
+        assert!(error.diagnostics().iter().all(|diagnostic| diagnostic.position.line() > 0));
         writeln!(errors, "=== {name}").unwrap();
         for line in error.to_string().lines() {
             writeln!(errors, "{}", line.split_once(".yml:").map_or(line, |(_, rest)| rest))
@@ -177,7 +177,7 @@ fn mutated_files_load_or_report_a_position() {
             AlertmanagerFile::parse(Path::new("a.yml"), &text, MatcherMode::default());
         for error in [parse(&text).err(), web, alertmanager.err()] {
             let Some(error) = error else { continue };
-            assert!(!error.faults().is_empty(), "{text}");
+            assert!(!error.diagnostics().is_empty(), "{text}");
             assert!(!error.render(false).is_empty());
         }
     }

@@ -184,7 +184,7 @@ impl Decode for Url {
             Ok(url) => Some(url),
             Err(error) => {
                 // Do not quote the value: a URL may contain a password.
-                value.secret_fault(format!("not a URL: {error}"));
+                value.secret_error(format!("not a URL: {error}"));
                 None
             }
         }
@@ -194,14 +194,14 @@ impl Decode for Url {
 impl Decode for SecretUrl {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let url = Self::new(&String::decode(value)?);
-        url.map_err(|error| value.secret_fault(error.to_string())).ok()
+        url.map_err(|error| value.secret_error(error.to_string())).ok()
     }
 }
 
 impl Decode for ServiceUrl {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let url = Self::new(&String::decode(value)?);
-        url.map_err(|error| value.secret_fault(error.to_string())).ok()
+        url.map_err(|error| value.secret_error(error.to_string())).ok()
     }
 }
 

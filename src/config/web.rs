@@ -146,12 +146,12 @@ fn decode_headers(value: &Value<'_>) -> BTreeMap<String, String> {
                 value.key_error_with_help(message, format!("expected one of: {known}"));
             }
             Some((_, values)) if !values.is_empty() && !values.contains(&text.as_str()) => {
-                value.fault(format!(
+                value.error(format!(
                     "invalid value for {name}. Expected one of: {values:?}, but got: {text:?}"
                 ));
             }
             Some(_) if http::HeaderValue::from_str(&text).is_err() => {
-                value.fault("not a valid HTTP header value");
+                value.error("not a valid HTTP header value");
             }
             Some(_) => {}
         }
@@ -165,7 +165,7 @@ fn decode_hash(value: &Value<'_>) -> Option<Secret> {
     let parsed = hash.expose().parse::<bcrypt::HashParts>();
     if parsed.is_err() {
         value
-            .secret_fault("not a bcrypt hash of a password: make one with `htpasswd -nBC 10 \"\"`");
+            .secret_error("not a bcrypt hash of a password: make one with `htpasswd -nBC 10 \"\"`");
     }
     parsed.is_ok().then_some(hash)
 }
@@ -178,9 +178,9 @@ impl ServerTls {
         let auth_type = fields.text("client_auth_type");
         let enabled = cert.is_some() || key.is_some() || client_ca.is_some() || auth_type.is_some();
         if enabled && cert.is_none() {
-            fields.value().fault("missing one of cert or cert_file");
+            fields.value().error("missing one of cert or cert_file");
         } else if enabled && key.is_none() {
-            fields.value().fault("missing one of key or key_file");
+            fields.value().error("missing one of key or key_file");
         }
         let client_auth = ClientAuth::decode(fields, auth_type.as_deref());
         if client_ca.is_some() && client_auth == ClientAuth::None {
@@ -277,7 +277,7 @@ fn numbers(
         let name = String::decode(&item)?;
         let number = known.iter().find(|(known, _)| *known == name);
         if number.is_none() {
-            item.fault(format!("unknown {what}: {name}"));
+            item.error(format!("unknown {what}: {name}"));
         }
         number.map(|(_, number)| *number)
     });

@@ -21,7 +21,7 @@ use super::{Options, clock};
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryEvent, Event};
 use crate::gossip::{
-    Channel, ClusterCollector, ClusterView, Context, Entry, Metrics, Peer, StateKey, Status,
+    Channel, ClusterCollector, ClusterView, Entry, Metrics, Peer, PeerContext, StateKey, Status,
 };
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp, statepb};
 use crate::net::{PeerTls, host_name};
@@ -89,13 +89,13 @@ impl ClusterPeer {
         }
         let tls = options.cluster.tls_config.as_deref().map(tls).transpose()?;
         let contact = options.storage_path.join(CONTACT_FILE);
-        let context = Context {
+        let context = PeerContext {
             clock: Arc::new(clock::now),
             seed: fastrand::u64(..),
             tls,
             retention: options.retention,
             last_contact: read_contact(&contact),
-            comes_last,
+            sorts_last: comes_last,
         };
         let mut peer_options = options.cluster.peer_options(&context)?;
         peer_options.metrics = Some(Metrics::new(registry)?);

@@ -16,9 +16,9 @@ mod ui_folder;
 mod upstream;
 
 pub use features::{Features, matcher_mode};
-pub use handle::{Handle, Pushed, SilenceRefusal};
+pub use handle::{Handle, PushOutcome, SilenceEditError};
 pub use host::systemd;
-pub use options::{BOOLEAN_FLAGS, DeliveryMode, Options, PageMode, SIDECAR_ADDRESS};
+pub use options::{BOOLEAN_FLAGS, DeliveryMode, Options, SIDECAR_ADDRESS, UiMode};
 pub use reload::check::{CheckedConfig, check};
 pub use reload::intake_rules::IntakeRules;
 #[cfg(test)]
@@ -27,7 +27,7 @@ pub use reload::template_files::load_templates;
 pub use start::Daemon;
 pub use telemetry::log::{LogLevel, start as start_logging};
 pub use telemetry::metrics::ALERTMANAGER_VERSION;
-pub use ui_folder::page_folder;
-pub use upstream::StatusThere;
+pub use ui_folder::read_ui_folder;
+pub use upstream::UpstreamStatus;
 #[cfg(feature = "internals")]
 pub use {storage::recovery::recover, storage::set_aside::merge_set_aside};

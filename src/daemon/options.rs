@@ -114,7 +114,7 @@ pub struct Options {
 
     /// Web UI mode: full or read-only.
     #[arg(long = "web.page", help_heading = WEB, value_name = "MODE", default_value = "full")]
-    pub ui_mode: PageMode,
+    pub ui_mode: UiMode,
 
     /// Serve the web UI from this directory, for development.
     #[arg(long = "web.page-folder", help_heading = WEB, value_name = "DIR", hide = true)]
@@ -361,9 +361,9 @@ impl Options {
     pub(crate) fn history(&self) -> Option<history::Settings> {
         self.history.then(|| history::Settings {
             directory: self.storage_path.clone(),
-            time: self.history_time,
-            bytes: self.history_size,
-            memory: self.store().bytes_max / 4,
+            retention_time: self.history_time,
+            retention_bytes: self.history_size,
+            rebuild_memory_bytes: self.store().max_bytes / 4,
             clock: clock::now,
         })
     }
@@ -371,8 +371,8 @@ impl Options {
     /// The limits of the alert store.
     pub fn store(&self) -> StoreLimits {
         StoreLimits {
-            alerts_max: self.alerts_max,
-            bytes_max: self.alerts_max_bytes.unwrap_or_else(|| memory::available() / 2),
+            max_alerts: self.alerts_max,
+            max_bytes: self.alerts_max_bytes.unwrap_or_else(|| memory::available() / 2),
             per_alertname: usize::try_from(self.per_alertname_limit).unwrap_or(0),
             end_expiry: self.resolved_retention,
             resolved_retention: self
@@ -442,14 +442,14 @@ impl std::str::FromStr for DeliveryMode {
 
 /// `--web.page`: what the web UI may do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PageMode {
+pub enum UiMode {
     /// Everything that the API allows.
     Full,
     /// View only.
     ReadOnly,
 }
 
-impl std::str::FromStr for PageMode {
+impl std::str::FromStr for UiMode {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {

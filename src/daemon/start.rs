@@ -29,10 +29,10 @@ use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::discovery_log;
 use super::telemetry::metrics::DaemonMetrics;
 use super::{DeliveryMode, Options, clock};
-use crate::engine::{Cluster, Engine, Shares};
+use crate::engine::{Cluster, Engine, WorkBudget};
 use crate::events::Recorder;
 use crate::history::{self, History};
-use crate::journal::{Durability, Files, Journal, SetAside, ask_disk};
+use crate::journal::{Durability, Files, Journal, SetAside, with_disk_timeout};
 use crate::net::host_name;
 use crate::notify::{Metrics as NotifyMetrics, Runner};
 
@@ -250,7 +250,7 @@ fn start_engine(
     let metrics = &handle.delivery_metrics;
     engine.measure_queries(metrics.nflog_queries(), metrics.silence_queries());
     let began = Instant::now();
-    engine.work_in(Shares::timed(move || began.elapsed()));
+    engine.set_budget(WorkBudget::timed(move || began.elapsed()));
     let (cluster, position_task) = handle.cluster.as_ref().map(ClusterPeer::watch_position).unzip();
     let deps = task::Dependencies {
         engine,
@@ -293,7 +293,7 @@ async fn recover(
         if !merged.is_empty() {
             recovered.journal.want_snapshot();
         }
-        let files = ask_disk(STATE_FILE_TIMEOUT, move || SharedState::read(&storage))?;
+        let files = with_disk_timeout(STATE_FILE_TIMEOUT, move || SharedState::read(&storage))?;
         anyhow::Ok((recovered, files.unwrap_or_default(), merged))
     });
     recovered.await?

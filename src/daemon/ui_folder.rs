@@ -7,7 +7,7 @@ use bytes::Bytes;
 /// Returns each file's name and content. Logs an error and returns none if the folder is
 /// unreadable.
 #[must_use]
-pub fn page_folder(folder: &Path) -> Vec<(String, Bytes)> {
+pub fn read_ui_folder(folder: &Path) -> Vec<(String, Bytes)> {
     let read = || -> std::io::Result<Vec<(String, Bytes)>> {
         let mut files = Vec::new();
         for entry in std::fs::read_dir(folder)? {

@@ -257,7 +257,7 @@ impl ConsulDiscovery {
                 .extend_pairs([("index", query.index.to_string()), ("wait", wait)]);
         }
         let mut request = Request::new(Method::GET, url, BLOCKING_WAIT + RESPONSE_TIMEOUT);
-        request.max_answer = MAX_BODY_BYTES;
+        request.max_response_bytes = MAX_BODY_BYTES;
         if !self.config.token.is_empty() {
             let mut token =
                 HeaderValue::from_str(self.config.token.expose()).map_err(|_error| {

@@ -61,7 +61,7 @@ impl HttpDiscovery {
     async fn fetch(&self) -> Result<Vec<TargetGroup>, String> {
         let interval = self.config.refresh_interval;
         let mut request = Request::new(Method::GET, self.config.url.parsed().clone(), interval);
-        request.max_answer = MAX_BODY_BYTES;
+        request.max_response_bytes = MAX_BODY_BYTES;
         request.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
         let seconds = interval.as_secs_f64().to_string();
         request.headers.insert(

@@ -23,7 +23,7 @@ const UPDATE_CAPACITY: usize = 64;
 /// Delay before changes are published, so that a burst becomes one update, as in Prometheus 3.12.
 /// It resets after a quiet period of the maximum delay.
 const THROTTLE: Backoff =
-    Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(5) };
+    Backoff { initial: Duration::from_millis(100), max: Duration::from_secs(5) };
 
 /// The handle through which configs are applied. Cheap to clone; [`ManagerTask`] does the work.
 #[derive(Debug, Clone)]
@@ -186,10 +186,10 @@ impl ManagerTask {
         let now = Instant::now();
         // The first update is not delayed.
         let Some(last) = self.last_emission else { return now };
-        if now.duration_since(last) > THROTTLE.longest {
+        if now.duration_since(last) > THROTTLE.max {
             self.rounds = 0;
         }
-        let wait = THROTTLE.pause(self.rounds, fastrand::f64());
+        let wait = THROTTLE.delay(self.rounds, fastrand::f64());
         self.rounds = self.rounds.saturating_add(1);
         now + wait
     }

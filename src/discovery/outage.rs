@@ -4,7 +4,7 @@ use crate::backoff::Backoff;
 
 /// Retry backoff. It starts short, because a restarting server is usually back soon.
 const RETRY_BACKOFF: Backoff =
-    Backoff { first: Duration::from_millis(200), longest: Duration::from_secs(10) };
+    Backoff { initial: Duration::from_millis(200), max: Duration::from_secs(10) };
 
 /// Tracks consecutive failures of a source, to back off and to log each distinct error once.
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ impl Outage {
             );
             self.reported = Some(error.to_owned());
         }
-        let pause = RETRY_BACKOFF.pause(self.failures, fastrand::f64());
+        let pause = RETRY_BACKOFF.delay(self.failures, fastrand::f64());
         self.failures = self.failures.saturating_add(1);
         pause
     }

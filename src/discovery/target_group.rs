@@ -109,7 +109,7 @@ fn yaml_group(value: &Value<'_>) -> Option<TargetGroup> {
             let mut labels = Vec::new();
             for (name, value) in value.entries() {
                 if name.is_empty() {
-                    value.key_fault("\"\" is not a valid label name");
+                    value.key_error("\"\" is not a valid label name");
                 }
                 match value.scalar() {
                     // Prometheus reads null as an empty string.
@@ -117,7 +117,7 @@ fn yaml_group(value: &Value<'_>) -> Option<TargetGroup> {
                         labels.push((name.to_owned(), String::new()))
                     }
                     Some(scalar) => labels.push((name.to_owned(), scalar.text.clone())),
-                    None => value.fault("a label value must be a string"),
+                    None => value.error("a label value must be a string"),
                 }
             }
             labels

@@ -49,7 +49,7 @@ pub enum Notice {
     /// An attempt failed with a different error than the previous one, and will be retried.
     NotifyRetry { group_key: Arc<str>, integration: IntegrationId, attempts: u32, error: String },
     /// A peer's silence was rejected, or some of its matcher sets are unusable.
-    SilenceRefused { id: SmolStr, error: SilenceError },
+    SilenceRejected { id: SmolStr, error: SilenceError },
     /// A rule engine has stopped pushing, and all its firing alerts have timed out.
     RuleEngineSilent(SilentRuleEngine),
     /// A retry succeeded.

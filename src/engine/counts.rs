@@ -37,12 +37,12 @@ pub struct IntegrationCounts {
     /// When a request last succeeded.
     pub succeeded_at: Option<Timestamp>,
     /// The failures since then.
-    pub trouble: Option<Trouble>,
+    pub failure_streak: Option<FailureStreak>,
 }
 
 /// Consecutive failed requests to an integration.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Trouble {
+pub struct FailureStreak {
     /// When the first one failed.
     pub since: Timestamp,
     pub requests: u64,
@@ -56,12 +56,12 @@ impl IntegrationCounts {
         self.requests += 1;
         let Some(error) = error else {
             self.succeeded_at = Some(now);
-            self.trouble = None;
+            self.failure_streak = None;
             return;
         };
         self.requests_failed += 1;
-        let new = || Trouble { since: now, requests: 0, error: String::new() };
-        let trouble = self.trouble.get_or_insert_with(new);
+        let new = || FailureStreak { since: now, requests: 0, error: String::new() };
+        let trouble = self.failure_streak.get_or_insert_with(new);
         trouble.requests += 1;
         error.clone_into(&mut trouble.error);
     }

@@ -3,8 +3,8 @@
 
 use super::action::Action;
 use super::dispatch::local_delivery::LocalDelivery;
-use super::mute::budget::Shares;
-use super::report::{Detail, Report};
+use super::mute::budget::WorkBudget;
+use super::report::{Report, ReportLevel};
 use super::stopwatch::Stopwatch;
 use super::store::alertname_limit::AlertnameLimit;
 use super::store::alerts::Alerts;
@@ -101,7 +101,7 @@ impl Engine {
     }
 
     /// Sets how much is reported.
-    pub fn report(&mut self, detail: Detail) {
+    pub fn set_report_level(&mut self, detail: ReportLevel) {
         self.delivery.outbox.reports.detail = detail;
     }
 
@@ -126,7 +126,7 @@ impl Engine {
     }
 
     /// Sets how much silence matching is done at a time.
-    pub fn work_in(&mut self, budget: Shares) {
+    pub fn set_budget(&mut self, budget: WorkBudget) {
         self.delivery.silences.budget = budget;
     }
 
@@ -138,7 +138,7 @@ impl Engine {
     /// A counter that grows whenever an event changes which alerts fire or who is notified. Resends
     /// and the mere passing of time do not change it.
     #[must_use]
-    pub fn changes(&self) -> u64 {
+    pub fn revision(&self) -> u64 {
         self.revision + self.delivery.requests()
     }
 }

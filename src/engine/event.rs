@@ -77,7 +77,7 @@ pub struct Handled {
     /// The accepted states, in the order received, for forwarding.
     pub accepted: Vec<Accepted>,
     /// How many alerts were rejected because the store is full. The sender must retry them.
-    pub refused: usize,
+    pub rejected: usize,
     /// How many alerts `--alerts.per-alertname-limit` dropped.
     pub limited: usize,
     /// The result of [`Event::SilenceSet`] or [`Event::SilenceExpired`].

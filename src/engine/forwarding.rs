@@ -6,20 +6,22 @@ use super::engine::Engine;
 use super::report::Report;
 use super::store::ledger::RecordedOutcome;
 use super::store::ledger::backlog::Recipient;
-use crate::model::{Accepted, AlertId, Destination, LabelSet, Owed, RejectedAlert, Timestamp};
+use crate::model::{
+    Accepted, AlertId, Destination, LabelSet, PendingAlerts, RejectedAlert, Timestamp,
+};
 
 impl Engine {
     /// Up to `limit` alerts that are due for a destination. No request to it has failed since
     /// `works_since`. If it `has_restarted`, the firing alerts received since tocsin's startup are
     /// due again.
-    pub fn owed(
+    pub fn backlog(
         &mut self,
         now: Timestamp,
         destination: &Destination,
         works_since: Timestamp,
         has_restarted: bool,
         limit: usize,
-    ) -> Owed {
+    ) -> PendingAlerts {
         let to = Recipient { destination, works_since };
         self.ledger.backlog(now, to, has_restarted, self.delivery.grace, limit, &self.alerts)
     }

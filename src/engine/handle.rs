@@ -120,10 +120,10 @@ impl Engine {
             DeliveryEvent::Started { stopped_at, .. } => {
                 reports.note(now, || Report::Started);
                 if !stopped_at.is_zero() && stopped_at < now {
-                    reports.note(now, || Report::Away(stopped_at));
+                    reports.note(now, || Report::Downtime(stopped_at));
                 }
             }
-            DeliveryEvent::Gap(length) => reports.note(now, || Report::Away(now - length)),
+            DeliveryEvent::Gap(length) => reports.note(now, || Report::Downtime(now - length)),
             _ => {}
         }
         match event {

@@ -50,7 +50,7 @@ impl Engine {
                     record.push(accepted.id, &accepted.alert, previous.as_deref());
                     handled.accepted.push(accepted);
                 }
-                None => handled.refused += 1,
+                None => handled.rejected += 1,
             }
         }
         handled.record = record.finish();

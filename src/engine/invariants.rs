@@ -15,11 +15,11 @@ impl Engine {
         for state in self.ledger.destinations() {
             let url = &state.destination.url;
             let balance = &state.balance;
-            assert!(balance.holds(), "{url}: {balance:?}");
+            assert!(balance.is_balanced(), "{url}: {balance:?}");
             assert!(!is_small || balance.pending == state.count_pending(), "{url}: {balance:?}");
         }
         let balance = &self.delivery.balance;
-        assert!(balance.holds(), "local delivery: {balance:?}");
+        assert!(balance.is_balanced(), "local delivery: {balance:?}");
         assert!(
             !is_small || balance.pending == self.delivery.count_pending(),
             "local delivery: {balance:?}"

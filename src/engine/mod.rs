@@ -34,7 +34,7 @@ mod view;
 
 pub use action::{Action, Notice};
 pub use cluster::Cluster;
-pub use counts::{IntegrationCounts, PipelineCounts, Trouble};
+pub use counts::{FailureStreak, IntegrationCounts, PipelineCounts};
 pub use dispatch::batch::sort_alerts;
 pub use dispatch::local_delivery::{AlertStatus, LocalDelivery};
 pub use dispatch::marker::{AlertState, GroupMarker};
@@ -42,15 +42,16 @@ pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
 pub use event::{DeliveryEvent, Event, Handled};
 pub use fallback::policy::probe_interval;
-pub use fallback::status::Notifying;
-pub use mute::budget::Shares;
+pub use fallback::status::DeliveryRole;
+pub use mute::budget::WorkBudget;
 pub use mute::inhibit::{Inhibitor, Target};
 pub use mute::silence::{SilenceError, Silences};
 pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
 pub use persist::codec::DecodeError;
 pub use persist::loader::Loader;
 pub use report::{
-    Detail, GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,
+    GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, Report, ReportLevel,
+    RequestStatus,
 };
 pub use routing::alertmanager_entry::EntryDefinition;
 pub use routing::definition::{MatcherDefinition, Options, PlanDefinition};
@@ -61,10 +62,10 @@ pub use stopwatch::Stopwatch;
 pub use store::limits::StoreLimits;
 pub use store::rule_engines::SilentRuleEngine;
 pub use view::delivery::{AlertView, DeliveryView, GroupView};
-pub use view::live::{AtAlertmanager, Held, Live, muted_in_all};
+pub use view::live::{ForwardStatus, MuteReason, StatusView, muted_in_all};
 pub use view::live_alert::LiveAlert;
-pub use view::notify_status::{LiveGroup, LiveMember, Standing};
-pub use view::version::Edition;
+pub use view::notify_status::{LiveGroup, LiveMember, NotifyStatus};
+pub use view::version::StateVersion;
 #[cfg(test)]
 pub use {
     dispatch::nflog::Nflog,

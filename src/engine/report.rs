@@ -12,7 +12,7 @@ use crate::model::{
 
 /// How much is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum Detail {
+pub enum ReportLevel {
     #[default]
     Nothing,
     /// Changes only, for the history.
@@ -60,7 +60,7 @@ pub enum Report {
     /// tocsin started. Requests that were in flight will get no response.
     Started,
     /// tocsin was down or suspended, from this time at the earliest.
-    Away(Timestamp),
+    Downtime(Timestamp),
     /// A snapshot begins, and every earlier decision has been reported.
     Snapshot,
     /// The outcomes of changes at an Alertmanager.
@@ -89,16 +89,16 @@ pub enum Report {
     /// A notification request started or ended.
     Notify {
         request: Box<NotifyRequest>,
-        answer: NotifyAnswer,
+        answer: RequestStatus,
     },
 }
 
 impl Report {
     /// Returns true if this reports the end of a request of `delivery`.
     #[must_use]
-    pub fn is_answer_to(&self, delivery: DeliveryId) -> bool {
+    pub fn is_response_to(&self, delivery: DeliveryId) -> bool {
         matches!(self, Self::Notify { request, answer }
-            if request.delivery == delivery && *answer != NotifyAnswer::Awaited)
+            if request.delivery == delivery && *answer != RequestStatus::InFlight)
     }
 }
 
@@ -177,9 +177,9 @@ pub struct PeerNotification {
 
 /// The status of a notification request.
 #[derive(Debug, Clone, PartialEq)]
-pub enum NotifyAnswer {
+pub enum RequestStatus {
     /// The request has just started.
-    Awaited,
+    InFlight,
     /// Shadow mode did not send it.
     Withheld,
     Accepted,
@@ -194,7 +194,7 @@ pub enum NotifyAnswer {
 /// The reports that the caller has not taken yet, each with its time.
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
-    pub(super) detail: Detail,
+    pub(super) detail: ReportLevel,
     /// Whether the event recorder is on.
     pub(super) with_events: bool,
     /// Reports up to this time are discarded.
@@ -204,7 +204,7 @@ pub(crate) struct Reports {
 
 impl Reports {
     pub(crate) fn is_enabled(&self) -> bool {
-        self.detail >= Detail::Changes
+        self.detail >= ReportLevel::Changes
     }
 
     pub(crate) fn push(&mut self, at: Timestamp, report: Report) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value, json};
 
-use crate::engine::{GroupOrigin, MutedBy, NotifyAnswer, NotifyRequest, Plan, Report, alert_hash};
+use crate::engine::{GroupOrigin, MutedBy, NotifyRequest, Plan, Report, RequestStatus, alert_hash};
 use crate::model::{
     Alert, LabelSet, MatchType, NotificationReason, Silence, SilenceMatcher, Timestamp,
 };
@@ -18,7 +18,7 @@ pub(super) fn kind(report: &Report) -> Option<&'static str> {
         Report::Ungrouped { .. } => Some("alert_resolved"),
         Report::SilenceSet { is_new: true, .. } => Some("silence_created"),
         Report::SilenceSet { is_new: false, .. } => Some("silence_updated"),
-        Report::Notify { answer: NotifyAnswer::Accepted, .. } => Some("notification"),
+        Report::Notify { answer: RequestStatus::Accepted, .. } => Some("notification"),
         Report::Muted { alerts, .. } => {
             alerts.iter().find(|muted| muted.is_new).and_then(|muted| match muted.by {
                 MutedBy::Silence(_) => Some("silence_muted_alert"),

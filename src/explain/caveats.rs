@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::evidence::{Evidence, at_alertmanagers, local_events};
 use super::text::{fired_for, join_names};
-use crate::engine::Standing;
+use crate::engine::NotifyStatus;
 use crate::history::{AlertEvent, Firing};
 
 /// Prometheus says at once that an alert fires, and repeats it every minute: who hears of it later
@@ -26,7 +26,7 @@ pub(super) fn late(firing: &Firing) -> Option<String> {
 }
 
 pub(super) fn queued(evidence: &Evidence) -> Option<String> {
-    let names = evidence.now.as_ref()?.receivers(|standing| *standing == Standing::Queued);
+    let names = evidence.now.as_ref()?.receivers(|standing| *standing == NotifyStatus::Queued);
     (!names.is_empty()).then(|| {
         format!("A notification to {} still waits for other requests to end.", join_names(&names))
     })
@@ -37,7 +37,7 @@ pub(super) fn acknowledged(evidence: &Evidence) -> Option<String> {
     let now = evidence.now.as_ref()?;
     let name = now.acknowledged_by.as_deref()?;
     let is_repeated =
-        |standing: &Standing| matches!(standing, Standing::Notified { next: Some(_), .. });
+        |standing: &NotifyStatus| matches!(standing, NotifyStatus::Notified { next: Some(_), .. });
     let repeats = if now.receivers(is_repeated).is_empty() { ": there are no repeats" } else { "" };
     Some(format!("{name} works on it{repeats}."))
 }
@@ -68,7 +68,7 @@ pub(super) fn failing(evidence: &Evidence) -> Option<(String, bool)> {
     let names: Vec<&str> = failed.iter().map(|(name, _)| name.as_str()).collect();
     let (_, first) = failed.first()?;
     let is_over = failed.iter().all(|(_, event)| !event.firing);
-    let fails = |standing: &Standing| matches!(standing, Standing::Failed { .. });
+    let fails = |standing: &NotifyStatus| matches!(standing, NotifyStatus::Failed { .. });
     let goes_on = evidence.now.as_ref().is_some_and(|now| !now.receivers(fails).is_empty());
     let what = match names.len() {
         _ if is_over => format!("could not be notified that it is resolved: {}", first.reason),

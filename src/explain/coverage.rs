@@ -4,7 +4,7 @@
 use super::evidence::Evidence;
 use super::text::{from_here, sentence};
 use super::verdict::{Verdict, VerdictKind};
-use crate::engine::Standing;
+use crate::engine::NotifyStatus;
 use crate::history::Gap;
 
 const UNKNOWN: &str = "It is not known whether anybody was notified";
@@ -44,7 +44,8 @@ impl Verdict<'_> {
     /// We learn what peers have notified when it is our turn, and only their last word. What holds
     /// an alert back from its first flush on does so for all members.
     fn may_be_a_peers(&self, evidence: &Evidence) -> bool {
-        let is_waiting = |standing: &Standing| matches!(standing, Standing::PeersFirst { .. });
+        let is_waiting =
+            |standing: &NotifyStatus| matches!(standing, NotifyStatus::PeersFirst { .. });
         let waits = evidence.now.as_ref().is_some_and(|now| !now.receivers(is_waiting).is_empty());
         let was_away = evidence.gaps_meanwhile().any(|gap| matches!(gap, Gap::Downtime(..)));
         match self.kind {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::mute::GroupMute;
-use crate::engine::{AtAlertmanager, Held, Live, LiveAlert, Standing, muted_in_all};
+use crate::engine::{ForwardStatus, LiveAlert, MuteReason, NotifyStatus, StatusView, muted_in_all};
 use crate::model::{Alert, LabelSet, Timestamp};
 
 /// The state of an alert that time intervals hold back.
@@ -23,7 +23,7 @@ pub(super) struct CurrentState {
     pub(super) acknowledged_by: Option<String>,
     /// By receiver; each integration has its own. Of one that is muted only what it was notified
     /// of.
-    pub(super) standings: Vec<(Arc<str>, Standing)>,
+    pub(super) standings: Vec<(Arc<str>, NotifyStatus)>,
     /// When it counts as resolved, if it has timed out while we were away.
     pub(super) remembered_until: Option<Timestamp>,
     /// The receivers that have no integrations.
@@ -50,7 +50,7 @@ pub(super) struct MuteCause {
 
 impl CurrentState {
     /// How the alert with these labels stands; `None` if it does not fire.
-    pub(super) fn of(live: &Live, is_it: impl Fn(&LiveAlert) -> bool) -> Option<Self> {
+    pub(super) fn of(live: &StatusView, is_it: impl Fn(&LiveAlert) -> bool) -> Option<Self> {
         let found = live.alerts.iter().find(|alert| is_it(alert))?;
         let (mut standings, mut nobody, mut muted) = (Vec::new(), Vec::new(), Vec::new());
         for (group, member) in live.groups_of(found.id) {
@@ -61,7 +61,7 @@ impl CurrentState {
                     if muted_by.is_none() { Some(standing) } else { while_muted(standing) }
                 };
                 let all =
-                    group.standings(found, member).filter_map(|(_, standing)| stands(standing));
+                    group.statuses(found, member).filter_map(|(_, standing)| stands(standing));
                 standings.extend(all.map(|standing| (Arc::clone(receiver), standing)));
             } else {
                 nobody.push(Arc::clone(receiver));
@@ -71,12 +71,12 @@ impl CurrentState {
         let mute_cause = MuteCause::of(live, found).or_else(|| MuteCause::by_time(&muted));
         let acknowledgement = live.acknowledgement(found);
         let acknowledged_by = acknowledgement.map(|silence| silence.created_by.clone());
-        let urls = |wanted: AtAlertmanager<'_>| {
+        let urls = |wanted: ForwardStatus<'_>| {
             let all = live.at_alertmanagers(found);
             all.filter(|(_, at)| *at == wanted).map(|(url, _)| Arc::clone(url)).collect()
         };
         let refused = live.at_alertmanagers(found).find_map(|(url, at)| match at {
-            AtAlertmanager::Refused(reason) => Some((Arc::clone(url), reason.to_owned())),
+            ForwardStatus::Rejected(reason) => Some((Arc::clone(url), reason.to_owned())),
             _ => None,
         });
         Some(Self {
@@ -89,11 +89,11 @@ impl CurrentState {
             is_covered: found.is_covered,
             acknowledged_by,
             standings,
-            remembered_until: found.remembered_until,
+            remembered_until: found.restored_until,
             nobody,
             muted,
-            alertmanagers: urls(AtAlertmanager::Acknowledged),
-            pending: urls(AtAlertmanager::Pending),
+            alertmanagers: urls(ForwardStatus::Accepted),
+            pending: urls(ForwardStatus::Pending),
             refused,
         })
     }
@@ -109,7 +109,7 @@ impl CurrentState {
     }
 
     /// The receivers that stand in such a way, each once.
-    pub(super) fn receivers(&self, is_so: impl Fn(&Standing) -> bool) -> Vec<&str> {
+    pub(super) fn receivers(&self, is_so: impl Fn(&NotifyStatus) -> bool) -> Vec<&str> {
         let mut names: Vec<&str> = self
             .standings
             .iter()
@@ -130,15 +130,17 @@ impl CurrentState {
             self.remembered_until.into_iter().map(|at| (at, over.to_owned())).collect();
         for (name, standing) in &self.standings {
             let (at, text) = match standing {
-                Standing::Notified { next, .. } | Standing::NotifiedBefore { next, .. } => {
+                NotifyStatus::Notified { next, .. } | NotifyStatus::NotifiedBefore { next, .. } => {
                     (next, format!("Notify {name} again if still firing"))
                 }
-                Standing::Pending { next } => (next, format!("Notify {name}")),
-                Standing::PeersFirst { next } => {
+                NotifyStatus::Pending { next } => (next, format!("Notify {name}")),
+                NotifyStatus::PeersFirst { next } => {
                     (next, format!("Notify {name}, unless another member of the cluster has"))
                 }
-                Standing::Failed { next, .. } => (next, format!("Try to notify {name} again")),
-                Standing::Withheld { .. } | Standing::Queued | Standing::Forwarded => continue,
+                NotifyStatus::Failed { next, .. } => (next, format!("Try to notify {name} again")),
+                NotifyStatus::Withheld { .. } | NotifyStatus::Queued | NotifyStatus::Forwarded => {
+                    continue;
+                }
             };
             next.extend(at.map(|at| (at, text)));
         }
@@ -151,15 +153,15 @@ impl CurrentState {
 }
 
 impl MuteCause {
-    fn of(live: &Live, found: &LiveAlert) -> Option<Self> {
-        match live.held(found) {
-            Some(Held::Silenced(silence)) => Some(Self {
+    fn of(live: &StatusView, found: &LiveAlert) -> Option<Self> {
+        match live.mute_reason(found) {
+            Some(MuteReason::Silenced(silence)) => Some(Self {
                 state: "silenced",
                 sentence: format!("{} has silenced this alert", silence.created_by),
                 until: Some(silence.ends_at),
                 silence: Some(silence.id.to_string()),
             }),
-            Some(Held::Inhibited(by)) => Some(Self {
+            Some(MuteReason::Inhibited(by)) => Some(Self {
                 state: "inhibited",
                 sentence: format!("{} is firing and inhibits this alert", by.name()),
                 until: None,
@@ -179,17 +181,19 @@ impl MuteCause {
 }
 
 /// Who is muted keeps what is known, and hears nothing more.
-fn while_muted(standing: Standing) -> Option<Standing> {
+fn while_muted(standing: NotifyStatus) -> Option<NotifyStatus> {
     match standing {
-        Standing::Notified { at, .. } => Some(Standing::Notified { at, next: None }),
-        Standing::NotifiedBefore { at, .. } => Some(Standing::NotifiedBefore { at, next: None }),
-        Standing::Withheld { at, .. } => Some(Standing::Withheld { at, next: None }),
+        NotifyStatus::Notified { at, .. } => Some(NotifyStatus::Notified { at, next: None }),
+        NotifyStatus::NotifiedBefore { at, .. } => {
+            Some(NotifyStatus::NotifiedBefore { at, next: None })
+        }
+        NotifyStatus::Withheld { at, .. } => Some(NotifyStatus::Withheld { at, next: None }),
         _ => None,
     }
 }
 
 /// The receivers that an alert with these labels goes to.
-pub(super) fn receivers(live: &Live, labels: &LabelSet) -> Vec<Arc<str>> {
+pub(super) fn receivers(live: &StatusView, labels: &LabelSet) -> Vec<Arc<str>> {
     let delivery = live.delivery.as_ref();
     let mut receivers = delivery.map(|delivery| delivery.receivers(labels)).unwrap_or_default();
     receivers.dedup();

@@ -7,7 +7,7 @@ use super::current::MuteCause;
 use super::evidence::{Evidence, local_events};
 use super::text::{add_rule, fired_for, join_names};
 use super::verdict::{Verdict, VerdictKind};
-use crate::engine::Standing;
+use crate::engine::NotifyStatus;
 use crate::history::AlertEvent;
 
 /// Whether anybody was notified that the alert fires, and why (not).
@@ -110,9 +110,9 @@ impl<'a> Verdict<'a> {
                 names.push(&event.to);
             }
         }
-        let knows = |standing: &Standing| match standing {
-            Standing::Notified { .. } => !is_withheld,
-            Standing::Withheld { .. } => is_withheld,
+        let knows = |standing: &NotifyStatus| match standing {
+            NotifyStatus::Notified { .. } => !is_withheld,
+            NotifyStatus::Withheld { .. } => is_withheld,
             _ => false,
         };
         let known = evidence.now.iter().flat_map(|now| now.receivers(knows));
@@ -209,7 +209,7 @@ impl<'a> Verdict<'a> {
     /// What the engine says of it, if the history says nothing.
     fn standing(evidence: &'a Evidence) -> Option<Self> {
         let now = evidence.now.as_ref()?;
-        let names = now.receivers(|standing| matches!(standing, Standing::Failed { .. }));
+        let names = now.receivers(|standing| matches!(standing, NotifyStatus::Failed { .. }));
         if let Some(name) = names.first() {
             return Some(Self::new(
                 VerdictKind::Failed,
@@ -217,35 +217,37 @@ impl<'a> Verdict<'a> {
                 None,
             ));
         }
-        let who = |stands_so: fn(&Standing) -> bool| {
+        let who = |stands_so: fn(&NotifyStatus) -> bool| {
             Some(now.receivers(stands_so))
                 .filter(|names| !names.is_empty())
                 .map(|names| join_names(&names))
         };
         let text = if let Some(who) =
-            who(|standing| matches!(standing, Standing::NotifiedBefore { .. }))
+            who(|standing| matches!(standing, NotifyStatus::NotifiedBefore { .. }))
         {
             format!(
                 "Nobody was notified that it fires again: {who} heard that it fired before, and never that it was resolved. \
                  Like a repeat, that is said after repeat_interval."
             )
-        } else if let Some(who) = who(|standing| matches!(standing, Standing::PeersFirst { .. })) {
+        } else if let Some(who) =
+            who(|standing| matches!(standing, NotifyStatus::PeersFirst { .. }))
+        {
             format!(
                 "Nobody is notified from here yet: it is the turn of other members of the cluster to notify {who}."
             )
-        } else if let Some(who) = who(|standing| *standing == Standing::Queued) {
+        } else if let Some(who) = who(|standing| *standing == NotifyStatus::Queued) {
             format!(
                 "Nobody is notified yet: as many requests are under way as the limit of open files allows. {who} will be \
                  notified when enough of them have ended."
             )
         } else if let Some(who) =
-            who(|standing| matches!(standing, Standing::Pending { next: None }))
+            who(|standing| matches!(standing, NotifyStatus::Pending { next: None }))
         {
             format!(
                 "Nobody is notified yet: there are as many groups as --dispatch.max-aggregation-groups allows. {who} \
                  will be notified once one is gone."
             )
-        } else if let Some(who) = who(|standing| matches!(standing, Standing::Pending { .. })) {
+        } else if let Some(who) = who(|standing| matches!(standing, NotifyStatus::Pending { .. })) {
             let will = if now.is_shadow { "would" } else { "will" };
             format!("Nobody is notified yet: {who} {will} be when the group is due.")
         } else {

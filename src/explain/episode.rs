@@ -1,14 +1,14 @@
 //! An alert fires many times. What is said of one of them must not come from another.
 
 use super::current::CurrentState;
-use crate::engine::{Live, Standing};
+use crate::engine::{NotifyStatus, StatusView};
 use crate::history::{AlertEvent, Firing};
 use crate::model::LabelSet;
 
 /// The history hears later than the engine that an alert fires, or is over; much later while it
 /// cannot be written.
 pub(super) fn catch_up(
-    live: &Live,
+    live: &StatusView,
     labels: &LabelSet,
     now: Option<&mut CurrentState>,
     firings: &mut Vec<Firing>,
@@ -34,11 +34,11 @@ pub(super) fn catch_up(
     // before still went on.
     let ended = firings.get(1).and_then(|before| before.resolved_at);
     for (_, standing) in &mut now.standings {
-        if let Standing::Notified { at: Some(at), next } = *standing
+        if let NotifyStatus::Notified { at: Some(at), next } = *standing
             && at < starts_at
             && ended.is_some_and(|ended| at < ended)
         {
-            *standing = Standing::NotifiedBefore { at, next };
+            *standing = NotifyStatus::NotifiedBefore { at, next };
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Why there is no explanation.
 
 use crate::daemon::clock;
-use crate::engine::Live;
+use crate::engine::StatusView;
 use crate::history::{History, HistoryError};
 use crate::model::Timestamp;
 
@@ -21,7 +21,7 @@ pub(crate) enum ExplainError {
 }
 
 /// Whoever misspells a receiver hears which there are.
-pub(crate) fn check_receiver(live: &Live, receiver: &str) -> Result<(), ExplainError> {
+pub(crate) fn check_receiver(live: &StatusView, receiver: &str) -> Result<(), ExplainError> {
     let plan = live.delivery.as_ref().map(|delivery| delivery.plan().definition());
     let names =
         plan.into_iter().flat_map(|plan| plan.receivers.iter().map(|receiver| &*receiver.name));

@@ -6,7 +6,7 @@ use super::current::{CurrentState, receivers};
 use super::episode::{catch_up, interrupted, take_earlier};
 use super::error::{ExplainError, check_receiver, unknown};
 use crate::daemon::clock;
-use crate::engine::{Live, LiveAlert};
+use crate::engine::{LiveAlert, StatusView};
 use crate::history::{AlertContent, AlertEvent, AlertHistory, Firing, Gap, History, HistoryError};
 use crate::model::{Fingerprint, LabelSet, Silence, Timestamp};
 
@@ -54,7 +54,7 @@ pub(super) struct Evidence {
 impl Evidence {
     /// What the engine and the history know. Reads the disk.
     pub(super) fn read(
-        live: &Live,
+        live: &StatusView,
         history: Option<&History>,
         labels: &LabelSet,
         at: Option<Timestamp>,
@@ -79,7 +79,7 @@ impl Evidence {
 
     /// What concerns `receiver`, or all.
     pub(super) fn new(
-        live: &Live,
+        live: &StatusView,
         past: AlertHistory,
         labels: &LabelSet,
         at: Option<Timestamp>,
@@ -220,13 +220,13 @@ impl Evidence {
     }
 }
 
-fn has_integrations(live: &Live, receiver: &str) -> bool {
+fn has_integrations(live: &StatusView, receiver: &str) -> bool {
     let receiver = live.delivery.as_ref().and_then(|delivery| delivery.plan().receiver(receiver));
     receiver.is_some_and(|receiver| !receiver.integrations.is_empty())
 }
 
 /// What has to happen before anybody can know of an alert.
-fn awaited(live: &Live) -> &'static str {
+fn awaited(live: &StatusView) -> &'static str {
     match &live.delivery {
         None => "an Alertmanager had acknowledged it",
         Some(_) if live.alertmanagers.is_empty() => "a notification of it was sent",

@@ -13,14 +13,14 @@ use super::relabel_drops::RelabelDrop;
 use super::route_trace::{path, unmatched};
 use super::text::add_rule;
 use super::upstream::add_statuses;
-use crate::daemon::StatusThere;
-use crate::engine::Live;
+use crate::daemon::UpstreamStatus;
+use crate::engine::StatusView;
 use crate::history::{History, Rule, Rules};
 use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp};
 
 /// Where the evidence comes from.
 pub(crate) struct Sources {
-    pub(crate) live: Arc<Live>,
+    pub(crate) live: Arc<StatusView>,
     pub(crate) history: Option<History>,
     pub(crate) rules: Rules,
     pub(crate) drops: Vec<RelabelDrop>,
@@ -87,7 +87,7 @@ impl Explanation {
     }
 
     /// Refines the verdict with what the Alertmanagers report about the alert.
-    pub(crate) fn add_upstream_statuses(&mut self, live: &Live, statuses: &[StatusThere]) {
+    pub(crate) fn add_upstream_statuses(&mut self, live: &StatusView, statuses: &[UpstreamStatus]) {
         let find = |fingerprint: &str| {
             let wanted: Fingerprint = fingerprint.parse().ok()?;
             let found = live.alerts.iter().find(|live| live.alert.fingerprint() == wanted);
@@ -98,7 +98,7 @@ impl Explanation {
 }
 
 impl Evidence {
-    pub(super) fn show(&self, live: &Live, rules: &Rules) -> Value {
+    pub(super) fn show(&self, live: &StatusView, rules: &Rules) -> Value {
         let firings = self.firings.iter().map(|firing| {
             let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
             json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to })
@@ -141,7 +141,7 @@ impl Evidence {
     }
 
     /// The route that leads to its receivers.
-    fn route<'a>(&self, live: &Live, rules: &'a Rules) -> &'a Rule {
+    fn route<'a>(&self, live: &StatusView, rules: &'a Rules) -> &'a Rule {
         let routes = live.delivery.as_ref().map(|delivery| &delivery.plan().routes);
         let places = routes.map(|routes| routes.matching(&self.texts.labels)).unwrap_or_default();
         let leads = |place: &usize| {

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use super::error::{ExplainError, unknown};
 use super::evidence::Evidence;
 use super::relabel_drops::RelabelDrop;
-use crate::engine::{Live, LiveAlert};
+use crate::engine::{LiveAlert, StatusView};
 use crate::history::{Dropped, History};
 use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp, format_label_set};
 
@@ -56,7 +56,7 @@ pub(super) fn dropped_too(
 
 /// The labels of the alert with this fingerprint.
 pub(super) fn find(
-    live: &Live,
+    live: &StatusView,
     history: Option<&History>,
     fingerprint: &str,
 ) -> Result<LabelSet, ExplainError> {
@@ -77,7 +77,7 @@ pub(super) fn find(
 /// Of the alerts that match one of which nobody knows, if one fires; else one that fires; of
 /// several the one that fired last. And how many others there are.
 pub(super) fn choose(
-    live: &Live,
+    live: &StatusView,
     history: Option<&History>,
     matchers: &Matchers,
     at: Option<Timestamp>,
@@ -113,7 +113,7 @@ pub(super) fn choose(
 }
 
 /// An alert of that name which fires with other labels.
-fn alike<'a>(live: &'a Live, matchers: &Matchers) -> Option<&'a LabelSet> {
+fn alike<'a>(live: &'a StatusView, matchers: &Matchers) -> Option<&'a LabelSet> {
     let name = matchers.iter().find(|matcher| matcher.name() == "alertname")?;
     let firing = live.alerts.iter().map(|live| &live.alert.labels);
     firing.into_iter().find(|labels| name.matches(labels))

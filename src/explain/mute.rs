@@ -1,6 +1,6 @@
 //! The time intervals that mute a group.
 
-use crate::engine::{Live, LiveGroup};
+use crate::engine::{LiveGroup, StatusView};
 use crate::model::Timestamp;
 
 /// The time intervals that mute a group, and until when.
@@ -15,7 +15,7 @@ pub(crate) struct GroupMute {
 
 impl GroupMute {
     /// Returns what currently mutes `group`.
-    pub(crate) fn of(live: &Live, group: &LiveGroup) -> Option<Self> {
+    pub(crate) fn of(live: &StatusView, group: &LiveGroup) -> Option<Self> {
         // While the Alertmanagers notify, their own time intervals apply.
         let delivery = live.delivery.as_ref().filter(|_| !live.is_idle)?;
         let options = &group.options;

@@ -30,7 +30,7 @@ pub struct RelabelDrop {
 
 impl RelabelDrop {
     pub(super) fn is_for(&self, matchers: &Matchers) -> bool {
-        matchers.passes_written(&self.labels)
+        matchers.passes_formatted(&self.labels)
     }
 }
 

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::text::add_rule;
-use crate::engine::Live;
+use crate::engine::StatusView;
 use crate::history::{AlertContent, Origin, Rule, Rules};
 use crate::model::{LabelSet, Matcher, quote};
 
@@ -26,7 +26,7 @@ pub(super) fn arrival(texts: &AlertContent) -> String {
 }
 
 /// The steps from the root to the routes that such an alert reaches, each once.
-pub(super) fn path(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<String> {
+pub(super) fn path(live: &StatusView, rules: &Rules, labels: &LabelSet) -> Vec<String> {
     let places = live.delivery.as_ref().map(|delivery| delivery.plan().routes.matching(labels));
     let mut path: Vec<String> = Vec::new();
     for step in places.unwrap_or_default().into_iter().flat_map(|place| rules.path(place)) {
@@ -39,7 +39,7 @@ pub(super) fn path(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<String>
 
 /// The routes beside its path that such an alert does not take, and the inhibition rules of which
 /// it is no target, with why.
-pub(super) fn unmatched(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<Value> {
+pub(super) fn unmatched(live: &StatusView, rules: &Rules, labels: &LabelSet) -> Vec<Value> {
     let Some(plan) = live.delivery.as_ref().map(|delivery| delivery.plan()) else {
         return Vec::new();
     };

@@ -10,7 +10,7 @@ use super::error::ExplainError;
 use super::evidence::Evidence;
 use super::lookup::choose;
 use super::upstream::add_statuses;
-use crate::daemon::StatusThere;
+use crate::daemon::UpstreamStatus;
 use crate::engine::{
     self, Engine, Integration, Plan, PlanDefinition, Receiver, RouteDefinition, StoreLimits,
 };
@@ -185,7 +185,8 @@ fn whether_somebody_was_notified_before_a_silence_elsewhere_is_known_there() {
             silenced_by: Some(vec!["3f2c".to_owned()]),
             state: "suppressed".to_owned(),
         };
-        let there = StatusThere { url: to("am").url, status, silence: Some(silence("bob", since)) };
+        let there =
+            UpstreamStatus { url: to("am").url, status, silence: Some(silence("bob", since)) };
         let mut verdict = json!({ "answer": "forwarded" });
         add_statuses(&mut verdict, START, &[to("am").url], &[there], |_| None);
         verdict

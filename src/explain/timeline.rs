@@ -79,7 +79,7 @@ impl Evidence {
         let mut changes = Vec::new();
         for firing in [firing].into_iter().chain(self.interrupted()) {
             changes.extend(firing.resolved_at.map(|at| (at, end(firing, at))));
-            if !firing.heard[0].is_zero() {
+            if !firing.received_at[0].is_zero() {
                 let at = firing.accepted_at;
                 changes
                     .push((at, entry(at, "accepted", "Accepted by tocsin", &arrival(&self.texts))));
@@ -98,7 +98,7 @@ impl Evidence {
 fn end(firing: &Firing, at: Timestamp) -> Value {
     if firing.timed_out {
         entry(at, "resolved", "Resolved", "Timed out: nobody has repeated it")
-    } else if firing.heard[1].is_zero() {
+    } else if firing.received_at[1].is_zero() {
         entry(
             at,
             "resolved",

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::evidence::{Evidence, at_alertmanagers};
 use super::text::{from_here, host, join_names, ui_url};
 use super::verdict::{Verdict, VerdictKind};
-use crate::daemon::StatusThere;
-use crate::engine::Standing;
+use crate::daemon::UpstreamStatus;
+use crate::engine::NotifyStatus;
 use crate::model::{Alert, Timestamp};
 
 impl<'a> Verdict<'a> {
@@ -52,7 +52,7 @@ impl<'a> Verdict<'a> {
             let names: Vec<&str> = now.pending.iter().map(|url| host(url)).collect();
             let have = if names.len() > 1 { "have" } else { "has" };
             let fallback =
-                match join_names(&now.receivers(|standing| *standing == Standing::Forwarded)) {
+                match join_names(&now.receivers(|standing| *standing == NotifyStatus::Forwarded)) {
                     receivers if receivers.is_empty() => String::new(),
                     receivers => {
                         format!(" If no Alertmanager does, {receivers} will be notified from here.")
@@ -94,7 +94,7 @@ pub(super) fn add_statuses(
     verdict: &mut Value,
     fired_at: Timestamp,
     asked: &[Arc<str>],
-    statuses: &[StatusThere],
+    statuses: &[UpstreamStatus],
     find: impl Fn(&str) -> Option<Arc<Alert>>,
 ) {
     let held: Option<Vec<_>> = statuses.iter().map(|there| held_there(there, &find)).collect();
@@ -122,7 +122,7 @@ pub(super) fn add_statuses(
 
 /// What holds it back at an Alertmanager, and since when if that is known.
 fn held_there(
-    StatusThere { status, silence, .. }: &StatusThere,
+    UpstreamStatus { status, silence, .. }: &UpstreamStatus,
     find: impl Fn(&str) -> Option<Arc<Alert>>,
 ) -> Option<(VerdictKind, String, Option<Timestamp>)> {
     let first = |by: &Option<Vec<String>>| by.as_ref()?.first().cloned();

@@ -8,16 +8,16 @@ use tokio::time::Instant;
 use tracing::{error, info};
 
 use super::bisect::Bisector;
-use super::chain::Tocsin;
+use super::chain::PeerInfo;
 use super::post::PostVerdict;
 use super::queue::Queue;
 use crate::backoff::Backoff;
-use crate::model::{AlertId, Destination, Owed, Sequence, Timestamp};
+use crate::model::{AlertId, Destination, PendingAlerts, Sequence, Timestamp};
 
 /// Backoff after a failed request. The cap is low so that a recovered Alertmanager gets alerts
 /// soon.
 const BACKOFF: Backoff =
-    Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(4) };
+    Backoff { initial: Duration::from_millis(500), max: Duration::from_secs(4) };
 /// Upper limit on a `Retry-After` delay.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
@@ -111,7 +111,7 @@ pub(super) struct Alertmanager {
     outage_logged_at: Option<Instant>,
     pub(super) last_response: Option<LastResponse>,
     /// Set if the target identified itself as a tocsin.
-    pub(super) tocsin: Option<Tocsin>,
+    pub(super) tocsin: Option<PeerInfo>,
 }
 
 impl Alertmanager {
@@ -251,13 +251,18 @@ impl Alertmanager {
     }
 
     /// Queues the pending alerts that the store returned.
-    pub(super) fn fill_backlog(&mut self, backlog: &Owed, now: Timestamp, instant: Instant) {
+    pub(super) fn fill_backlog(
+        &mut self,
+        backlog: &PendingAlerts,
+        now: Timestamp,
+        instant: Instant,
+    ) {
         self.needs_backlog = false;
         let was_hold_check = self.hold_check_at.is_some();
-        self.hold_check_at = backlog.ask_again.map(|pause| instant + pause);
+        self.hold_check_at = backlog.retry_after.map(|pause| instant + pause);
         if !was_hold_check || self.queue.is_empty() {
             self.queue.fill(backlog, now);
-        } else if backlog.ask_again.is_none() {
+        } else if backlog.retry_after.is_none() {
             // The queue keeps its order, and the released resolves follow it.
             self.queue.set_behind(true);
         }
@@ -331,7 +336,7 @@ impl Alertmanager {
                 self.mark_failed(
                     &reason,
                     now,
-                    BACKOFF.pause(self.failures, jitter).max(requested),
+                    BACKOFF.delay(self.failures, jitter).max(requested),
                     instant,
                 );
                 (reason, rejected)
@@ -388,6 +393,6 @@ impl Alertmanager {
     pub(super) fn task_panicked(&mut self, instant: Instant) {
         self.in_flight = None;
         self.queue.set_behind(true);
-        self.backoff_until = Some(instant + BACKOFF.longest);
+        self.backoff_until = Some(instant + BACKOFF.max);
     }
 }

@@ -21,7 +21,7 @@ use crate::model::AlertId;
 const MAX_ATTEMPTS: u32 = 5;
 /// Backoff between those attempts.
 const RETRY_BACKOFF: Backoff =
-    Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(20) };
+    Backoff { initial: Duration::from_millis(500), max: Duration::from_secs(20) };
 /// How long failures are not blamed on alerts after an Alertmanager has failed at random.
 const DISTRUST_PERIOD: Duration = Duration::from_mins(5);
 
@@ -161,7 +161,7 @@ impl Bisector {
             isolated.due = None;
             return Some((id, std::mem::replace(&mut isolated.is_rejected, true)));
         }
-        isolated.due = Some(now + RETRY_BACKOFF.pause(isolated.attempts - 1, 0.5));
+        isolated.due = Some(now + RETRY_BACKOFF.delay(isolated.attempts - 1, 0.5));
         None
     }
 

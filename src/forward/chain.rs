@@ -43,13 +43,13 @@ pub fn leads_through(path: &str, id: &str) -> bool {
 
 /// What another tocsin reports about itself in a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Tocsin {
+pub struct PeerInfo {
     pub id: Arc<str>,
     /// Its path to an instance that notifies, starting with its own ID. Empty if there is none.
     pub path: Arc<str>,
 }
 
-impl Tocsin {
+impl PeerInfo {
     /// Parses response headers. Returns `None` if the responder is not a tocsin.
     #[must_use]
     pub fn of(headers: &HeaderMap) -> Option<Self> {
@@ -69,14 +69,14 @@ mod tests {
     use super::*;
     use crate::forward::view::Discovered;
 
-    fn tocsin(path: &str) -> Option<Tocsin> {
-        Some(Tocsin {
+    fn tocsin(path: &str) -> Option<PeerInfo> {
+        Some(PeerInfo {
             id: Arc::from(path.split(',').next().unwrap_or_default()),
             path: Arc::from(path),
         })
     }
 
-    fn path(healthy: &[Option<Tocsin>], asking: &str) -> Option<String> {
+    fn path(healthy: &[Option<PeerInfo>], asking: &str) -> Option<String> {
         Discovered { healthy: healthy.to_vec(), ..Discovered::default() }.path("us", asking)
     }
 

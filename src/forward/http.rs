@@ -9,8 +9,8 @@ use serde::Deserialize;
 use tokio::time::Instant;
 use url::Url;
 
-use super::chain::{TOCSIN_PATH, Tocsin};
-use super::post::{Answer, BoxFuture, Post, PostError, PostRequest};
+use super::chain::{PeerInfo, TOCSIN_PATH};
+use super::post::{BoxFuture, Post, PostError, PostRequest, PostResponse};
 use crate::config::AlertmanagerConfig;
 use crate::model::{GettableAlert, LabelSet, Timestamp};
 use crate::net::{ClientOptions, HttpClient, NetError, Request, SendError};
@@ -62,7 +62,7 @@ impl HttpPost {
 }
 
 impl Post for HttpPost {
-    fn post(&self, request: PostRequest) -> BoxFuture<Result<Answer, PostError>> {
+    fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>> {
         let (client, clock, skip_status) =
             (self.client.clone(), self.clock, self.skip_status.clone());
         Box::pin(async move {
@@ -71,7 +71,7 @@ impl Post for HttpPost {
             let path = HeaderValue::from_str(&request.path).map_err(|error| failed(&error))?;
             let mut post = Request::new(Method::POST, url, request.timeout);
             post.body = request.body;
-            post.opens = request.opens;
+            post.may_connect = request.may_connect;
             post.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
             post.headers.insert(TOCSIN_PATH, path);
             let response = client.send(post).await.map_err(|error| match error {
@@ -81,12 +81,12 @@ impl Post for HttpPost {
                     failed(&error)
                 }
             })?;
-            Ok(Answer {
+            Ok(PostResponse {
                 status: response.status.as_u16(),
                 status_text: response.status_text(),
                 retry_after: response.retry_after(clock()),
                 body: String::from_utf8_lossy(&response.body).into_owned(),
-                tocsin: Tocsin::of(&response.headers),
+                tocsin: PeerInfo::of(&response.headers),
             })
         })
     }
@@ -104,7 +104,7 @@ impl Post for HttpPost {
                 return Ok(None);
             };
             let mut request = Request::new(Method::GET, status, timeout.min(STATUS_TIMEOUT));
-            request.max_answer = MAX_STATUS_BYTES;
+            request.max_response_bytes = MAX_STATUS_BYTES;
             match client.send(request).await {
                 Ok(response) => {
                     let status: Option<Status> = serde_json::from_slice(&response.body).ok();
@@ -124,7 +124,7 @@ impl Post for HttpPost {
         Box::pin(async move {
             let Ok(url) = Url::parse(&url) else { return HashMap::new() };
             let mut request = Request::new(Method::GET, url, timeout.min(STATUS_TIMEOUT));
-            request.max_answer = MAX_ALERTS_BYTES;
+            request.max_response_bytes = MAX_ALERTS_BYTES;
             let response =
                 client.send(request).await.map(|response| response.body).unwrap_or_default();
             let alerts: Vec<GettableAlert> = serde_json::from_slice(&response).unwrap_or_default();
@@ -163,7 +163,7 @@ mod tests {
         config.expect("valid config").alerting.alertmanagers.remove(0)
     }
 
-    async fn post(server: &Server, extra: &str) -> Result<Answer, PostError> {
+    async fn post(server: &Server, extra: &str) -> Result<PostResponse, PostError> {
         let client =
             HttpPost::new(&entry(extra), || Timestamp::UNIX_EPOCH).expect("valid client config");
         let request = PostRequest {
@@ -171,7 +171,7 @@ mod tests {
             body: Bytes::from_static(b"[{}]"),
             timeout: Duration::from_secs(5),
             path: Arc::from("them,us"),
-            opens: true,
+            may_connect: true,
         };
         client.post(request).await
     }
@@ -186,7 +186,7 @@ mod tests {
             (response.status, response.tocsin.map(|tocsin| tocsin.id).as_deref()),
             (200, Some("them"))
         );
-        let seen = server.seen().remove(0);
+        let seen = server.requests().remove(0);
         assert_eq!((seen.method.as_str(), seen.uri.path()), ("POST", "/api/v2/alerts"));
         assert_eq!(seen.header("content-type"), Some("application/json"));
         assert_eq!(seen.header(TOCSIN_PATH), Some("them,us"));
@@ -205,7 +205,7 @@ mod tests {
         .await;
         let response = post(&server, "").await.expect("a response");
         assert_eq!(response.status_text, "301 Moved Permanently");
-        assert_eq!(server.seen().len(), 1);
+        assert_eq!(server.requests().len(), 1);
     }
 
     #[tokio::test]
@@ -258,7 +258,7 @@ mod tests {
         assert_eq!(status(&url).await, Ok(Some(started_at)));
         assert_eq!(status(&url).await, Ok(None));
         assert_eq!(status(&url).await, Ok(None));
-        assert_eq!(server.seen()[0].uri.path(), "/am/api/v2/status");
+        assert_eq!(server.requests()[0].uri.path(), "/am/api/v2/status");
         drop(server);
         assert!(status("http://127.0.0.1:1/api/v2/alerts").await.is_err());
     }
@@ -279,8 +279,13 @@ mod tests {
         tokio::time::sleep(STATUS_SKIP_PERIOD).await;
         assert_eq!((status().await, status().await), (3, 0));
         let (body, timeout) = (Bytes::new(), Duration::from_secs(1));
-        let request =
-            PostRequest { url: Arc::clone(&url), body, timeout, path: "us".into(), opens: true };
+        let request = PostRequest {
+            url: Arc::clone(&url),
+            body,
+            timeout,
+            path: "us".into(),
+            may_connect: true,
+        };
         assert!(client.post(request).await.is_err());
         assert_eq!(status().await, 3);
     }

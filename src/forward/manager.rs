@@ -23,7 +23,7 @@ use self::state::{Recipient, SendResult, State, TaskResult};
 use super::alertmanager::{Batch, InFlight, Step};
 use super::json::JsonCache;
 use super::metrics::Metrics;
-use super::post::{Answer, PostError, PostRequest, PostVerdict};
+use super::post::{PostError, PostRequest, PostResponse, PostVerdict};
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::config::ConfigHash;
@@ -149,7 +149,7 @@ impl Manager {
     /// The shortest chain of tocsin IDs from this one to an instance that notifies receivers,
     /// avoiding the tocsin `asking`.
     #[must_use]
-    pub fn path_to_people(&self, asking: &str) -> Option<String> {
+    pub fn path_to_notifier(&self, asking: &str) -> Option<String> {
         self.0.discovered.borrow().path(&self.0.options.id, asking)
     }
 
@@ -414,8 +414,13 @@ impl Manager {
         }
         let client = &to.entry.client;
         let started = Instant::now();
-        let mut request =
-            PostRequest { url: Arc::clone(&to.destination.url), body, timeout, path, opens: false };
+        let mut request = PostRequest {
+            url: Arc::clone(&to.destination.url),
+            body,
+            timeout,
+            path,
+            may_connect: false,
+        };
         let mut response = if to.is_failing {
             Err(PostError::NoConnection)
         } else {
@@ -425,13 +430,13 @@ impl Manager {
             response = match to.handshake(&*self.0.store).await {
                 SendResult::Connected if is_outdated() => return SendResult::Outdated,
                 SendResult::Connected => {
-                    request.opens = true;
+                    request.may_connect = true;
                     client.post(request).await
                 }
                 interrupted => return interrupted,
             };
         }
-        let response: Result<Answer, String> = response.map_err(|error| match error {
+        let response: Result<PostResponse, String> = response.map_err(|error| match error {
             PostError::NoConnection => "no connection is open".to_owned(),
             PostError::Failed(reason) => reason,
         });

@@ -22,14 +22,14 @@ mod store;
 mod target;
 mod view;
 
-pub use chain::{TOCSIN_ID, TOCSIN_PATH, Tocsin, leads_through, tocsin_path};
+pub use chain::{PeerInfo, TOCSIN_ID, TOCSIN_PATH, leads_through, tocsin_path};
 pub use config::SetConfig;
 pub use http::HttpPost;
 pub use manager::Manager;
 pub use metrics::Metrics;
-#[cfg(test)]
-pub use post::{Answer, PostError, PostRequest};
 pub use post::{BoxFuture, Post};
+#[cfg(test)]
+pub use post::{PostError, PostRequest, PostResponse};
 pub use store::{Options, Prepared, Store};
 pub use target::{alertmanagers_from_group, is_own};
 pub use view::QueueView;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::chain::Tocsin;
+use super::chain::PeerInfo;
 use crate::model::{LabelSet, Timestamp};
 
 /// The return type of async methods in traits that are used as `dyn`.
@@ -27,12 +27,12 @@ pub struct PostRequest {
     /// The value of the header [`TOCSIN_PATH`](super::TOCSIN_PATH).
     pub path: Arc<str>,
     /// Whether the request may open a new connection.
-    pub opens: bool,
+    pub may_connect: bool,
 }
 
 /// An Alertmanager's response.
 #[derive(Debug, Clone, Default)]
-pub struct Answer {
+pub struct PostResponse {
     pub status: u16,
     /// The status with its reason phrase, such as `503 Service Unavailable`.
     pub status_text: String,
@@ -41,10 +41,10 @@ pub struct Answer {
     /// The start of the body.
     pub body: String,
     /// Set if the target identified itself as a tocsin.
-    pub tocsin: Option<Tocsin>,
+    pub tocsin: Option<PeerInfo>,
 }
 
-impl Answer {
+impl PostResponse {
     /// Whether the body is HTML, which no alert API returns.
     fn is_web_page(&self) -> bool {
         let body = self.body.trim_start();
@@ -66,7 +66,7 @@ pub enum PostError {
 /// The client for the Alertmanagers of a set. Tests replace it with a mock.
 pub trait Post: Send + Sync {
     /// Posts a batch.
-    fn post(&self, request: PostRequest) -> BoxFuture<Result<Answer, PostError>>;
+    fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>>;
 
     /// Reads the start time of the Alertmanager behind a push URL. Returns `None` if it does not
     /// report one, and an error if it is unreachable.
@@ -102,7 +102,7 @@ pub(super) enum PostVerdict {
 impl PostVerdict {
     /// Classifies a response. The client does not follow redirects 301 to 303, which would turn the
     /// POST into a GET without the alerts, so those are failures.
-    pub(super) fn of(response: &Result<Answer, String>) -> Self {
+    pub(super) fn of(response: &Result<PostResponse, String>) -> Self {
         let response = match response {
             Ok(response) => response,
             Err(reason) => {

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use crate::model::{AlertId, HashedMap, Owed, Timestamp};
+use crate::model::{AlertId, HashedMap, PendingAlerts, Timestamp};
 
 #[derive(Debug)]
 pub struct Queue {
@@ -116,7 +116,7 @@ impl Queue {
 
     /// Inserts the store's backlog ahead of the queued alerts. Those that do not fit stay pending
     /// in the store.
-    pub fn fill(&mut self, backlog: &Owed, now: Timestamp) {
+    pub fn fill(&mut self, backlog: &PendingAlerts, now: Timestamp) {
         let queued = std::mem::take(&mut self.ids);
         self.queued.clear();
         self.behind = backlog.more;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::config::SetConfig;
 use super::post::{BoxFuture, Post};
-use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Owed, Timestamp};
+use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Timestamp};
 
 /// The wall clock.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
@@ -18,20 +18,20 @@ pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 pub trait Store: Send + Sync {
     /// Called after a successful handshake and before alerts are sent. The store can hand over what
     /// the Alertmanager needs before it notifies, such as silences.
-    fn meet(&self, _destination: Destination) -> BoxFuture<()> {
+    fn before_first_send(&self, _destination: Destination) -> BoxFuture<()> {
         Box::pin(async {})
     }
     /// Reports the current Alertmanagers. An entry without targets is listed with an empty URL.
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()>;
     /// Returns up to `limit` alerts that are pending for `destination`, whose last outage ended at
     /// `healthy_since`.
-    fn owed(
+    fn backlog(
         &self,
         destination: Destination,
         healthy_since: Timestamp,
         has_restarted: bool,
         limit: usize,
-    ) -> BoxFuture<Owed>;
+    ) -> BoxFuture<PendingAlerts>;
     /// Returns the latest states of those `ids` that `destination` still needs.
     fn batch(
         &self,

@@ -6,7 +6,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::alertmanager::{Alertmanager, LastResponse};
-use super::chain::{Tocsin, leads_through};
+use super::chain::{PeerInfo, leads_through};
 use crate::model::Timestamp;
 
 /// The push URLs of all Alertmanagers, ordered by set and then by URL.
@@ -17,7 +17,7 @@ pub struct Discovered {
     /// Targets dropped by relabeling, with their original URLs, and this tocsin's own listeners.
     pub dropped: Vec<Arc<str>>,
     /// One element per active target that is not failing; `Some` if it is a tocsin.
-    pub healthy: Vec<Option<Tocsin>>,
+    pub healthy: Vec<Option<PeerInfo>>,
 }
 
 impl Discovered {
@@ -33,7 +33,7 @@ impl Discovered {
 
     /// The shortest chain of tocsin IDs from `own` to an instance that notifies, avoiding `asking`.
     pub fn path(&self, own: &str, asking: &str) -> Option<String> {
-        let path = |known: &Option<Tocsin>| match known {
+        let path = |known: &Option<PeerInfo>| match known {
             None => Some(own.to_owned()),
             Some(tocsin) if tocsin.notifies(own) && !leads_through(&tocsin.path, asking) => {
                 Some(format!("{own},{}", tocsin.path))

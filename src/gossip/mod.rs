@@ -32,7 +32,7 @@ pub use error::GossipError;
 pub use histograms::Metrics;
 pub use metrics::ClusterCollector;
 pub use name::{fallback_name, ulid};
-pub use options::{ClusterOptions, Context};
+pub use options::{ClusterOptions, PeerContext};
 pub use peer::{Channel, ClusterView, Peer};
 #[cfg(feature = "internals")]
 pub use peer::{Clock, PeerOptions};

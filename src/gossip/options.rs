@@ -183,7 +183,7 @@ pub struct ClusterOptions {
 
 /// What a node needs besides its flags.
 #[derive(Clone)]
-pub struct Context {
+pub struct PeerContext {
     /// The wall clock.
     pub clock: Clock,
     /// Seeds the generated name and the choice of peers to probe and gossip to.
@@ -196,7 +196,7 @@ pub struct Context {
     pub last_contact: Option<Timestamp>,
     /// Makes the name sort last, so that no peer waits for this one. Set with
     /// `--delivery.local=fallback`.
-    pub comes_last: bool,
+    pub sorts_last: bool,
 }
 
 impl ClusterOptions {
@@ -211,7 +211,7 @@ impl ClusterOptions {
 
     /// Uses Alertmanager's default listen address if the flag is not set.
     #[must_use]
-    pub fn or_by_default(mut self) -> Self {
+    pub fn with_default_listen_address(mut self) -> Self {
         self.listen_address.get_or_insert_with(|| Self::LISTEN_ADDRESS.to_owned());
         self
     }
@@ -226,7 +226,7 @@ impl ClusterOptions {
     /// # Errors
     ///
     /// Fails on an invalid address or a zero interval.
-    pub fn peer_options(&self, context: &Context) -> Result<PeerOptions, GossipError> {
+    pub fn peer_options(&self, context: &PeerContext) -> Result<PeerOptions, GossipError> {
         let listen =
             parse_addr("--cluster.listen-address", self.listen_address().unwrap_or_default())?;
         let advertise = match self.advertise_address.as_str() {
@@ -253,7 +253,7 @@ impl ClusterOptions {
             "" => ulid((context.clock)(), &mut rng),
             name => name.to_owned(),
         };
-        let name = if context.comes_last { fallback_name(&name) } else { name };
+        let name = if context.sorts_last { fallback_name(&name) } else { name };
         let mut options = PeerOptions::new(&name, listen, context.clock.clone(), rng.u64(..));
         options.cluster = cluster::Options {
             membership: self.membership(),
@@ -318,14 +318,14 @@ mod tests {
         }
     }
 
-    fn context() -> Context {
-        Context {
+    fn context() -> PeerContext {
+        PeerContext {
             clock: Arc::new(|| Timestamp::from_unix(1_795_251_708, 0)),
             seed: 7,
             tls: None,
             retention: Duration::from_hours(120),
             last_contact: None,
-            comes_last: false,
+            sorts_last: false,
         }
     }
 
@@ -345,18 +345,18 @@ mod tests {
         assert_eq!(options.resolve_timeout, Duration::from_secs(15));
         assert_eq!(&options.cluster.name[..6], "01M7YN");
         assert!(!ClusterOptions::default().is_enabled());
-        assert!(ClusterOptions::default().or_by_default().is_enabled());
+        assert!(ClusterOptions::default().with_default_listen_address().is_enabled());
         assert!(
             ClusterOptions { peers: vec!["a:1".into()], ..ClusterOptions::default() }.is_enabled()
         );
-        assert!(!listening("").or_by_default().is_enabled());
+        assert!(!listening("").with_default_listen_address().is_enabled());
     }
 
     #[test]
     fn explicit_names_are_used_and_fallback_names_sort_last() {
         let named = ClusterOptions { peer_name: "a".to_owned(), ..listening(":9094") };
         assert_eq!(named.peer_options(&context()).unwrap().cluster.name, "a");
-        let fallback = Context { comes_last: true, ..context() };
+        let fallback = PeerContext { sorts_last: true, ..context() };
         assert_eq!(named.peer_options(&fallback).unwrap().cluster.name, "~a");
     }
 

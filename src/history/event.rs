@@ -8,18 +8,18 @@ use crate::model::{Alert, HashedMap, LabelSet, Receipt, Timestamp, hash_labels, 
 
 /// An event to record.
 #[derive(Debug, Clone)]
-pub struct Fact {
+pub struct HistoryEvent {
     pub at: Timestamp,
     pub report: Report,
     /// The service's response, if the report is about a notification attempt.
     pub receipt: Option<Box<Receipt>>,
     /// The request that carried the alert, if the report is about a change.
-    pub push: Option<Arc<Push>>,
+    pub push: Option<Arc<PushOrigin>>,
     /// The configuration under which the engine decided.
     pub rules: Rules,
 }
 
-impl Fact {
+impl HistoryEvent {
     #[must_use]
     pub fn new(at: Timestamp, report: Report, rules: &Rules) -> Self {
         Self { at, report, receipt: None, push: None, rules: rules.clone() }
@@ -59,16 +59,16 @@ impl Fact {
 
 /// The origin of a pushed batch of alerts.
 #[derive(Debug, Default)]
-pub struct Push {
+pub struct PushOrigin {
     /// The client's address and `User-Agent`.
     pub(super) sender: Arc<str>,
     /// The original labels, by the hash of the relabelled ones.
     before: HashedMap<LabelSet>,
 }
 
-impl Push {
+impl PushOrigin {
     #[must_use]
-    pub fn by(sender: &str) -> Self {
+    pub fn from_sender(sender: &str) -> Self {
         Self { sender: sender.into(), ..Self::default() }
     }
 
@@ -82,7 +82,7 @@ impl Push {
     /// Returns a copy restricted to `alerts`. Most alerts in a request are resends, and an event
     /// may be queued for a long time.
     #[must_use]
-    pub fn of<'a>(&self, alerts: impl Iterator<Item = &'a Alert>) -> Self {
+    pub fn restricted_to<'a>(&self, alerts: impl Iterator<Item = &'a Alert>) -> Self {
         let hashes =
             alerts.take_while(|_| !self.before.is_empty()).map(|alert| hash_labels(&alert.labels));
         let before =

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
-use super::event::Fact;
+use super::event::HistoryEvent;
 use super::format::file;
 use super::rules::Rules;
 use super::types::Settings;
@@ -38,7 +38,7 @@ impl History {
     }
 
     /// Queues events for writing. Never waits for the disk.
-    pub fn record(&self, events: impl IntoIterator<Item = Fact>) {
+    pub fn record(&self, events: impl IntoIterator<Item = HistoryEvent>) {
         self.queue.push(events.into_iter().collect());
     }
 

@@ -16,20 +16,20 @@ mod types;
 mod write;
 
 pub use error::HistoryError;
-pub use event::{Fact, Push};
+pub use event::{HistoryEvent, PushOrigin};
 pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};
 pub use handle::History;
 pub use query::alert_history::AlertHistory;
 pub use query::dropped::Dropped;
 pub use query::notification::NotificationDetail;
-pub use query::recorded::{Recorded, Recording};
+pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};
-pub use query::transfer::Copied;
+pub use query::transfer::ExportWriter;
 pub use rebuild::replay_journal;
 pub use rules::{Rule, Rules};
 pub use types::{AlertEvent, Firing, Gap, Settings};
-pub use write::muted::held_back;
+pub use write::muted::mute_reason;
 pub use write::queue::Health;
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use crate::engine::{Detail, Engine, StoreLimits};
-use crate::journal::{Disk, Stretch};
+use crate::engine::{Engine, ReportLevel, StoreLimits};
+use crate::journal::{Disk, Epoch};
 use crate::model::Timestamp;
 
 /// How much larger alerts are in memory than in a snapshot.
@@ -29,12 +29,12 @@ pub fn replay_journal(
     let disk = Disk::in_storage(storage);
     let mut replayed = Vec::new();
     let mut wants_more = true;
-    for stretch in Stretch::all(&disk)?.iter().filter(|stretch| stretch.written >= since) {
+    for stretch in Epoch::all(&disk)?.iter().filter(|stretch| stretch.written >= since) {
         if !wants_more {
             break;
         }
         let Some(mut engine) = restore(stretch, max_bytes) else { continue };
-        engine.report(Detail::Changes);
+        engine.set_report_level(ReportLevel::Changes);
         let mut from = engine.ran_until();
         // A running tocsin may delete a file in the meantime. Replay then skips the rest of it.
         drop(stretch.records(|record| {
@@ -56,7 +56,7 @@ pub fn replay_journal(
     Ok(replayed)
 }
 
-fn restore(stretch: &Stretch<'_>, max_bytes: usize) -> Option<Engine> {
+fn restore(stretch: &Epoch<'_>, max_bytes: usize) -> Option<Engine> {
     match stretch.snapshot().ok()? {
         None => Some(Engine::new(StoreLimits::default())),
         Some(_) if stretch.snapshot_bytes > max_bytes as u64 / SNAPSHOT_EXPANSION => None,

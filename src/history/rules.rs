@@ -56,7 +56,7 @@ impl Rules {
     /// Returns these rules if they belong to `plan`. Otherwise returns empty rules, because the
     /// indexes would not match.
     #[must_use]
-    pub fn under(&self, plan: Option<&Arc<Plan>>) -> Self {
+    pub fn for_plan(&self, plan: Option<&Arc<Plan>>) -> Self {
         if self.0.plan.as_ref() == plan { self.clone() } else { Self::default() }
     }
 

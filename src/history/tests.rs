@@ -14,7 +14,7 @@ use super::format::schema::{self, millis};
 use super::write::retention::Retention;
 use super::*;
 use crate::engine::{
-    GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,
+    GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, Report, RequestStatus,
 };
 use crate::model::{
     Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, MatcherMode,
@@ -29,9 +29,9 @@ fn start(directory: &Path) -> History {
     History::start(
         &Settings {
             directory: directory.to_owned(),
-            time,
-            bytes: 1 << 30,
-            memory: usize::MAX,
+            retention_time: time,
+            retention_bytes: 1 << 30,
+            rebuild_memory_bytes: usize::MAX,
             clock: || NOW,
         },
         Rules::default(),
@@ -56,11 +56,11 @@ fn alert(name: &str, ends_at: Timestamp) -> Arc<Alert> {
     })
 }
 
-fn event(seconds: u64, report: Report) -> Fact {
-    Fact::new(later(seconds), report, &Rules::default())
+fn event(seconds: u64, report: Report) -> HistoryEvent {
+    HistoryEvent::new(later(seconds), report, &Rules::default())
 }
 
-fn fired(name: &str) -> Fact {
+fn fired(name: &str) -> HistoryEvent {
     let alert = alert(name, later(600));
     event(0, Report::Changed { hash: hash_labels(&alert.labels), alert, change: Change::Firing })
 }
@@ -74,7 +74,7 @@ fn group() -> GroupOrigin {
     }
 }
 
-fn notified(delivery: u64, seconds: u64, name: &str, answer: NotifyAnswer) -> Fact {
+fn notified(delivery: u64, seconds: u64, name: &str, answer: RequestStatus) -> HistoryEvent {
     let receipt = Receipt::new("200 OK".to_owned(), Duration::from_millis(7));
     let request = NotifyRequest {
         delivery: DeliveryId(delivery),
@@ -88,7 +88,7 @@ fn notified(delivery: u64, seconds: u64, name: &str, answer: NotifyAnswer) -> Fa
         muted: Vec::new(),
     };
     let report = Report::Notify { request: Box::new(request), answer };
-    Fact { receipt: Some(Box::new(receipt)), ..event(seconds, report) }
+    HistoryEvent { receipt: Some(Box::new(receipt)), ..event(seconds, report) }
 }
 
 /// Waits until a search finds `count` entries. Returns their outcomes and reasons, newest first.
@@ -142,8 +142,8 @@ fn records_notifications_and_suppressions() {
                 outcomes: vec![(alert("Disk", later(600)), Change::Firing, Outcome::Delivered)],
             },
         ),
-        notified(1, 30, "Disk", NotifyAnswer::Awaited),
-        notified(1, 31, "Disk", NotifyAnswer::Accepted),
+        notified(1, 30, "Disk", RequestStatus::InFlight),
+        notified(1, 31, "Disk", RequestStatus::Accepted),
         event(
             32,
             Report::Muted { group: group(), reason: Suppression::Silence, alerts: vec![muted] },
@@ -205,12 +205,12 @@ fn records_notifications_and_suppressions() {
 fn an_in_flight_request_is_pending_and_fails_at_restart() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    history.record([notified(1, 30, "Disk", NotifyAnswer::Awaited)]);
+    history.record([notified(1, 30, "Disk", RequestStatus::InFlight)]);
     assert_eq!(outcomes(&history, &Search::default(), 1), [entry("pending", "on its way")]);
     let failed =
-        NotifyAnswer::Failed { error: "503".to_owned(), is_retried: true, unconfirmed: false };
+        RequestStatus::Failed { error: "503".to_owned(), is_retried: true, unconfirmed: false };
     history.record([notified(1, 31, "Disk", failed)]);
-    history.record([notified(2, 31, "Other", NotifyAnswer::Awaited)]);
+    history.record([notified(2, 31, "Other", RequestStatus::InFlight)]);
     assert_eq!(outcomes(&history, &Search::default(), 2)[1], entry("failed", "503"));
     assert_eq!(
         history.search(&Search::default()).unwrap().counts,
@@ -233,7 +233,7 @@ fn label_searches_do_not_read_annotations() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record((0..1000).map(|number| fired(&format!("Alert{number}"))));
-    history.record([fired("Disk"), notified(1, 30, "Disk", NotifyAnswer::Accepted)]);
+    history.record([fired("Disk"), notified(1, 30, "Disk", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     history.stop();
     let connection = Connection::open(directory.path().join(FILE_NAME)).unwrap();
@@ -255,7 +255,8 @@ fn label_searches_do_not_read_annotations() {
 fn marks_fallback_notifications() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    history.record(["Fallback", "Usual"].map(|name| notified(1, 30, name, NotifyAnswer::Accepted)));
+    history
+        .record(["Fallback", "Usual"].map(|name| notified(1, 30, name, RequestStatus::Accepted)));
     outcomes(&history, &Search::default(), 2);
     let found = history.search(&Search::default()).unwrap().entries;
     assert_eq!(found.iter().map(|entry| entry.fallback).collect::<Vec<_>>(), [false, true]);
@@ -268,12 +269,12 @@ fn marks_fallback_notifications() {
 fn a_locked_file_neither_blocks_nor_loses_events() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    history.record([notified(1, 30, "First", NotifyAnswer::Accepted)]);
+    history.record([notified(1, 30, "First", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     let other = Connection::open(directory.path().join(FILE_NAME)).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     for number in 2..100 {
-        history.record([notified(number, 30, "Next", NotifyAnswer::Accepted)]);
+        history.record([notified(number, 30, "Next", RequestStatus::Accepted)]);
     }
     let deadline = Instant::now() + Duration::from_secs(60);
     while history.health().error.is_none() {
@@ -295,7 +296,7 @@ fn a_locked_file_neither_blocks_nor_loses_events() {
 /// first.
 fn run_once(directory: &Path, seconds: u64, name: &str) -> Vec<String> {
     let history = start(directory);
-    history.record([notified(seconds, seconds, name, NotifyAnswer::Accepted)]);
+    history.record([notified(seconds, seconds, name, RequestStatus::Accepted)]);
     history.stop_within(Duration::from_mins(1));
     history
         .search(&Search::default())
@@ -369,7 +370,7 @@ fn the_file_alone_is_a_backup_after_a_clean_stop() {
     let directory = tempfile::tempdir().unwrap();
     let backup = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    history.record([notified(1, 30, "Saved", NotifyAnswer::Accepted)]);
+    history.record([notified(1, 30, "Saved", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     // With another connection open, SQLite does not checkpoint on close.
     let _reader = history.open().unwrap();
@@ -382,11 +383,11 @@ fn the_file_alone_is_a_backup_after_a_clean_stop() {
 fn recreates_a_deleted_file() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    history.record([notified(1, 30, "Before", NotifyAnswer::Accepted)]);
+    history.record([notified(1, 30, "Before", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     std::fs::remove_file(directory.path().join(FILE_NAME)).unwrap();
     assert!(history.search(&Search::default()).unwrap().entries.is_empty());
-    history.record([notified(2, 30, "After", NotifyAnswer::Accepted)]);
+    history.record([notified(2, 30, "After", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     assert_eq!(history.search(&Search::default()).unwrap().entries[0].alertname, "After");
 }
@@ -395,19 +396,19 @@ fn recreates_a_deleted_file() {
 fn recovered_events_complete_rows_after_a_crash() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    history.record([notified(1, 30, "Disk", NotifyAnswer::Awaited)]);
+    history.record([notified(1, 30, "Disk", RequestStatus::InFlight)]);
     outcomes(&history, &Search::default(), 1);
     history.stop();
     assert_eq!(recorded_until(directory.path()), Some(later(30)));
 
     let history = start(directory.path());
     let reports = [
-        notified(1, 31, "Disk", NotifyAnswer::Accepted),
+        notified(1, 31, "Disk", RequestStatus::Accepted),
         fired("Late"),
-        notified(2, 32, "Late", NotifyAnswer::Awaited),
+        notified(2, 32, "Late", RequestStatus::InFlight),
         event(40, Report::Started),
     ];
-    history.record(reports.map(|event| Fact { receipt: None, ..event }));
+    history.record(reports.map(|event| HistoryEvent { receipt: None, ..event }));
     let found = outcomes(&history, &Search::default(), 2);
     let lost = "sent; tocsin was stopped before the answer came";
     assert_eq!(
@@ -421,10 +422,10 @@ fn recovered_events_complete_rows_after_a_crash() {
 fn retention_removes_old_rows_and_frees_disk_space() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    history.record(
-        (0..5000)
-            .map(|number| notified(number, 30, &format!("Alert{number}"), NotifyAnswer::Accepted)),
-    );
+    history
+        .record((0..5000).map(|number| {
+            notified(number, 30, &format!("Alert{number}"), RequestStatus::Accepted)
+        }));
     outcomes(&history, &Search::default(), 100);
     history.stop();
     let connection = Connection::open(directory.path().join(FILE_NAME)).unwrap();
@@ -448,7 +449,7 @@ fn retention_removes_old_rows_and_frees_disk_space() {
     assert_eq!(count("notifications"), 1, "the last row is always kept");
     let cutoff = schema::timestamp(later) - hour;
     assert_eq!(gaps::read(&connection).unwrap(), [Gap::Removed(cutoff)]);
-    let recorded = Recording::open(None, directory.path()).unwrap().last(hour, hour).unwrap();
+    let recorded = HistoryReader::open(None, directory.path()).unwrap().last(hour, hour).unwrap();
     assert_eq!(recorded.since, cutoff, "a replay starts after the expired period");
     assert!(pages() < before / 8, "{} of {before}", pages());
 }
@@ -458,7 +459,7 @@ fn long_labels_are_limited_on_disk_and_in_memory() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     let long: String = (0..30_000).map(|_| fastrand::alphanumeric()).collect();
-    history.record((0..100).map(|number| notified(number, 30, &long, NotifyAnswer::Accepted)));
+    history.record((0..100).map(|number| notified(number, 30, &long, RequestStatus::Accepted)));
     history.stop();
     let connection = Connection::open(directory.path().join(FILE_NAME)).unwrap();
     let pages: i64 = connection.pragma_query_value(None, "page_count", |row| row.get(0)).unwrap();
@@ -513,16 +514,16 @@ fn documented_queries() -> Vec<String> {
 fn the_documented_queries_run() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    history.record([fired("Disk"), notified(1, 30, "Disk", NotifyAnswer::Accepted)]);
+    history.record([fired("Disk"), notified(1, 30, "Disk", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     let copy = directory.path().join("copy.db");
-    let mut copied = Copied::create(&copy).unwrap();
+    let mut copied = ExportWriter::create(&copy).unwrap();
     let mut rows = history.rows();
-    while let Some(piece) = rows.next_piece().unwrap() {
-        piece.chunks(1000).for_each(|bytes| copied.take(bytes).unwrap());
+    while let Some(piece) = rows.next_chunk().unwrap() {
+        piece.chunks(1000).for_each(|bytes| copied.write_chunk(bytes).unwrap());
     }
     copied.finish().unwrap();
-    assert!(Copied::create(&copy).is_err(), "nothing is overwritten");
+    assert!(ExportWriter::create(&copy).is_err(), "nothing is overwritten");
     let files = std::fs::read_dir(directory.path()).unwrap().map(|file| file.unwrap().file_name());
     assert!(!files.into_iter().any(|name| name.to_string_lossy().contains("part")));
     let connection = Connection::open(copy).unwrap();
@@ -560,7 +561,11 @@ fn simultaneous_failures_keep_separate_reasons() {
             delivery,
             31,
             "Disk",
-            NotifyAnswer::Failed { error: error.to_owned(), is_retried: false, unconfirmed: false },
+            RequestStatus::Failed {
+                error: error.to_owned(),
+                is_retried: false,
+                unconfirmed: false,
+            },
         )
     };
     history.record([fired("Disk"), failed(1, "401"), failed(2, "503")]);
@@ -615,8 +620,8 @@ fn a_notification_is_pending_only_once_it_is_sent() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     // The group is flushed at 30s, but the request is queued until 45s.
-    let away = event(20, Report::Away(later(10)));
-    history.record([fired("Disk"), away, notified(1, 45, "Disk", NotifyAnswer::Accepted)]);
+    let away = event(20, Report::Downtime(later(10)));
+    history.record([fired("Disk"), away, notified(1, 45, "Disk", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     let events = |at| history.alert_history(&alert("Disk", NOW).labels, Some(at)).unwrap().events;
     assert!(events(later(40)).is_empty());

@@ -13,11 +13,11 @@ pub struct Settings {
     /// `--storage.path`
     pub directory: PathBuf,
     /// `--history.retention.time`
-    pub time: Duration,
+    pub retention_time: Duration,
     /// `--history.retention.size`
-    pub bytes: u64,
+    pub retention_bytes: u64,
     /// The memory limit for alerts while a lost history is rebuilt from the journal.
-    pub memory: usize,
+    pub rebuild_memory_bytes: usize,
     /// The clock that retention uses.
     pub clock: fn() -> Timestamp,
 }
@@ -32,7 +32,7 @@ pub struct Firing {
     pub timed_out: bool,
     /// When tocsin received the firing and the resolve, in full precision for `tocsin replay`. Zero
     /// if unknown.
-    pub heard: [Timestamp; 2],
+    pub received_at: [Timestamp; 2],
 }
 
 /// A notification, a decision not to notify, or a forwarding outcome.

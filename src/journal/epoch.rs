@@ -9,7 +9,7 @@ use super::reader::{Reader, Step};
 use super::snapshot::SnapshotReader;
 
 /// An *epoch*: a snapshot and the records up to the next snapshot. The first epoch has no snapshot.
-pub struct Stretch<'a> {
+pub struct Epoch<'a> {
     files: &'a dyn Files,
     /// The position of the snapshot.
     after: u64,
@@ -19,7 +19,7 @@ pub struct Stretch<'a> {
     pub written: SystemTime,
 }
 
-impl<'a> Stretch<'a> {
+impl<'a> Epoch<'a> {
     /// All epochs that have records, oldest first.
     pub fn all(files: &'a dyn Files) -> io::Result<Vec<Self>> {
         let (mut all, newest) = Self::split(files)?;

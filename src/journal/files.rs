@@ -32,7 +32,7 @@ pub trait Locked: Send {
 /// # Errors
 ///
 /// Fails if the thread cannot be started.
-pub fn ask_disk<T: Send + 'static>(
+pub fn with_disk_timeout<T: Send + 'static>(
     limit: Duration,
     operation: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<Option<T>> {

@@ -2,7 +2,7 @@
 //!
 //! One task, the *owner*, appends records. One thread writes the queued records and syncs once per
 //! batch. Only callers of [`Journal::durable`] wait for the disk, for at most
-//! [`Options::commit_limit`].
+//! [`Options::commit_timeout`].
 //!
 //! # Guarantees
 //!
@@ -88,9 +88,9 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
-pub use epoch::Stretch;
+pub use epoch::Epoch;
 pub use error::Error;
-pub use files::{Disk, Files, ask_disk};
+pub use files::{Disk, Files, with_disk_timeout};
 pub use handle::Journal;
 pub use options::Options;
 pub use quarantine::{SetAside, unreadable_files};

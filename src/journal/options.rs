@@ -8,10 +8,10 @@ use crate::backoff::Backoff;
 #[derive(Debug, Clone)]
 pub struct Options {
     /// How long to wait for the disk at startup. After that, the journal starts in memory.
-    pub start_limit: Duration,
+    pub startup_timeout: Duration,
     /// How long a record may wait for its sync before the journal counts as not durable. The
     /// default is just under 2s, so that a push gets a response within 2s.
-    pub commit_limit: Duration,
+    pub commit_timeout: Duration,
     /// How long a record from [`Journal::append_later`](super::Journal::append_later) may wait to
     /// share a commit.
     pub commit_delay: Duration,
@@ -35,15 +35,15 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Self {
-            start_limit: Duration::from_secs(10),
-            commit_limit: Duration::from_millis(1_900),
+            startup_timeout: Duration::from_secs(10),
+            commit_timeout: Duration::from_millis(1_900),
             commit_delay: Duration::from_millis(100),
             buffer_bytes: 64 << 20,
             segment_bytes: 32_000_000,
             snapshot_log_bytes: 64_000_000,
             retention_bytes: 1_000_000_000,
             retention_age: Duration::from_secs(7 * 24 * 3600),
-            probe: Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(5) },
+            probe: Backoff { initial: Duration::from_millis(100), max: Duration::from_secs(5) },
         }
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::files::{Entry, Files, Lock, ask_disk};
+use super::files::{Entry, Files, Lock, with_disk_timeout};
 use super::frame::{FileHeader, FileKind, FrameKind, VERSION};
 use super::quarantine::set_aside;
 use super::reader::{Reader, Step};
@@ -67,7 +67,7 @@ impl Journal {
     pub fn recover(files: impl Files, options: Options) -> Result<Recovery, Error> {
         let files: Arc<dyn Files> = Arc::new(files);
         let Directory { lock, entries, write_error, unread_reason } =
-            open_directory(&files, options.start_limit)?;
+            open_directory(&files, options.startup_timeout)?;
         let mut recovery = Recovery {
             options,
             lock,
@@ -105,7 +105,7 @@ impl Journal {
         recovery.segments.sort_unstable();
         recovery.snapshots.sort_unstable();
         match recovery.find_newer_format() {
-            Some(reason) => recovery.give_up(&reason),
+            Some(reason) => recovery.set_aside_all(&reason),
             None => recovery.choose_snapshot(),
         }
         Ok(recovery)
@@ -125,7 +125,8 @@ struct Directory {
 /// Locks and lists the directory, unless the disk hangs for longer than `limit`.
 fn open_directory(files: &Arc<dyn Files>, limit: Duration) -> Result<Directory, Error> {
     let shared = Arc::clone(files);
-    let opened = ask_disk(limit, move || Directory::open(&*shared)).map_err(Error::Thread)?;
+    let opened =
+        with_disk_timeout(limit, move || Directory::open(&*shared)).map_err(Error::Thread)?;
     opened.unwrap_or_else(|| {
         let reason = Some(format!("{} did not respond within {limit:?}", files.location()));
         Ok(Directory {
@@ -199,7 +200,7 @@ impl Recovery {
     }
 
     /// Sets all files aside, because the owner cannot decode them. The journal starts empty.
-    pub fn give_up(&mut self, reason: &str) {
+    pub fn set_aside_all(&mut self, reason: &str) {
         (self.snapshots, self.segments, self.current) = (Vec::new(), Vec::new(), None);
         (self.next, self.last, self.log_bytes, self.broken_end) = (0, 0, 0, None);
         (self.damaged, self.report) = (BTreeSet::new(), Recovered::default());

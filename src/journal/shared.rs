@@ -68,12 +68,12 @@ impl Shared {
         let is_writable =
             matches!(state.phase, Phase::Writing | Phase::Repairing) && !state.closing;
         if !is_writable {
-            state.stats.not_kept += 1;
+            state.stats.discarded += 1;
             return position;
         }
         let bytes = state.queued_bytes.saturating_add(payload.len());
         if bytes > self.options.buffer_bytes || payload.len() > super::frame::MAX_PAYLOAD_BYTES {
-            state.stats.not_kept += 1;
+            state.stats.discarded += 1;
             let reason =
                 format!("more than {} bytes are waiting to be written", self.options.buffer_bytes);
             self.mark_not_durable(&mut state, reason);
@@ -205,7 +205,7 @@ impl Shared {
     pub(super) fn fail(&self, reason: String, lost: u64) {
         let mut state = self.lock();
         state.in_flight_since = None;
-        state.stats.not_kept += lost;
+        state.stats.discarded += lost;
         self.mark_not_durable(&mut state, reason);
     }
 
@@ -308,10 +308,10 @@ impl Shared {
             };
             let waited = Instant::now().saturating_duration_since(since);
             let Some(rest) =
-                self.options.commit_limit.checked_sub(waited).filter(|rest| !rest.is_zero())
+                self.options.commit_timeout.checked_sub(waited).filter(|rest| !rest.is_zero())
             else {
                 let reason =
-                    format!("a commit did not finish within {:?}", self.options.commit_limit);
+                    format!("a commit did not finish within {:?}", self.options.commit_timeout);
                 self.mark_not_durable(&mut state, reason);
                 continue;
             };
@@ -326,7 +326,7 @@ impl Shared {
             return;
         }
         let dropped = state.discard_queue();
-        state.stats.not_kept += dropped;
+        state.stats.discarded += dropped;
         if !state.closing {
             state.request = None;
         }

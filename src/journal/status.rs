@@ -60,7 +60,7 @@ pub struct Stats {
     pub set_aside: Option<String>,
     pub appended: u64,
     /// Records discarded because the journal was not durable or its buffer was full.
-    pub not_kept: u64,
+    pub discarded: u64,
     pub synced: u64,
     /// Bytes written to segments.
     pub written_bytes: u64,

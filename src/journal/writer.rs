@@ -231,12 +231,12 @@ impl Writer {
     fn probe(&mut self) {
         // Never write to a segment again after any failure.
         self.segment = None;
-        self.shared.pause(self.shared.options.probe.pause(self.probes, fastrand::f64()));
+        self.shared.pause(self.shared.options.probe.delay(self.probes, fastrand::f64()));
         self.probes = self.probes.saturating_add(1);
         let begun = Instant::now();
         let probed = self.acquire_directory().and_then(|()| self.write_probe());
         let elapsed = begun.elapsed();
-        let limit = self.shared.options.commit_limit;
+        let limit = self.shared.options.commit_timeout;
         match probed {
             Ok(()) if elapsed < limit => self.shared.probed(),
             Ok(()) => self.shared.fail(format!("the disk took {elapsed:?} to sync"), 0),

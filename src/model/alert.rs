@@ -16,7 +16,7 @@ pub fn summary(annotations: &LabelSet) -> &str {
 
 /// Prefetches the labels and annotations of `alerts` into the CPU cache. The cache misses overlap
 /// here, whereas processing the alerts one by one would wait for each.
-pub fn read_ahead<'a>(alerts: impl Iterator<Item = &'a Alert>) {
+pub fn prefetch<'a>(alerts: impl Iterator<Item = &'a Alert>) {
     const CACHE_LINE: usize = 64;
     let texts: Vec<_> =
         alerts.map(|alert| [&alert.labels, &alert.annotations].map(LabelSet::as_packed)).collect();
@@ -82,7 +82,7 @@ impl Alert {
     /// resolved alert stays resolved. A firing alert keeps its end, because the rule engine's clock
     /// may have been right all along.
     #[must_use]
-    pub(crate) fn set_back(&self, now: Timestamp, by: Duration) -> Arc<Self> {
+    pub(crate) fn after_clock_step_back(&self, now: Timestamp, by: Duration) -> Arc<Self> {
         let ends_at = if self.is_resolved_at(now + by) { self.ends_at - by } else { self.ends_at };
         Arc::new(Self {
             starts_at: self.starts_at.min(ends_at),

@@ -17,7 +17,7 @@ pub struct AlertId(pub u64);
 impl AlertId {
     /// Binary search in a list sorted by ID. IDs differ by at least one, which narrows the range to
     /// a few slots for new or consecutive alerts. That saves 4% of intake time.
-    pub fn place_in<T>(self, list: &[T], id: impl Fn(&T) -> Self) -> Result<usize, usize> {
+    pub fn search_in<T>(self, list: &[T], id: impl Fn(&T) -> Self) -> Result<usize, usize> {
         let (Some(first), Some(last)) = (list.first(), list.last()) else { return Err(0) };
         let end = list.len() as u64 - 1;
         let from = end.saturating_sub(id(last).0.saturating_sub(self.0)) as usize;
@@ -227,13 +227,13 @@ pub struct ForwardOutcome {
 
 /// The alerts that are pending for a destination, in send order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Owed {
+pub struct PendingAlerts {
     /// At most the requested number of alerts.
     pub ids: Vec<AlertId>,
     /// Whether more alerts are pending, to be requested once these are sent.
     pub more: bool,
     /// Set while resolves are held back: the delay before the next request.
-    pub ask_again: Option<std::time::Duration>,
+    pub retry_after: Option<std::time::Duration>,
 }
 
 /// An alert that an Alertmanager rejected permanently.
@@ -265,7 +265,7 @@ pub struct Balance {
 impl Balance {
     /// Returns true if accepted = outcomes + pending.
     #[must_use]
-    pub fn holds(&self) -> bool {
+    pub fn is_balanced(&self) -> bool {
         self.accepted == self.pending + self.outcomes.iter().sum::<u64>()
     }
 

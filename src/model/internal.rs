@@ -1,9 +1,9 @@
 //! What the other modules use. Not part of the library's API, unless `client` re-exports it.
 
-pub use super::alert::{read_ahead, summary};
+pub use super::alert::{prefetch, summary};
 pub use super::change::{
-    Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome, Owed,
-    RejectedAlert, Sequence, Suppression,
+    Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome,
+    PendingAlerts, RejectedAlert, Sequence, Suppression,
 };
 pub use super::duration::{
     DurationError, format_duration, format_go_duration, parse_flag_duration, parse_go_duration,
@@ -15,7 +15,7 @@ pub use super::group_by::GroupBy;
 pub use super::hashed::{HashedMap, hash_labels};
 pub use super::json::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime,
-    ClusterStatus, GettableAlert, GettableSilence, LONGEST_ESCAPE, PeerStatus, PostableAlert,
+    ClusterStatus, GettableAlert, GettableSilence, MAX_ESCAPE_BYTES, PeerStatus, PostableAlert,
     PostableMatcher, PostableSilence, ReceiverReference, RequestError, Rfc3339Error, SilenceStatus,
     VersionInfo, decode_alerts, decode_silence, escaped_len, push_alert, push_alert_end,
     push_alerts, push_json, push_labels, push_text, write_json,
@@ -33,7 +33,7 @@ pub use super::matcher_sets::{MatcherSets, SilenceMatcher};
 pub use super::notification::{
     DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
 };
-pub use super::printable::{printable, printable_line, short};
+pub use super::printable::{printable, printable_line, truncate_for_display};
 pub use super::quote::{Unit, quote, quote_with, unquote, unquote_bytes, unquote_unit};
 pub use super::regex::{Allowance, Regex, RegexError, Replacement};
 pub use super::relabel::{

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use serde::{Serialize, Serializer};
 use smol_str::SmolStr;
 
-use super::short;
+use super::truncate_for_display;
 
 /// An immutable set of labels with unique names, sorted bytewise. Cheap to clone.
 ///
@@ -122,7 +122,9 @@ impl LabelSet {
         if self.0.len() <= budget {
             return self.clone();
         }
-        let labels = self.iter().map(|(name, value)| (short(name), short(value)));
+        let labels = self
+            .iter()
+            .map(|(name, value)| (truncate_for_display(name), truncate_for_display(value)));
         labels
             .take_while(|(name, value)| {
                 budget = budget.saturating_sub(2 + name.len() + value.len());

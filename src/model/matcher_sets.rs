@@ -8,7 +8,10 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::matcher::write_matcher;
-use super::{Allowance, MatchType, Matcher, Regex, RegexError, is_legacy_label_name, quote, short};
+use super::{
+    Allowance, MatchType, Matcher, Regex, RegexError, is_legacy_label_name, quote,
+    truncate_for_display,
+};
 
 /// The limit per silence.
 const MAX_MATCHERS: usize = 1000;
@@ -81,7 +84,7 @@ impl MatcherSets {
                 if let Err(error) = Regex::check(&matcher.value, &mut allowance) {
                     let what = format!(
                         "invalid regular expression {}: {error}",
-                        quote(&*short(&matcher.value))
+                        quote(&*truncate_for_display(&matcher.value))
                     );
                     return Err(format!("invalid label matcher {number} in set {index}: {what}"));
                 }
@@ -95,7 +98,7 @@ impl MatcherSets {
         self.compiled.get_or_init(|| {
             let mut allowance = Allowance::default();
             let mut compile = |matcher: &SilenceMatcher| {
-                Matcher::from_outside(matcher.kind, &matcher.name, &matcher.value, &mut allowance)
+                Matcher::new_untrusted(matcher.kind, &matcher.name, &matcher.value, &mut allowance)
             };
             let sets: Vec<Result<Vec<_>, _>> =
                 self.sets.iter().map(|set| set.iter().map(&mut compile).collect()).collect();

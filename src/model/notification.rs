@@ -90,7 +90,7 @@ impl Notification {
 
     /// The `endsAt` to put in the message: Go's zero time while the alert fires.
     #[must_use]
-    pub fn shown_end(&self, alert: &Alert) -> Timestamp {
+    pub fn message_ends_at(&self, alert: &Alert) -> Timestamp {
         if self.is_resolved(alert) { alert.ends_at } else { Timestamp::ZERO }
     }
 }
@@ -144,7 +144,7 @@ impl FailureReason {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receipt {
     /// The start of the response with secrets redacted. Empty if there was none.
-    pub answer: String,
+    pub response: String,
     /// How long the attempt took.
     pub duration: Duration,
 }
@@ -155,7 +155,7 @@ impl Receipt {
     #[must_use]
     pub fn new(mut answer: String, duration: Duration) -> Self {
         answer.truncate(answer.floor_char_boundary(Self::MAX_RESPONSE_BYTES));
-        Self { answer, duration }
+        Self { response: answer, duration }
     }
 }
 

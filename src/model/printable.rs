@@ -24,7 +24,7 @@ pub fn printable(text: &str) -> Cow<'_, str> {
 
 /// Truncates a string to 300 bytes, for list rows and history entries.
 #[must_use]
-pub fn short(text: &str) -> Cow<'_, str> {
+pub fn truncate_for_display(text: &str) -> Cow<'_, str> {
     const MAX_BYTES: usize = 300;
     if text.len() <= MAX_BYTES {
         text.into()

@@ -123,7 +123,7 @@ impl Silence {
     /// The state that API v2 shows: at `ends_at` itself the silence is already expired
     /// (Alertmanager's `CurrentState`).
     #[must_use]
-    pub fn shown_state_at(&self, now: Timestamp) -> SilenceState {
+    pub fn api_state_at(&self, now: Timestamp) -> SilenceState {
         if now < self.starts_at {
             SilenceState::Pending
         } else if now < self.ends_at {

@@ -1,13 +1,15 @@
 //! Items for the other modules. They are not public API unless `client` re-exports them.
 
 pub(crate) use super::client::authority;
-pub use super::client::{ClientOptions, HttpClient, Request, Response, SendError, Streamed};
+pub use super::client::{
+    ClientOptions, HttpClient, Request, Response, SendError, StreamedResponse,
+};
 pub(crate) use super::clock::now;
 pub use super::error::NetError;
 pub use super::host::host_name;
 pub use super::listen::{
-    Activity, Connection, ConnectionLimit, Exchange, ListenAddress, Listener, Peer, SocketOptions,
-    activated,
+    ActiveRequest, Activity, Connection, ConnectionLimit, ListenAddress, Listener, Peer,
+    SocketOptions, systemd_listeners,
 };
 pub use super::peer_tls::PeerTls;
 pub use super::redact::Redactor;

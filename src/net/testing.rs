@@ -19,11 +19,11 @@ use crate::net::web::TlsServer;
 
 mod authority;
 
-pub(crate) use authority::{Authority, Pair, self_signed};
+pub(crate) use authority::{Authority, CertifiedKey, self_signed};
 
 /// A request that the server received.
 #[derive(Debug, Clone)]
-pub(crate) struct Seen {
+pub(crate) struct RecordedRequest {
     pub(crate) method: Method,
     pub(crate) uri: Uri,
     pub(crate) headers: HeaderMap,
@@ -31,21 +31,21 @@ pub(crate) struct Seen {
     pub(crate) version: ::http::Version,
 }
 
-impl Seen {
+impl RecordedRequest {
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name).map(|value| value.to_str().unwrap())
     }
 }
 
 /// The status, headers and body of a response.
-pub(crate) type Answer = (u16, Vec<(&'static str, String)>, String);
+pub(crate) type MockResponse = (u16, Vec<(&'static str, String)>, String);
 
-type Handler = dyn Fn(&Seen) -> Answer + Send + Sync;
+type Handler = dyn Fn(&RecordedRequest) -> MockResponse + Send + Sync;
 
 /// An HTTP server on loopback that stops when dropped.
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
-    seen: Arc<Mutex<Vec<Seen>>>,
+    seen: Arc<Mutex<Vec<RecordedRequest>>>,
     task: AbortHandle,
 }
 
@@ -56,20 +56,22 @@ impl Drop for Server {
 }
 
 impl Server {
-    pub(crate) async fn start(handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Self {
+    pub(crate) async fn start(
+        handler: impl Fn(&RecordedRequest) -> MockResponse + Send + Sync + 'static,
+    ) -> Self {
         Self::on(listener("127.0.0.1:0").await, None, handler)
     }
 
     pub(crate) async fn start_tls(
         tls: TlsServer,
-        handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+        handler: impl Fn(&RecordedRequest) -> MockResponse + Send + Sync + 'static,
     ) -> Self {
         Self::on(listener("127.0.0.1:0").await, Some(tls), handler)
     }
 
     pub(crate) async fn start_unix(
         path: &Path,
-        handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+        handler: impl Fn(&RecordedRequest) -> MockResponse + Send + Sync + 'static,
     ) -> Self {
         Self::on(listener(&format!("unix:{}", path.display())).await, None, handler)
     }
@@ -77,7 +79,7 @@ impl Server {
     fn on(
         mut listener: Listener,
         tls: Option<TlsServer>,
-        handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+        handler: impl Fn(&RecordedRequest) -> MockResponse + Send + Sync + 'static,
     ) -> Self {
         let address =
             listener.local_addr().unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], 0)));
@@ -112,19 +114,19 @@ impl Server {
         url::Url::parse(&format!("http://{}{path}", self.address)).unwrap()
     }
 
-    pub(crate) fn seen(&self) -> Vec<Seen> {
+    pub(crate) fn requests(&self) -> Vec<RecordedRequest> {
         self.seen.lock().unwrap().clone()
     }
 }
 
 async fn serve(
     request: hyper::Request<hyper::body::Incoming>,
-    log: Arc<Mutex<Vec<Seen>>>,
+    log: Arc<Mutex<Vec<RecordedRequest>>>,
     handler: Arc<Handler>,
 ) -> Result<Response<Full<Bytes>>, hyper::Error> {
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
-    let seen = Seen {
+    let seen = RecordedRequest {
         method: head.method,
         uri: head.uri,
         headers: head.headers,
@@ -140,15 +142,15 @@ async fn serve(
     Ok(response.body(Full::from(body)).unwrap())
 }
 
-pub(crate) fn ok(body: &str) -> Answer {
+pub(crate) fn ok(body: &str) -> MockResponse {
     (200, Vec::new(), body.to_owned())
 }
 
 /// A loopback port that refuses connections. It stays bound, so that no other test can listen on
 /// it.
-pub(crate) struct Nobody(tokio::net::TcpSocket);
+pub(crate) struct ClosedPort(tokio::net::TcpSocket);
 
-impl Nobody {
+impl ClosedPort {
     pub(crate) fn new() -> Self {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
         socket.bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
@@ -166,7 +168,7 @@ pub(crate) async fn listener(address: &str) -> Listener {
 }
 
 /// A default server TLS config with this certificate.
-pub(crate) fn server_tls(pair: &Pair) -> ServerTls {
+pub(crate) fn server_tls(pair: &CertifiedKey) -> ServerTls {
     ServerTls {
         cert: Source::Inline(pair.cert.clone()),
         key: Source::Inline(Secret::new(&pair.key)),

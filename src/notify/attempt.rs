@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::context::Context;
+use super::context::NotifyContext;
 use super::data::{self, key_hash};
 use super::failure::Failure;
 use super::field::{Field, SecretField, TemplateError};
@@ -20,7 +20,7 @@ use crate::template::{Data, Environment};
 const MAX_ERROR_CHARS: usize = 1024;
 
 /// Converts the notification's deadline to an `Instant`.
-pub(super) fn deadline(notification: &Notification, context: &Context) -> Instant {
+pub(super) fn deadline(notification: &Notification, context: &NotifyContext) -> Instant {
     let left = notification.deadline.since((context.clock)());
     // Capped so that a distant deadline cannot overflow `Instant`.
     Instant::now() + left.min(Duration::from_hours(24 * 365))
@@ -42,7 +42,7 @@ impl Attempt {
         notification: Notification,
         max_alerts: usize,
         deadline: Instant,
-        context: &Context,
+        context: &NotifyContext,
     ) -> Self {
         let environment = context.environment();
         let data = data::data(&notification, max_alerts, context, &environment);

@@ -8,7 +8,7 @@ use crate::template::{Environment, TemplateSet, Time, Zone};
 
 /// Settings shared by all integrations of one config.
 #[derive(Clone)]
-pub struct Context {
+pub struct NotifyContext {
     /// The default templates, overridden by the config's template files.
     pub templates: TemplateSet,
     /// `--web.external-url`, without a trailing slash.
@@ -18,17 +18,17 @@ pub struct Context {
     /// The wall clock, for templates, email dates and deadlines.
     pub clock: fn() -> Timestamp,
     /// `--notify.allow-exec`. If false, `exec` notifications fail.
-    pub may_execute: bool,
+    pub allow_exec: bool,
 }
 
-impl Context {
+impl NotifyContext {
     /// The template environment at the current time.
     pub(super) fn environment(&self) -> Environment {
         Environment::new(template_time((self.clock)()), self.zone.clone())
     }
 }
 
-impl fmt::Debug for Context {
+impl fmt::Debug for NotifyContext {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Context").field("external_url", &self.external_url).finish_non_exhaustive()
     }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use aws_lc_rs::digest;
 use smol_str::SmolStr;
 
-use super::context::{Context, template_time};
-use crate::model::{Alert, LONGEST_ESCAPE, LabelSet, Notification, Timestamp, escaped_len};
+use super::context::{NotifyContext, template_time};
+use crate::model::{Alert, LabelSet, MAX_ESCAPE_BYTES, Notification, Timestamp, escaped_len};
 use crate::template::{self, Data, Environment, Kv, Text};
 
 /// The notification reason that route label templates see. It is fixed so that the labels do not
@@ -24,7 +24,7 @@ const ALERT_OVERHEAD_BYTES: usize = 250;
 pub(super) fn data(
     notification: &Notification,
     max_alerts: usize,
-    context: &Context,
+    context: &NotifyContext,
     environment: &Environment,
 ) -> Arc<Data> {
     let receiver = &notification.integration.receiver;
@@ -55,7 +55,7 @@ fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
     let alerts = notification.alerts.iter().map(Arc::as_ref);
     if alerts
         .clone()
-        .map(|alert| ALERT_OVERHEAD_BYTES + alert.text_bytes() * LONGEST_ESCAPE)
+        .map(|alert| ALERT_OVERHEAD_BYTES + alert.text_bytes() * MAX_ESCAPE_BYTES)
         .sum::<usize>()
         <= MAX_JSON_BYTES
     {
@@ -109,7 +109,7 @@ pub struct GroupRoute<'a> {
 fn route_labels(
     route: &GroupRoute<'_>,
     alerts: impl Iterator<Item = template::Alert>,
-    context: &Context,
+    context: &NotifyContext,
     environment: &Environment,
 ) -> Kv {
     if route.labels.is_empty() {
@@ -151,7 +151,7 @@ fn route_labels(
 pub fn rendered_route_labels<'a>(
     route: &GroupRoute<'_>,
     alerts: impl Iterator<Item = &'a Alert>,
-    context: &Context,
+    context: &NotifyContext,
 ) -> BTreeMap<String, String> {
     if route.labels.is_empty() {
         return BTreeMap::new();
@@ -166,7 +166,7 @@ pub fn rendered_route_labels<'a>(
 }
 
 fn notified_alert(notification: &Notification, alert: &Alert) -> template::Alert {
-    template_alert(alert, notification.is_resolved(alert), notification.shown_end(alert))
+    template_alert(alert, notification.is_resolved(alert), notification.message_ends_at(alert))
 }
 
 fn template_alert(alert: &Alert, resolved: bool, ends_at: Timestamp) -> template::Alert {

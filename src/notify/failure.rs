@@ -19,7 +19,7 @@ pub struct Failure {
     /// it before it is shown.
     pub error: String,
     /// How long the service asks to wait (`Retry-After`).
-    pub after: Option<Duration>,
+    pub retry_after: Option<Duration>,
 }
 
 impl Failure {
@@ -30,7 +30,7 @@ impl Failure {
             reason: FailureReason::Other,
             unconfirmed: false,
             error: error.into(),
-            after: None,
+            retry_after: None,
         }
     }
 
@@ -56,7 +56,7 @@ impl Failure {
 
 impl From<Failure> for DeliveryOutcome {
     fn from(failure: Failure) -> Self {
-        let Failure { retry, reason, unconfirmed, error, after } = failure;
+        let Failure { retry, reason, unconfirmed, error, retry_after: after } = failure;
         if retry {
             Self::Retry { error, reason, unconfirmed, after }
         } else {
@@ -104,7 +104,7 @@ impl StatusPolicy {
             reason: failure_reason(response.status),
             unconfirmed,
             error,
-            after: None,
+            retry_after: None,
         })
     }
 }

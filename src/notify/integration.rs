@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::attempt::{self, Attempt};
-use super::context::Context;
+use super::context::NotifyContext;
 use super::data::data;
 use super::failure::Failure;
 use super::field::{Field, TemplateError};
@@ -27,7 +27,7 @@ use crate::net::NetError;
 pub struct Integration {
     id: IntegrationId,
     config: IntegrationConfig,
-    context: Arc<Context>,
+    context: Arc<NotifyContext>,
     notifier: Box<dyn Notifier>,
     broken: Option<Arc<str>>,
     fields: Vec<Field>,
@@ -40,7 +40,7 @@ impl Integration {
     pub fn new(
         receiver: &str,
         config: &IntegrationConfig,
-        context: &Arc<Context>,
+        context: &Arc<NotifyContext>,
     ) -> Result<Self, BuildError> {
         let mut build = Build { config, context, fields: Vec::new() };
         let notifier = KINDS.iter().find_map(|kind| (kind.build)(&config.settings, &mut build));
@@ -65,7 +65,7 @@ impl Integration {
     pub(super) fn with_notifier(
         receiver: &str,
         config: &IntegrationConfig,
-        context: &Arc<Context>,
+        context: &Arc<NotifyContext>,
         make: impl FnOnce(&Settings, &mut Build<'_>) -> Box<dyn Notifier>,
     ) -> Self {
         let mut build = Build { config, context, fields: Vec::new() };
@@ -116,7 +116,7 @@ impl Integration {
 
     /// If the integration can never deliver, returns the reason.
     #[must_use]
-    pub fn broken(&self) -> Option<&str> {
+    pub fn broken_reason(&self) -> Option<&str> {
         self.broken.as_deref()
     }
 
@@ -184,7 +184,7 @@ impl Integration {
         let started = Instant::now();
         match self.attempt(notification, metrics).await {
             Ok(delivered) => {
-                let receipt = Receipt::new(delivered.answer(), started.elapsed());
+                let receipt = Receipt::new(delivered.response_text(), started.elapsed());
                 (DeliveryOutcome::Delivered(delivered.receiver_data.map(Arc::new)), receipt)
             }
             Err(failure) => (failure.into(), Receipt::new(String::new(), started.elapsed())),
@@ -228,7 +228,7 @@ impl Notifier for BrokenNotifier {
 /// Builds a receiver's integrations in config order.
 pub fn build_receiver_integrations(
     receiver: &ReceiverConfig,
-    context: &Arc<Context>,
+    context: &Arc<NotifyContext>,
 ) -> Result<Vec<Arc<Integration>>, BuildError> {
     let configs = receiver.integrations.iter();
     configs.map(|config| Integration::new(&receiver.name, config, context).map(Arc::new)).collect()

@@ -35,12 +35,12 @@ mod testing;
 mod truncate;
 mod webhook_message;
 
-pub use context::Context;
+pub use context::NotifyContext;
 pub use data::{GroupRoute, key_hash, rendered_route_labels};
 pub use failure::Failure;
 pub use integration::{Integration, build_receiver_integrations};
 pub use integrations::KINDS;
 pub use metrics::{Metrics, SeriesLabels};
 pub use notifier::Delivered;
-pub use runner::{Ended, Runner};
+pub use runner::{AttemptResult, Runner};
 pub use sample::Sample;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use url::Url;
 
 use super::attempt::Attempt;
-use super::context::Context;
+use super::context::NotifyContext;
 use super::failure::{Failure, StatusPolicy};
 use super::field::{Field, SecretField};
 use super::service::{Service, USER_AGENT};
@@ -52,7 +52,7 @@ impl Delivered {
 
     /// The response as history and logs show it.
     #[must_use]
-    pub fn answer(&self) -> String {
+    pub fn response_text(&self) -> String {
         match &self.status {
             None => self.body.clone(),
             Some(status) if self.body.is_empty() => status.clone(),
@@ -91,7 +91,7 @@ pub enum BuildError {
 #[derive(Debug)]
 pub struct Build<'a> {
     pub(super) config: &'a IntegrationConfig,
-    pub(super) context: &'a Arc<Context>,
+    pub(super) context: &'a Arc<NotifyContext>,
     /// Every template field built so far, for config checks.
     pub(super) fields: Vec<Field>,
 }

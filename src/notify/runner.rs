@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::integration::Integration;
 use super::metrics::Metrics;
-use crate::in_place::{LARGE, in_place_if_large};
+use crate::blocking::{BLOCKING_THRESHOLD_BYTES, run_blocking_if_large};
 use crate::model::{
     DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt,
 };
@@ -25,7 +25,7 @@ const TEXT_BUDGET_KIB: usize = 64 << 10;
 const TEXT_BUDGET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The result of a finished attempt.
-pub type Ended = (DeliveryId, DeliveryOutcome, Receipt);
+pub type AttemptResult = (DeliveryId, DeliveryOutcome, Receipt);
 
 /// Runs the attempts that the engine requests, each in its own task. The engine requests at most
 /// one at a time per group and integration.
@@ -33,10 +33,10 @@ pub type Ended = (DeliveryId, DeliveryOutcome, Receipt);
 pub struct Runner {
     integrations: BTreeMap<IntegrationId, Arc<Integration>>,
     metrics: Arc<Metrics>,
-    running: JoinSet<Ended>,
+    running: JoinSet<AttemptResult>,
     handles: HashMap<DeliveryId, (AbortHandle, Arc<Integration>)>,
     /// Attempts that failed before they could start.
-    unstarted: Vec<Ended>,
+    unstarted: Vec<AttemptResult>,
     /// The unused part of [`TEXT_BUDGET_KIB`].
     text_budget: Arc<Semaphore>,
 }
@@ -107,7 +107,7 @@ impl Runner {
             recorded.await;
             let _permit = reserve_text(text_budget, bytes).await;
             let notify =
-                || Box::pin(in_place_if_large(bytes, sender.notify(notification, &metrics)));
+                || Box::pin(run_blocking_if_large(bytes, sender.notify(notification, &metrics)));
             let (outcome, receipt) = sender.start_limiter.run(notify).await;
             (delivery, outcome, receipt)
         };
@@ -134,7 +134,7 @@ impl Runner {
     }
 
     /// Waits for the next result. Returns `None` if no attempt is outstanding. Cancel-safe.
-    pub async fn next(&mut self) -> Option<Ended> {
+    pub async fn next(&mut self) -> Option<AttemptResult> {
         if let Some(unstarted) = self.unstarted.pop() {
             return Some(unstarted);
         }
@@ -143,12 +143,12 @@ impl Runner {
     }
 
     /// Returns a result if one is ready.
-    pub fn try_next(&mut self) -> Option<Ended> {
+    pub fn try_next(&mut self) -> Option<AttemptResult> {
         let ended = self.running.try_join_next()?;
         self.ended(ended)
     }
 
-    fn ended(&mut self, ended: Result<Ended, JoinError>) -> Option<Ended> {
+    fn ended(&mut self, ended: Result<AttemptResult, JoinError>) -> Option<AttemptResult> {
         match ended {
             Ok((delivery, mut outcome, receipt)) => {
                 // The old endpoint's response does not show that the new one was notified.
@@ -184,7 +184,7 @@ impl Runner {
 /// Reserves `bytes` of the text budget. Returns `None` for a small notification or on timeout; the
 /// attempt proceeds either way.
 async fn reserve_text(text_budget: Arc<Semaphore>, bytes: usize) -> Option<OwnedSemaphorePermit> {
-    if bytes < LARGE {
+    if bytes < BLOCKING_THRESHOLD_BYTES {
         return None;
     }
     let share = (bytes >> 10).min(TEXT_BUDGET_KIB) as u32;

@@ -58,7 +58,10 @@ impl Service {
         response: &Response,
     ) -> Result<(), Failure> {
         let checked = self.policy.check(response);
-        checked.map_err(|failure| Failure { after: response.retry_after(attempt.now()), ..failure })
+        checked.map_err(|failure| Failure {
+            retry_after: response.retry_after(attempt.now()),
+            ..failure
+        })
     }
 
     /// Sends a request within the attempt's deadline and the configured `timeout`. Returns a
@@ -74,7 +77,7 @@ impl Service {
         request.timeout = if uses_own_timeout { timeout } else { left };
         request.headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
         // Some services echo the message several times, with extra escaping.
-        request.max_answer += 4 * request.body.len();
+        request.max_response_bytes += 4 * request.body.len();
         // Errors show only the host, because the rest of the URL may be secret.
         let method = title_case(&request.method);
         let host = authority(&request.url);

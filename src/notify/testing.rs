@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use super::context::Context;
+use super::context::NotifyContext;
 use super::failure::Failure;
 use super::integration::Integration;
 use super::metrics::{Metrics, SeriesLabels};
@@ -19,7 +19,7 @@ use crate::model::{
     Alert, DeliveryId, FailureReason, IntegrationId, LabelSet, MatcherMode, Notification,
     NotificationReason, Timestamp,
 };
-use crate::net::testing::{Answer, Nobody, Seen, Server, ok};
+use crate::net::testing::{ClosedPort, MockResponse, RecordedRequest, Server, ok};
 use crate::template::{TemplateSet, Zone};
 
 /// 2026-11-21T14:00:10Z: the clock of all tests.
@@ -91,13 +91,13 @@ pub(crate) fn with_long_text(characters: usize) -> Notification {
     notification(vec![alert(&FIRING, &[("text", &text)], Duration::ZERO)])
 }
 
-pub(crate) fn context() -> Arc<Context> {
-    Arc::new(Context {
+pub(crate) fn context() -> Arc<NotifyContext> {
+    Arc::new(NotifyContext {
         templates: TemplateSet::with_defaults().unwrap(),
         external_url: "http://am.example".into(),
         zone: Zone::Utc,
         clock: || NOW,
-        may_execute: false,
+        allow_exec: false,
     })
 }
 
@@ -141,7 +141,7 @@ impl MockService {
     }
 
     pub(crate) async fn with_handler(
-        handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+        handler: impl Fn(&RecordedRequest) -> MockResponse + Send + Sync + 'static,
     ) -> Self {
         Self(Server::start(handler).await)
     }
@@ -151,8 +151,8 @@ impl MockService {
         format!("http://{}", self.0.address)
     }
 
-    pub(crate) fn seen(&self) -> Vec<Seen> {
-        self.0.seen()
+    pub(crate) fn seen(&self) -> Vec<RecordedRequest> {
+        self.0.requests()
     }
 
     pub(crate) async fn send(
@@ -167,7 +167,7 @@ impl MockService {
 /// The result of one attempt and the requests that it made.
 pub(crate) struct Sent {
     pub(crate) result: Result<Delivered, Failure>,
-    pub(crate) seen: Vec<Seen>,
+    pub(crate) seen: Vec<RecordedRequest>,
 }
 
 impl Sent {
@@ -205,7 +205,7 @@ pub(crate) async fn send(yaml: &str, notification: Notification) -> Sent {
 pub(crate) async fn send_with_handler(
     yaml: &str,
     notification: Notification,
-    handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+    handler: impl Fn(&RecordedRequest) -> MockResponse + Send + Sync + 'static,
 ) -> Sent {
     let service = MockService::with_handler(handler).await;
     let result = service.send(yaml, notification).await;
@@ -248,7 +248,7 @@ pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
         assert_eq!(failure.reason, reason, "{status}: {failure:?}");
         let expected = format!("unexpected status code {status}");
         assert!(failure.error.contains(&expected), "{failure:?}");
-        assert_eq!(failure.after, Some(Duration::from_secs(7)));
+        assert_eq!(failure.retry_after, Some(Duration::from_secs(7)));
     }
     let failure = send_to_closed_port(yaml).await;
     assert!(failure.retry && failure.reason == Other, "{failure:?}");
@@ -256,7 +256,7 @@ pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
 
 /// Makes one attempt against a closed port.
 async fn send_to_closed_port(yaml: &str) -> Failure {
-    let closed_port = Nobody::new();
+    let closed_port = ClosedPort::new();
     attempt(&integration(&yaml.replace("$URL", &closed_port.url())), firing())
         .await
         .expect_err("the port is closed")
@@ -265,7 +265,7 @@ async fn send_to_closed_port(yaml: &str) -> Failure {
 /// Asserts that no secret appears in `Debug` output or in errors, even if the service echoes the
 /// whole request or the error is truncated.
 pub(crate) async fn assert_redacts(yaml: &str, secrets: &[&str]) {
-    let echo = |seen: &Seen| {
+    let echo = |seen: &RecordedRequest| {
         let body = String::from_utf8_lossy(&seen.body);
         (400, Vec::new(), format!("{} {:?} {body}", seen.uri, seen.headers))
     };
@@ -295,7 +295,7 @@ const MAX_PREFIX_CHARS: usize = 64;
 async fn assert_redacted_before_truncation(yaml: &str, secret: &str) {
     let requests = AtomicUsize::new(0);
     let expected = secret.to_owned();
-    let handler = move |seen: &Seen| {
+    let handler = move |seen: &RecordedRequest| {
         let index = requests.fetch_add(1, Ordering::Relaxed);
         let echo =
             format!("{} {:?} {}", seen.uri, seen.headers, String::from_utf8_lossy(&seen.body));

@@ -13,7 +13,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::harness::{
-    Authority, LOOPBACK, Pair, Tocsin, TocsinBuilder, ago, eventually, free_addr,
+    Authority, CertifiedKey, LOOPBACK, Tocsin, TocsinBuilder, ago, eventually, free_addr,
 };
 
 const TLS: &str = "tls_server_config:\n  cert_file: cert.pem\n  key_file: key.pem\n  client_ca_file: ca.pem\n  \
@@ -27,7 +27,12 @@ struct Node {
 
 impl Node {
     /// Starts a peer with this certificate. It trusts the CAs in `trusted` and joins `peer`.
-    async fn start(name: &str, pair: &Pair, trusted: &str, peer: Option<SocketAddr>) -> Self {
+    async fn start(
+        name: &str,
+        pair: &CertifiedKey,
+        trusted: &str,
+        peer: Option<SocketAddr>,
+    ) -> Self {
         let addr = free_addr();
         let mut builder =
             TocsinBuilder::new("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
@@ -48,7 +53,7 @@ impl Node {
     }
 
     /// Replaces the certificate and then the key, as a renewal does.
-    fn renew(&self, pair: &Pair) {
+    fn renew(&self, pair: &CertifiedKey) {
         self.tocsin.set_file("cert.pem", &pair.cert);
         self.tocsin.set_file("key.pem", &pair.key);
     }
@@ -91,7 +96,7 @@ impl Node {
     }
 
     /// Waits until it presents `pair` to a client that has the certificate `own`.
-    async fn wait_for_certificate(&self, pair: &Pair, own: &Pair, trusted: &str) {
+    async fn wait_for_certificate(&self, pair: &CertifiedKey, own: &CertifiedKey, trusted: &str) {
         let wanted = certificate(pair);
         eventually("the certificate is presented", || async {
             (presented_certificate(self.addr, own, trusted).await? == wanted).then_some(())
@@ -101,13 +106,17 @@ impl Node {
 }
 
 /// The certificate of `pair`, in DER.
-pub(crate) fn certificate(pair: &Pair) -> CertificateDer<'static> {
+pub(crate) fn certificate(pair: &CertifiedKey) -> CertificateDer<'static> {
     CertificateDer::from_pem_slice(pair.cert.as_bytes()).expect("a certificate")
 }
 
 /// Connects to the peer at `addr`. With TLS 1.3, this returns before the server has verified the
 /// client's certificate.
-async fn connect(addr: SocketAddr, own: &Pair, trusted: &str) -> Option<TlsStream<TcpStream>> {
+async fn connect(
+    addr: SocketAddr,
+    own: &CertifiedKey,
+    trusted: &str,
+) -> Option<TlsStream<TcpStream>> {
     let mut roots = RootCertStore::empty();
     for authority in CertificateDer::pem_slice_iter(trusted.as_bytes()) {
         roots.add(authority.expect("a certificate")).expect("an authority");
@@ -128,7 +137,7 @@ async fn connect(addr: SocketAddr, own: &Pair, trusted: &str) -> Option<TlsStrea
 /// The certificate that the peer at `addr` presents.
 pub(crate) async fn presented_certificate(
     addr: SocketAddr,
-    own: &Pair,
+    own: &CertifiedKey,
     trusted: &str,
 ) -> Option<CertificateDer<'static>> {
     let connection = connect(addr, own, trusted).await?;

@@ -37,7 +37,7 @@ fn options(divisor: u64) -> Options {
         snapshot_log_bytes: defaults.snapshot_log_bytes / divisor,
         retention_bytes: defaults.retention_bytes / divisor,
         // This test is about sizes, so a slow commit must not count as a failure.
-        commit_limit: Duration::from_secs(600),
+        commit_timeout: Duration::from_secs(600),
         ..defaults
     }
 }

@@ -10,7 +10,7 @@ use tocsin::config::yaml::reinterpret;
 use tokio::process::Command;
 
 use crate::harness::{
-    Api, ApiServer, Authority, LOOPBACK, Sink, Tocsin, TocsinBuilder, Trouble, eventually, firing,
+    Api, ApiServer, Authority, Fault, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually, firing,
     free_port, server_config,
 };
 
@@ -162,8 +162,8 @@ async fn operators_alertmanagers_are_followed(role: &str, port_name: &str) {
 
     point_to(&server, &second);
     wait_for_active(&tocsin, &[second.address().to_string()]).await;
-    for trouble in [Trouble::BreakOff, Trouble::Expire, Trouble::Away] {
-        server.suffer(trouble);
+    for trouble in [Fault::Disconnect, Fault::Expire, Fault::Down] {
+        server.inject(trouble);
     }
     let failures = "prometheus_sd_kubernetes_failures_total";
     eventually("failures", || async {
@@ -172,10 +172,10 @@ async fn operators_alertmanagers_are_followed(role: &str, port_name: &str) {
     .await;
     wait_for_active(&tocsin, &[second.address().to_string()]).await;
     point_to(&server, &first);
-    server.suffer(Trouble::Back);
+    server.inject(Fault::Up);
     wait_for_active(&tocsin, &[first.address().to_string()]).await;
     assert!(
-        server.asked().iter().all(|head| head.contains("authorization: Bearer some-token\r\n"))
+        server.requests().iter().all(|head| head.contains("authorization: Bearer some-token\r\n"))
     );
     assert!(!tocsin.log().contains("some-token"));
     tocsin.assert_balance().await;
@@ -217,7 +217,7 @@ async fn the_helm_chart_config_works_with_pods() {
     wait_for_active(&tocsin, &[format!("{second}:9093")]).await;
     server.set("pods", pod("prometheus-alertmanager-1", labels, first));
     wait_for_active(&tocsin, &[format!("{first}:9093"), format!("{second}:9093")]).await;
-    server.suffer(Trouble::Lag(std::time::Duration::from_millis(100)));
+    server.inject(Fault::Lag(std::time::Duration::from_millis(100)));
     server.delete("pods", "monitoring/prometheus-alertmanager-0");
     wait_for_active(&tocsin, &[format!("{first}:9093")]).await;
 }

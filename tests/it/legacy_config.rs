@@ -104,8 +104,12 @@ async fn every_receiver_of_a_legacy_config_is_notified() {
             assert!(description.starts_with(&format!("[FIRING:1] {name}")), "{description}");
         }
     }
-    assert!(mail.heard().iter().any(|line| line.starts_with("AUTH PLAIN ")), "{:?}", mail.heard());
-    assert!(mail.heard().contains(&"[TLS]".to_owned()));
+    assert!(
+        mail.received_lines().iter().any(|line| line.starts_with("AUTH PLAIN ")),
+        "{:?}",
+        mail.received_lines()
+    );
+    assert!(mail.received_lines().contains(&"[TLS]".to_owned()));
     eventually("every change is notified", || async {
         (tocsin.metric("tocsin_changes_pending", &[]).await? == 0.0).then_some(())
     })

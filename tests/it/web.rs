@@ -9,13 +9,13 @@ use reqwest::{Certificate, Client, Identity, Method};
 use tokio::net::UnixDatagram;
 
 use crate::harness::{
-    Authority, DEADLINE, LOOPBACK, Pair, Sink, Tocsin, TocsinBuilder, eventually, firing,
+    Authority, CertifiedKey, DEADLINE, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually, firing,
 };
 
 const NO_ALERTMANAGERS: &str = "alerting: {}\n";
 
 /// A client that trusts `servers`, with the client certificate `own` if given.
-fn client(servers: &Authority, own: Option<&Pair>) -> Client {
+fn client(servers: &Authority, own: Option<&CertifiedKey>) -> Client {
     let root = Certificate::from_pem(servers.pem.as_bytes()).expect("a certificate");
     let builder = Client::builder().no_proxy().pool_max_idle_per_host(0).tls_certs_only([root]);
     let builder = match own {

@@ -12,7 +12,7 @@ use super::body::{self, Body};
 use super::response::Response;
 use super::{compress, stream};
 use crate::daemon::Handle;
-use crate::engine::Edition;
+use crate::engine::StateVersion;
 
 /// The cache is cleared when it exceeds either limit. Keys count towards the size, and a larger
 /// response is not cached.
@@ -47,7 +47,7 @@ impl ResponseCache {
 /// Only gzip responses are cached. Browsers and Go clients accept gzip, and an uncompressed list
 /// would take as much memory as its alerts.
 #[derive(Debug, Default)]
-pub(crate) struct ListCache(Mutex<Option<(Edition, Arc<ResponseCache>)>>);
+pub(crate) struct ListCache(Mutex<Option<(StateVersion, Arc<ResponseCache>)>>);
 
 impl ListCache {
     /// Returns the cached list for `uri`, or awaits `list` and caches it.
@@ -60,7 +60,7 @@ impl ListCache {
     ) -> Response {
         // Read the version first. If the state changes while the list is built, the list is stored
         // under an outdated version and never served.
-        let edition = if accepts_gzip { daemon.edition().await } else { None };
+        let edition = if accepts_gzip { daemon.state_version().await } else { None };
         let Some(edition) = edition else { return list.await };
         let cache = self.for_version(edition);
         let key = uri.to_string();
@@ -75,7 +75,7 @@ impl ListCache {
         compress::gzip(list).map(|body| store_when_sent(body, cache, key))
     }
 
-    fn for_version(&self, edition: Edition) -> Arc<ResponseCache> {
+    fn for_version(&self, edition: StateVersion) -> Arc<ResponseCache> {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(known, _)| *known != edition);
         Arc::clone(&last.get_or_insert_with(|| (edition, Arc::default())).1)

@@ -17,7 +17,7 @@ use http::header::{
 use http::{Method, Request, StatusCode};
 
 use super::response::{self, Response};
-use crate::daemon::PageMode;
+use crate::daemon::UiMode;
 use crate::model::Regex;
 
 /// Which origins may use the API from a browser.
@@ -35,8 +35,8 @@ impl Origins {
     /// Allows the origins that match `allowed` in full, and tocsin's own web UI. The UI may be
     /// reached by one of `own_names`, an IP address, or a name without a dot.
     #[must_use]
-    pub fn new(allowed: Option<Regex>, own_names: Vec<String>, page: PageMode) -> Self {
-        Self { allowed, own_names, is_ui_read_only: page == PageMode::ReadOnly }
+    pub fn new(allowed: Option<Regex>, own_names: Vec<String>, page: UiMode) -> Self {
+        Self { allowed, own_names, is_ui_read_only: page == UiMode::ReadOnly }
     }
 
     fn allows(&self, origin: Option<&HeaderValue>) -> bool {
@@ -156,7 +156,7 @@ mod tests {
 
     fn origins(allowed: Option<&str>) -> Origins {
         let allowed = allowed.map(|allowed| Regex::matcher(allowed).unwrap());
-        Origins::new(allowed, vec!["tocsin.example.org".to_owned()], PageMode::Full)
+        Origins::new(allowed, vec!["tocsin.example.org".to_owned()], UiMode::Full)
     }
 
     fn post(headers: &[(&str, &str)]) -> Request<()> {

@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::min_rate::time_allowed;
-use crate::net::Exchange;
+use crate::net::ActiveRequest;
 
 /// The memory for request bodies, across all connections.
 const MAX_TOTAL_BYTES: usize = 128 << 20;
@@ -94,7 +94,7 @@ impl BodyLimits {
         B: Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
     {
-        let exchange = request.extensions().get::<Arc<Exchange>>().cloned();
+        let exchange = request.extensions().get::<Arc<ActiveRequest>>().cloned();
         let mut body = request.into_body();
         let content_length = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         if content_length > self.max_bytes {
@@ -128,7 +128,7 @@ impl BodyLimits {
         }
         reservation.complete()?;
         if let Some(exchange) = exchange {
-            exchange.is_whole();
+            exchange.mark_complete();
         }
         Ok(BufferedBody { bytes: bytes.freeze(), _reservation: reservation })
     }

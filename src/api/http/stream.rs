@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::body;
 use super::response::{self, Response};
-use crate::in_place::in_place;
+use crate::blocking::run_blocking;
 
 /// The approximate size of a chunk.
 const CHUNK_BYTES: usize = 240 << 10;
@@ -69,7 +69,7 @@ impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()>> Chunks<W> {
             self.sent.pop_front_if(|sent| sent.is_unique()).map(Vec::from).unwrap_or_default();
         chunk.clear();
         chunk.reserve(CHUNK_BYTES + 4096);
-        in_place(|| {
+        run_blocking(|| {
             let started = Instant::now();
             while !self.has_ended && chunk.len() < CHUNK_BYTES && started.elapsed() < TIME_SLICE {
                 self.has_ended = (self.write)(&mut chunk).is_break();

@@ -22,7 +22,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(1);
 
 /// The web configuration (`--web.config.file`).
 #[derive(Debug)]
-pub struct Web {
+pub struct WebConfig {
     file: Option<PathBuf>,
     /// Locked only to read or swap the value.
     current: Mutex<Current>,
@@ -38,7 +38,7 @@ struct Current {
 /// Detects changes to a file: device, inode, size, mtime and ctime.
 type FileVersion = (u64, u64, u64, (i64, i64), (i64, i64));
 
-impl Web {
+impl WebConfig {
     /// Reads the file. Without a file, there is no authentication and no TLS.
     ///
     /// # Errors
@@ -74,7 +74,7 @@ impl Web {
         let read = tokio::task::spawn_blocking(move || WebSettings::read(Some(&path))).await;
         if let Ok(Ok(settings)) = &read {
             let before = Arc::clone(&current().settings);
-            if settings.asks_for_less_than(&before) {
+            if settings.is_less_secure_than(&before) {
                 tokio::time::sleep(SETTLE_TIME).await;
                 if version
                     != tokio::fs::metadata(file).await.ok().map(|metadata| self::version(&metadata))

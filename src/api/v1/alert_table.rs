@@ -10,7 +10,9 @@ use bytes::Bytes;
 use super::facets::Facets;
 use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
-use crate::engine::{Held, Live, LiveAlert, LiveGroup, LiveMember, Target, muted_in_all};
+use crate::engine::{
+    LiveAlert, LiveGroup, LiveMember, MuteReason, StatusView, Target, muted_in_all,
+};
 use crate::explain::GroupMute;
 use crate::model::{Alert, AlertId, LabelSet, Silence, Timestamp};
 
@@ -21,7 +23,7 @@ pub(crate) struct AlertTableCache(Mutex<Option<Arc<AlertTable>>>);
 impl AlertTableCache {
     /// Returns the table for `live`, building it once for all requests. Building is slow, so call
     /// this on a worker thread.
-    pub(super) fn of(&self, live: &Arc<Live>) -> Arc<AlertTable> {
+    pub(super) fn of(&self, live: &Arc<StatusView>) -> Arc<AlertTable> {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match &*newest {
             Some(table) if Arc::ptr_eq(&table.live, live) => Arc::clone(table),
@@ -109,7 +111,7 @@ impl Severity {
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) state: AlertState,
-    pub(super) held: Option<Held>,
+    pub(super) held: Option<MuteReason>,
     pub(super) acknowledgement: Option<Arc<Silence>>,
     pub(super) severity: Severity,
     pub(super) starts_at: Timestamp,
@@ -136,8 +138,8 @@ impl Row {
 
 #[derive(Debug)]
 pub(super) struct AlertTable {
-    pub(super) live: Arc<Live>,
-    /// Parallel to [`Live::alerts`].
+    pub(super) live: Arc<StatusView>,
+    /// Parallel to [`StatusView::alerts`].
     pub(super) entries: Vec<Entry>,
     pub(super) rows: Vec<Row>,
     pub(super) facets: Facets,
@@ -150,7 +152,7 @@ pub(super) struct AlertTable {
 
 impl AlertTable {
     /// Builds the table, reusing from `before` what depends only on an alert's labels.
-    fn new(live: Arc<Live>, before: Option<&Self>) -> Self {
+    fn new(live: Arc<StatusView>, before: Option<&Self>) -> Self {
         let muted = muted(&live);
         let known = indexes_in(before.map_or(&[], |before| &before.live.alerts), &live.alerts);
         let memberships = memberships(&live);
@@ -168,14 +170,14 @@ impl AlertTable {
             let groups = || memberships[begin..end].iter().map(|(_, group, _)| *group as usize);
             let targets =
                 live.targets(alert, before.map(|(before, entry)| (&*before.live, &entry.targets)));
-            let held = live.held_as(alert, &targets);
+            let held = live.mute_reason_with_targets(alert, &targets);
             let acknowledgement = live.acknowledgement(alert).cloned();
             let is_muted = !alert.is_covered
                 && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
             entries.push(Entry {
                 state: match &held {
-                    Some(Held::Silenced(_)) => AlertState::Silenced,
-                    Some(Held::Inhibited(_)) => AlertState::Inhibited,
+                    Some(MuteReason::Silenced(_)) => AlertState::Silenced,
+                    Some(MuteReason::Inhibited(_)) => AlertState::Inhibited,
                     None if is_muted => AlertState::Muted,
                     None if acknowledgement.is_some() => AlertState::Acknowledged,
                     None => AlertState::Firing,
@@ -254,8 +256,8 @@ fn indexes_in(before: &[LiveAlert], alerts: &[LiveAlert]) -> Vec<Option<usize>> 
 /// save memory.
 type Membership = (AlertId, u32, u32);
 
-/// Returns all group memberships, in the order of [`Live::alerts`].
-fn memberships(live: &Live) -> Vec<Membership> {
+/// Returns all group memberships, in the order of [`StatusView::alerts`].
+fn memberships(live: &StatusView) -> Vec<Membership> {
     let mut memberships = Vec::with_capacity(live.alerts.len());
     for (group, index) in live.groups.iter().zip(0..) {
         memberships
@@ -272,7 +274,7 @@ fn memberships(live: &Live) -> Vec<Membership> {
 }
 
 /// Returns what mutes each group, computed once per route.
-fn muted(live: &Live) -> Vec<Option<Arc<GroupMute>>> {
+fn muted(live: &StatusView) -> Vec<Option<Arc<GroupMute>>> {
     let mut by_route = HashMap::new();
     let groups = live.groups.iter();
     groups
@@ -342,7 +344,7 @@ impl<'a> RowBuilder<'a> {
 }
 
 /// Returns the value of the `notifies` field.
-pub(super) fn who_notifies(live: &Live) -> &'static str {
+pub(super) fn who_notifies(live: &StatusView) -> &'static str {
     match (&live.delivery, live.is_idle) {
         (None, _) => "alertmanagers",
         (Some(delivery), _) if delivery.plan().options().shadow => "shadow",

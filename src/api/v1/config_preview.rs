@@ -23,7 +23,7 @@ use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::config::AlertmanagerFile;
 use crate::daemon::Handle;
-use crate::engine::{Live, Plan, PlanDefinition};
+use crate::engine::{Plan, PlanDefinition, StatusView};
 use crate::history::History;
 use crate::model::{Fingerprint, LabelSet, MatcherMode};
 
@@ -61,7 +61,7 @@ where
         let preview: PreviewRequest =
             serde_json::from_slice(body.as_ref()).map_err(|error| bad(&error))?;
         let file =
-            AlertmanagerFile::from_outside(Path::new("alertmanager.yml"), &preview.config, mode);
+            AlertmanagerFile::parse_untrusted(Path::new("alertmanager.yml"), &preview.config, mode);
         let file = file.map_err(|error| bad(&error))?;
         let Some(delivery) = &live.delivery else {
             return Err(error_response(
@@ -70,7 +70,7 @@ where
             ));
         };
         let before = delivery.plan();
-        let notices = &file.notices;
+        let notices = &file.warnings;
         let after = Plan::new(PlanDefinition::from_config(&file, before.options().clone()));
         let after = after.map_err(|error| bad(&error))?;
         let mut report = compare(before, &after, &live, history.as_ref())?;
@@ -87,7 +87,7 @@ where
 fn compare(
     before: &Plan,
     after: &Plan,
-    live: &Live,
+    live: &StatusView,
     history: Option<&History>,
 ) -> Result<Value, Box<Response>> {
     let mut comparison = Comparison::new(before, after);
@@ -207,7 +207,7 @@ mod tests {
             receivers.join(", ")
         );
         let file =
-            AlertmanagerFile::from_outside(Path::new("a.yml"), &text, MatcherMode::default())
+            AlertmanagerFile::parse_untrusted(Path::new("a.yml"), &text, MatcherMode::default())
                 .unwrap();
         Plan::new(PlanDefinition::from_config(&file, Options::default())).unwrap()
     }

@@ -51,7 +51,8 @@ pub(crate) async fn get(
         Err(rejection) => return *rejection,
     };
     if explanation.is_forwarded() {
-        let statuses = daemon.statuses(&explanation.alertmanagers, &explanation.labels).await;
+        let statuses =
+            daemon.upstream_statuses(&explanation.alertmanagers, &explanation.labels).await;
         explanation.add_upstream_statuses(&live, &statuses);
     }
     json_with_etag(headers, explanation.json.to_string())

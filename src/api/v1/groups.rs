@@ -18,9 +18,11 @@ use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
-use crate::engine::{AtAlertmanager, Standing};
+use crate::engine::{ForwardStatus, NotifyStatus};
 use crate::explain::host;
-use crate::model::{Alert, Fingerprint, LabelSet, MatcherMode, Timestamp, push_json, short};
+use crate::model::{
+    Alert, Fingerprint, LabelSet, MatcherMode, Timestamp, push_json, truncate_for_display,
+};
 
 /// The default and maximum of the `limit` parameter.
 const DEFAULT_ROWS: usize = 50;
@@ -295,7 +297,7 @@ fn row_json<'a>(table: &'a AlertTable, labels: LabelSet, indexes: &[usize]) -> R
         count: indexes.len(),
         severity: table.entries[first].severity.as_str(),
         since: since.to_rfc3339_millis(),
-        summary: short(table.live.alerts[first].alert.summary()),
+        summary: truncate_for_display(table.live.alerts[first].alert.summary()),
         notifications: notifications(table, indexes),
         alerts: indexes
             .iter()
@@ -328,7 +330,7 @@ fn alert_json<'a>(
         fingerprint: alert.fingerprint(),
         state: table.entries[index].state.as_str(),
         since: alert.starts_at.to_rfc3339_millis(),
-        summary: short(alert.summary()),
+        summary: truncate_for_display(alert.summary()),
         labels: alert
             .labels
             .iter()
@@ -344,11 +346,11 @@ fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<Problem> {
     let mut rejected = pending.clone();
     for alert in alerts {
         let is_known =
-            || table.live.at_alertmanagers(alert).any(|(_, at)| at == AtAlertmanager::Acknowledged);
+            || table.live.at_alertmanagers(alert).any(|(_, at)| at == ForwardStatus::Accepted);
         for (url, at) in table.live.at_alertmanagers(alert) {
             match at {
-                AtAlertmanager::Pending => *pending.entry(url).or_default() += 1,
-                AtAlertmanager::Refused(_) if !is_known() => *rejected.entry(url).or_default() += 1,
+                ForwardStatus::Pending => *pending.entry(url).or_default() += 1,
+                ForwardStatus::Rejected(_) if !is_known() => *rejected.entry(url).or_default() += 1,
                 _ => {}
             }
         }
@@ -365,8 +367,8 @@ fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<Problem> {
     for group in &table.live.groups {
         let Some((alert, member)) = table.live.members(group).next() else { continue };
         if group
-            .standings(alert, member)
-            .any(|(_, standing)| matches!(standing, Standing::Failed { .. }))
+            .statuses(alert, member)
+            .any(|(_, standing)| matches!(standing, NotifyStatus::Failed { .. }))
         {
             *receivers.entry(&group.options.receiver).or_default() += 1;
         }

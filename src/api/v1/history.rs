@@ -12,7 +12,7 @@ use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
-use crate::engine::Live;
+use crate::engine::StatusView;
 use crate::explain::{add_rule, check_receiver, gap_notes};
 use crate::history::{Gap, History, Search, SearchEntry};
 use crate::model::{MatcherMode, Timestamp};
@@ -42,7 +42,7 @@ pub(crate) async fn list(
 
 fn find(
     history: &History,
-    live: &Live,
+    live: &StatusView,
     query: &Query,
     mode: MatcherMode,
     has_peers: bool,

@@ -16,7 +16,7 @@ pub(crate) fn stream(daemon: &Handle) -> Response {
     tokio::spawn(async move {
         while let Ok(permit) = sender.reserve().await {
             let read = tokio::task::spawn_blocking(move || {
-                let chunk = rows.next_piece();
+                let chunk = rows.next_chunk();
                 (rows, chunk)
             });
             // On an error, the client detects the missing end marker.

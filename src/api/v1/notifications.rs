@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::alert_table::{AlertTable, Entry, who_notifies};
-use crate::engine::{AtAlertmanager, Held, LiveAlert, LiveGroup, LiveMember, Standing};
+use crate::engine::{ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus};
 use crate::explain::host;
 use crate::model::Timestamp;
 
@@ -100,7 +100,7 @@ pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notifi
 
 fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: &Entry) {
     match &entry.held {
-        Some(Held::Silenced(silence)) => {
+        Some(MuteReason::Silenced(silence)) => {
             let summary = summaries
                 .entry((LineState::Silenced, silence.created_by.as_str().into()))
                 .or_default();
@@ -111,7 +111,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
             }
             return;
         }
-        Some(Held::Inhibited(by)) => {
+        Some(MuteReason::Inhibited(by)) => {
             summaries.entry((LineState::Inhibited, by.name().into())).or_default().alerts += 1;
             return;
         }
@@ -154,16 +154,16 @@ fn add_receiver(
     alert: &LiveAlert,
     member: LiveMember,
 ) -> bool {
-    let standings = group.standings(alert, member).map(|(_, standing)| match standing {
-        Standing::Failed { next, error, .. } => (LineState::Failed, None, next, error),
-        Standing::Queued => (LineState::Pending, None, None, None),
-        Standing::Pending { next } | Standing::PeersFirst { next } => {
+    let standings = group.statuses(alert, member).map(|(_, standing)| match standing {
+        NotifyStatus::Failed { next, error, .. } => (LineState::Failed, None, next, error),
+        NotifyStatus::Queued => (LineState::Pending, None, None, None),
+        NotifyStatus::Pending { next } | NotifyStatus::PeersFirst { next } => {
             (LineState::Pending, None, next, None)
         }
-        Standing::Notified { at, next } => (LineState::Notified, at, next, None),
-        Standing::NotifiedBefore { next, .. } => (LineState::Pending, None, next, None),
-        Standing::Withheld { at, next } => (LineState::Withheld, at, next, None),
-        Standing::Forwarded => (LineState::Sent, None, None, None),
+        NotifyStatus::Notified { at, next } => (LineState::Notified, at, next, None),
+        NotifyStatus::NotifiedBefore { next, .. } => (LineState::Pending, None, next, None),
+        NotifyStatus::Withheld { at, next } => (LineState::Withheld, at, next, None),
+        NotifyStatus::Forwarded => (LineState::Sent, None, None, None),
     });
     let Some((kind, at, next, error)) = standings.min_by_key(|(kind, ..)| *kind) else {
         return false;
@@ -184,14 +184,14 @@ fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &Live
         summaries.entry((LineState::Failed, DISCOVERY_NAME.into())).or_default().alerts += 1;
     }
     let is_dropped =
-        table.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, AtAlertmanager::Nothing));
+        table.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, ForwardStatus::NotSent));
     for (url, at) in table.live.at_alertmanagers(alert) {
         let (kind, error) = match at {
-            AtAlertmanager::Pending => (LineState::Pending, None),
-            AtAlertmanager::Acknowledged => (LineState::Sent, None),
-            AtAlertmanager::Refused(reason) => (LineState::Failed, Some(reason.into())),
-            AtAlertmanager::Nothing if is_dropped => (LineState::Dropped, None),
-            AtAlertmanager::Nothing => continue,
+            ForwardStatus::Pending => (LineState::Pending, None),
+            ForwardStatus::Accepted => (LineState::Sent, None),
+            ForwardStatus::Rejected(reason) => (LineState::Failed, Some(reason.into())),
+            ForwardStatus::NotSent if is_dropped => (LineState::Dropped, None),
+            ForwardStatus::NotSent => continue,
         };
         let summary = summaries.entry((kind, host(url).into())).or_default();
         summary.alerts += 1;

@@ -39,7 +39,7 @@ pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Response {
         return response::text(status, summary);
     }
     let mut body = format!("{summary}\n");
-    for (part, state) in readiness.details.into_iter().chain(daemon.unheard().await) {
+    for (part, state) in readiness.details.into_iter().chain(daemon.delivery_health().await) {
         body.push_str(&part);
         body.push_str(": ");
         body.push_str(&state);

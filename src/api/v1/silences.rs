@@ -15,7 +15,7 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
 use crate::explain::ui_url;
-use crate::model::{MatcherMode, short};
+use crate::model::{MatcherMode, truncate_for_display};
 
 /// How many alerts a preview lists.
 const MAX_PREVIEW_ALERTS: usize = 20;
@@ -69,7 +69,7 @@ pub(crate) async fn preview(
             let alert = &table.live.alerts[*index].alert;
             json!({
                 "fingerprint": alert.fingerprint(),
-                "summary": short(alert.summary()),
+                "summary": truncate_for_display(alert.summary()),
                 "severity": table.entries[*index].severity.as_str(),
                 "labels": alert.labels,
             })

@@ -13,7 +13,7 @@ use crate::config::AlertmanagerFile;
 use crate::daemon::{Handle, clock};
 use crate::engine::{AlertView, DeliveryView, GroupView, sort_alerts};
 use crate::model::{
-    Fingerprint, HashedMap, MatcherMode, Timestamp, push_json, push_labels, read_ahead,
+    Fingerprint, HashedMap, MatcherMode, Timestamp, prefetch, push_json, push_labels,
 };
 
 /// A group, with the selected alerts that have not been written yet.
@@ -82,7 +82,7 @@ fn select_group(
     view: &DeliveryView,
     now: Timestamp,
 ) -> Result<Option<ListedGroup>, Box<Response>> {
-    read_ahead(group.alerts.iter().map(|view| &*view.alert));
+    prefetch(group.alerts.iter().map(|view| &*view.alert));
     sort_alerts(&mut group.alerts, |view| &view.alert.labels);
     let is_firing = |view: &&AlertView| view.alert.ends_at.is_zero() || view.alert.ends_at >= now;
     let alerts = filter.select(group.alerts.iter().filter(is_firing).cloned(), Some(view), now)?;

@@ -16,11 +16,11 @@ use tokio::sync::watch;
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::metrics::ApiMetrics;
-use crate::daemon::{Handle, IntakeRules, Pushed, clock};
+use crate::blocking::{BLOCKING_THRESHOLD_BYTES, run_blocking};
+use crate::daemon::{Handle, IntakeRules, PushOutcome, clock};
 use crate::explain::RelabelDrops;
 use crate::forward::{leads_through, tocsin_path};
-use crate::history::Push;
-use crate::in_place::{LARGE, in_place};
+use crate::history::PushOrigin;
 use crate::model::{
     Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, format_label_set,
 };
@@ -72,7 +72,7 @@ impl Intake {
         }
         let not_acceptable = response::check_accept(request.headers());
         let path = tocsin_path(request.headers());
-        let push = Push::by(&sender(&request));
+        let push = PushOrigin::from_sender(&sender(&request));
         let looped = leads_through(&path, &self.id);
         let body = match limits.read(request).await {
             Ok(body) => body,
@@ -94,7 +94,11 @@ impl Intake {
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
         let accept = || accept(body.as_ref(), push, &rules, now, metrics, &self.drops);
-        let batch = if body.as_ref().len() >= LARGE { in_place(accept) } else { accept() };
+        let batch = if body.as_ref().len() >= BLOCKING_THRESHOLD_BYTES {
+            run_blocking(accept)
+        } else {
+            accept()
+        };
         let batch = match batch {
             Ok(batch) => batch,
             Err(error) => return response::undecodable(&error),
@@ -102,11 +106,11 @@ impl Intake {
         drop(body);
         daemon.record_dropped(batch.dropped, &rules, now);
         let pushed = if batch.alerts.is_empty() {
-            Pushed::Accepted
+            PushOutcome::Accepted
         } else {
             daemon.push(batch.alerts, path, batch.push).await
         };
-        answer_push(pushed, &batch.invalid)
+        push_response(pushed, &batch.invalid)
     }
 }
 
@@ -127,7 +131,7 @@ fn sender<B>(request: &Request<B>) -> String {
 
 /// The alerts of one request, after validation and relabelling.
 struct Batch {
-    push: Push,
+    push: PushOrigin,
     alerts: Vec<Alert>,
     /// The labels of each dropped alert, with the index of the rule that dropped it.
     dropped: Vec<(LabelSet, usize)>,
@@ -136,7 +140,7 @@ struct Batch {
 
 fn accept(
     body: &[u8],
-    push: Push,
+    push: PushOrigin,
     rules: &IntakeRules,
     now: Timestamp,
     metrics: &ApiMetrics,
@@ -184,23 +188,27 @@ fn accept(
 }
 
 /// The response to a push. `invalid` has the error of each alert that failed validation.
-pub fn answer_push(pushed: Pushed, invalid: &[String]) -> Response {
+pub fn push_response(pushed: PushOutcome, invalid: &[String]) -> Response {
     let retry_later = |message: &str, seconds: &'static str| {
         let response = response::json_string(StatusCode::SERVICE_UNAVAILABLE, message);
         response::with_header(response, RETRY_AFTER, seconds)
     };
     match pushed {
-        Pushed::Full(rejected) => retry_later(
+        PushOutcome::Full(rejected) => retry_later(
             &format!("the alert store is full: {rejected} new alerts were rejected"),
             "60",
         ),
-        Pushed::Stopping => retry_later("tocsin is shutting down: no alerts were accepted", "1"),
-        Pushed::Stale => retry_later(
+        PushOutcome::Stopping => {
+            retry_later("tocsin is shutting down: no alerts were accepted", "1")
+        }
+        PushOutcome::Stale => retry_later(
             "tocsin was suspended, so these alerts may be stale and were not accepted; resend \
              their current state",
             "1",
         ),
-        Pushed::Accepted if invalid.is_empty() => response::empty(StatusCode::OK),
-        Pushed::Accepted => response::json_string(StatusCode::BAD_REQUEST, &invalid.join("\n")),
+        PushOutcome::Accepted if invalid.is_empty() => response::empty(StatusCode::OK),
+        PushOutcome::Accepted => {
+            response::json_string(StatusCode::BAD_REQUEST, &invalid.join("\n"))
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::engine::{AlertStatus, AlertView};
-use crate::model::{Fingerprint, push_alert_end, push_json, push_labels, read_ahead};
+use crate::model::{Fingerprint, prefetch, push_alert_end, push_json, push_labels};
 
 /// An alert in a list. Its status is computed only when it is written, because the statuses of all
 /// alerts together could exhaust memory.
@@ -18,7 +18,7 @@ impl ListedAlert {
     pub(crate) fn next(rest: &mut std::vec::IntoIter<Self>) -> Option<Self> {
         const AHEAD: usize = 32;
         if rest.len().is_multiple_of(AHEAD) {
-            read_ahead(rest.as_slice().iter().take(AHEAD).map(|shown| &*shown.view.alert));
+            prefetch(rest.as_slice().iter().take(AHEAD).map(|shown| &*shown.view.alert));
         }
         rest.next()
     }

@@ -10,9 +10,9 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::http::stream;
-use crate::daemon::{Handle, SilenceRefusal, clock};
+use crate::blocking::run_blocking_if_large;
+use crate::daemon::{Handle, SilenceEditError, clock};
 use crate::engine::{DeliveryView, SilenceError, SilenceQuery};
-use crate::in_place::in_place_if_large;
 use crate::model::{
     Allowance, GettableSilence, MatcherMode, Silence, SilenceMatcher, SilenceState, Timestamp,
     decode_silence, push_json, quote,
@@ -93,27 +93,28 @@ where
         return response::no_alertmanager_config();
     }
     let silence =
-        match in_place_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) }).await
+        match run_blocking_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) })
+            .await
         {
             Ok(silence) => silence,
             Err(error) => return response::undecodable(&error),
         };
-    answer_set(daemon.set_silence(silence).await)
+    set_response(daemon.set_silence(silence).await)
 }
 
 /// The response to a request that sets a silence.
-pub fn answer_set(result: Result<SmolStr, SilenceRefusal>) -> Response {
+pub fn set_response(result: Result<SmolStr, SilenceEditError>) -> Response {
     match result {
         Ok(id) => {
             response::json(StatusCode::OK, format!("{}\n", json!({ "silenceID": id.as_str() })))
         }
-        Err(SilenceRefusal::Refused(error @ SilenceError::NotFound)) => {
+        Err(SilenceEditError::Rejected(error @ SilenceError::NotFound)) => {
             response::json_string(StatusCode::NOT_FOUND, &error.to_string())
         }
-        Err(SilenceRefusal::Refused(error)) => {
+        Err(SilenceEditError::Rejected(error)) => {
             response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
         }
-        Err(error @ SilenceRefusal::Stopping) => {
+        Err(error @ SilenceEditError::Stopping) => {
             response::json_string(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
         }
     }
@@ -159,11 +160,11 @@ pub(crate) async fn delete(daemon: &Handle, id: &str) -> Response {
     }
     match daemon.expire_silence(SmolStr::new(id)).await {
         Ok(()) => response::empty(StatusCode::OK),
-        Err(error @ SilenceRefusal::Refused(SilenceError::NotHere)) => {
+        Err(error @ SilenceEditError::Rejected(SilenceError::FallbackIdle)) => {
             response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
         }
-        Err(SilenceRefusal::Refused(_)) => response::empty(StatusCode::NOT_FOUND),
-        Err(error @ SilenceRefusal::Stopping) => {
+        Err(SilenceEditError::Rejected(_)) => response::empty(StatusCode::NOT_FOUND),
+        Err(error @ SilenceEditError::Stopping) => {
             response::json_string(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
         }
     }

@@ -83,9 +83,10 @@ struct Export {
 impl Export {
     fn run(&self) -> anyhow::Result<ExitCode> {
         let write_error = || format!("cannot write {}", self.file.display());
-        let mut copied = history::Copied::create(&self.file).with_context(write_error)?;
-        self.connection
-            .stream("/api/v1/history/copy", |chunk| copied.take(chunk).with_context(write_error))?;
+        let mut copied = history::ExportWriter::create(&self.file).with_context(write_error)?;
+        self.connection.stream("/api/v1/history/copy", |chunk| {
+            copied.write_chunk(chunk).with_context(write_error)
+        })?;
         copied.finish().with_context(write_error)?;
         // The export has succeeded even if this request for notes fails.
         let now = [("since", jiff::Timestamp::now().to_string()), ("limit", "0".to_owned())];

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::simulation::{AlertOutcome, FiringIndex, SentNotification, Simulation};
 use crate::engine::{Plan, Route};
-use crate::history::{Recorded, Rule, Rules};
+use crate::history::{RecordedPeriod, Rule, Rules};
 use crate::model::{LabelSet, Timestamp, format_duration};
 
 /// Smaller time differences are ignored: the history rounds times, and requests have latency.
@@ -77,7 +77,7 @@ pub(super) struct Side {
 
 /// All differences, grouped by cause. Groups are sorted by kind, then largest first.
 pub(super) fn differences<'a>(
-    recorded: &'a Recorded,
+    recorded: &'a RecordedPeriod,
     firings: &FiringIndex<'_>,
     sides: [&Side; 2],
 ) -> Vec<Vec<Difference<'a>>> {

@@ -20,7 +20,7 @@ use self::self_check::SelfCheck;
 use self::simulation::{FiringIndex, Simulation, WARM_UP};
 use super::time::parse_ago;
 use super::virtual_run::{load, max_notify_delay};
-use crate::history::{Recorded, Recording, Rules};
+use crate::history::{HistoryReader, RecordedPeriod, Rules};
 use crate::model::{LabelSet, printable};
 
 /// Show how another alertmanager.yml would have changed past notifications.
@@ -74,8 +74,8 @@ impl Replay {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let source = self.copy.as_ref().unwrap_or(&self.storage_path);
         let unreadable = || format!("no history in {}", source.display());
-        let recording =
-            Recording::open(self.copy.as_deref(), &self.storage_path).with_context(unreadable)?;
+        let recording = HistoryReader::open(self.copy.as_deref(), &self.storage_path)
+            .with_context(unreadable)?;
         let recorded = recording.last(self.since, WARM_UP).with_context(unreadable)?;
         let found = match &self.new {
             Some(new) => compare(&recorded, &self.old(&recording, new)?, new)?,
@@ -93,7 +93,7 @@ impl Replay {
     }
 
     /// The baseline: `--old.file`, or else the running configuration.
-    fn old(&self, recording: &Recording, new: &Path) -> anyhow::Result<PathBuf> {
+    fn old(&self, recording: &HistoryReader, new: &Path) -> anyhow::Result<PathBuf> {
         let (old, md5) = match &self.old {
             Some(file) => (file.clone(), None),
             None => recording.configuration()?.map(|(file, md5)| (file, Some(md5))).context(
@@ -128,7 +128,11 @@ fn is_as_loaded(file: &Path, md5: &str) -> anyhow::Result<()> {
 }
 
 /// Simulates both configurations and compares the results.
-fn compare<'a>(recorded: &'a Recorded, old: &Path, new: &Path) -> anyhow::Result<Comparison<'a>> {
+fn compare<'a>(
+    recorded: &'a RecordedPeriod,
+    old: &Path,
+    new: &Path,
+) -> anyhow::Result<Comparison<'a>> {
     let firings = FiringIndex::new(recorded);
     let files = [load(old)?, load(new)?];
     // Run past the recorded period, so that an alert still in `group_wait` does not count as lost.
@@ -144,7 +148,7 @@ fn compare<'a>(recorded: &'a Recorded, old: &Path, new: &Path) -> anyhow::Result
 }
 
 /// Compares a replay of the journal with the history.
-fn check<'a>(recorded: &'a Recorded, storage: &Path) -> anyhow::Result<Comparison<'a>> {
+fn check<'a>(recorded: &'a RecordedPeriod, storage: &Path) -> anyhow::Result<Comparison<'a>> {
     static UNKNOWN: LazyLock<LabelSet> = LazyLock::new(LabelSet::default);
     let found = SelfCheck::of(recorded, storage)
         .with_context(|| format!("no journal in {}", storage.display()))?;
@@ -161,7 +165,7 @@ fn check<'a>(recorded: &'a Recorded, storage: &Path) -> anyhow::Result<Compariso
 }
 
 fn comparison<'a>(
-    recorded: &'a Recorded,
+    recorded: &'a RecordedPeriod,
     firings: &FiringIndex<'_>,
     simulations: [Simulation; 2],
     causes: Vec<Vec<Difference<'a>>>,

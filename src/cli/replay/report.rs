@@ -9,12 +9,12 @@ use super::differences::{Difference, Kind};
 use crate::cli::amtool::Table;
 use crate::cli::explain;
 use crate::cli::time::format_local;
-use crate::history::{Recorded, Rule};
+use crate::history::{RecordedPeriod, Rule};
 use crate::model::{LabelSet, Silence, format_duration, printable_line};
 
 /// Two runs over the same recorded period. Each pair holds the baseline first.
 pub(super) struct Comparison<'a> {
-    pub(super) recorded: &'a Recorded,
+    pub(super) recorded: &'a RecordedPeriod,
     /// For a self-check: how many notifications matched, and how many could not be checked.
     pub(super) checked: Option<(usize, usize)>,
     /// Whether all notifications are identical, including repeats.

@@ -7,7 +7,7 @@ use std::io;
 use std::path::Path;
 
 use super::simulation::SentNotification;
-use crate::history::{Recorded, replay_journal};
+use crate::history::{RecordedPeriod, replay_journal};
 use crate::model::Timestamp;
 
 #[derive(Debug, Default)]
@@ -25,7 +25,7 @@ pub(super) struct SelfCheck {
 impl SelfCheck {
     /// Compares `recorded` with the journal in `storage`. The journal is read later, so it is at
     /// least as recent.
-    pub(super) fn of(recorded: &Recorded, storage: &Path) -> io::Result<Self> {
+    pub(super) fn of(recorded: &RecordedPeriod, storage: &Path) -> io::Result<Self> {
         let mut check = Self::default();
         // The history has millisecond precision.
         let cut = |at: Timestamp| Timestamp::from_unix_millis(at.unix_millis());

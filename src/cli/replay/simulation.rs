@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cli::virtual_run::{FOREVER, VirtualRun};
-use crate::engine::{NotifyAnswer, Plan, Report};
-use crate::history::{Firing, Recorded, Rule, Rules, held_back};
+use crate::engine::{Plan, Report, RequestStatus};
+use crate::history::{Firing, RecordedPeriod, Rule, Rules, mute_reason};
 use crate::model::{LabelSet, Silence, Timestamp, hash_labels};
 
 /// The simulation starts this much earlier than the requested period, so that groups which had
@@ -17,7 +17,7 @@ pub(super) const WARM_UP: Duration = Duration::from_hours(2);
 /// The notifications of one run over the recorded period.
 #[derive(Debug)]
 pub(super) struct Simulation {
-    /// One per entry of [`Recorded::firings`].
+    /// One per entry of [`RecordedPeriod::firings`].
     pub(super) outcomes: Vec<AlertOutcome>,
     /// The number of notifications per integration, such as `team/webhook[0]`.
     pub(super) notifications: BTreeMap<Arc<str>, usize>,
@@ -43,7 +43,7 @@ impl SentNotification {
 
     /// Returns the notification if the report is about its first attempt.
     pub(super) fn of(report: &Report) -> Option<Self> {
-        let Report::Notify { request, answer: NotifyAnswer::Awaited | NotifyAnswer::Withheld } =
+        let Report::Notify { request, answer: RequestStatus::InFlight | RequestStatus::Withheld } =
             report
         else {
             return None;
@@ -79,14 +79,14 @@ impl AlertOutcome {
 
 /// Finds the firing that a notification is about.
 pub(super) struct FiringIndex<'a> {
-    recorded: &'a Recorded,
+    recorded: &'a RecordedPeriod,
     /// The index of the first firing that began within the requested period.
     pub(super) first: usize,
     by_alert: HashMap<u64, Vec<usize>>,
 }
 
 impl<'a> FiringIndex<'a> {
-    pub(super) fn new(recorded: &'a Recorded) -> Self {
+    pub(super) fn new(recorded: &'a RecordedPeriod) -> Self {
         let first =
             recorded.firings.partition_point(|(_, times)| times.accepted_at < recorded.since);
         let mut by_alert: HashMap<u64, Vec<usize>> = HashMap::new();
@@ -120,7 +120,7 @@ impl<'a> FiringIndex<'a> {
 }
 
 impl Simulation {
-    fn new(recorded: &Recorded) -> Self {
+    fn new(recorded: &RecordedPeriod) -> Self {
         let outcomes = vec![AlertOutcome::default(); recorded.firings.len()];
         Self { outcomes, notifications: BTreeMap::new(), digest: 0 }
     }
@@ -171,7 +171,7 @@ impl Simulation {
                     let index = firings.find(hash_labels(&muted.alert.labels), at);
                     let outcome = index.map(|index| &mut self.outcomes[index]);
                     if let Some(outcome) = outcome.filter(|outcome| outcome.notified.is_empty()) {
-                        outcome.muted_by = Some(held_back(rules, &group, reason, &muted.by));
+                        outcome.muted_by = Some(mute_reason(rules, &group, reason, &muted.by));
                     }
                 }
             }
@@ -220,13 +220,13 @@ impl<'a> Step<'a> {
 }
 
 /// The inputs in chronological order. Those before `start` are moved to `start`.
-fn steps(recorded: &Recorded, start: Timestamp) -> Vec<(Timestamp, Step<'_>)> {
+fn steps(recorded: &RecordedPeriod, start: Timestamp) -> Vec<(Timestamp, Step<'_>)> {
     let mut steps =
         Vec::with_capacity(recorded.firings.len() * 2 + recorded.silence_versions.len());
     let versions = recorded.silence_versions.iter();
     steps.extend(versions.map(|(at, silence)| ((*at).max(start), Step::Silence(silence))));
     for (labels, times) in &recorded.firings {
-        let at = times.heard[0].max(start);
+        let at = times.received_at[0].max(start);
         let starts_at = times.starts_at;
         let (heard_at, ends_at) = end(times);
         if heard_at == ends_at {
@@ -243,8 +243,10 @@ fn steps(recorded: &Recorded, start: Timestamp) -> Vec<(Timestamp, Step<'_>)> {
 /// Returns when the resolve was received and the alert's `endsAt`. They are equal for an alert that
 /// timed out.
 fn end(times: &Firing) -> (Timestamp, Timestamp) {
-    let Some(ends_at) = times.resolved_at else { return [times.heard[0] + FOREVER; 2].into() };
-    let heard_at = times.heard[1];
+    let Some(ends_at) = times.resolved_at else {
+        return [times.received_at[0] + FOREVER; 2].into();
+    };
+    let heard_at = times.received_at[1];
     match heard_at {
         // The history has the end but not when it was received.
         _ if heard_at.is_zero() => (ends_at, ends_at),

@@ -44,12 +44,18 @@ fn fired(labels: &[(&str, &str)], from: u64, until: Option<u64>) -> (LabelSet, F
     let heard = [at(from), until.map_or(Timestamp::ZERO, at)];
     let accepted_at = at(from);
     let resolved_at = until.map(at);
-    let times = Firing { starts_at: at(from), accepted_at, resolved_at, timed_out: false, heard };
+    let times = Firing {
+        starts_at: at(from),
+        accepted_at,
+        resolved_at,
+        timed_out: false,
+        received_at: heard,
+    };
     (labels, times)
 }
 
-fn recorded(firings: Vec<(LabelSet, Firing)>) -> Recorded {
-    Recorded {
+fn recorded(firings: Vec<(LabelSet, Firing)>) -> RecordedPeriod {
+    RecordedPeriod {
         since: at(0),
         until: at(24 * 60),
         firings,
@@ -60,7 +66,7 @@ fn recorded(firings: Vec<(LabelSet, Firing)>) -> Recorded {
 }
 
 /// Returns the normalised output of `tocsin replay`, and whether an alert was lost.
-fn compared(recorded: &Recorded, old: &str, new: &str) -> (String, bool) {
+fn compared(recorded: &RecordedPeriod, old: &str, new: &str) -> (String, bool) {
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
         let path = directory.path().join(name);
@@ -141,8 +147,10 @@ fn changed_repeats_count_as_a_difference() {
 
 #[test]
 fn an_alert_that_began_earlier_can_be_lost() {
-    let day =
-        Recorded { since: at(60), ..recorded(vec![fired(&[("alertname", "Gone")], 10, None)]) };
+    let day = RecordedPeriod {
+        since: at(60),
+        ..recorded(vec![fired(&[("alertname", "Gone")], 10, None)])
+    };
     let (text, has_lost) = compared(&day, OLD, NEW);
     assert!(has_lost && text.contains("1 of 1 alerts would be notified differently."), "{text}");
 }

@@ -80,7 +80,7 @@ impl Case {
             let text = value.scalar().map(|scalar| scalar.text.as_str()).unwrap_or_default();
             let start = ApiTime::parse_rfc3339(text).map(|time| time.at);
             start
-                .map_err(|_error| value.fault("expected a time such as 2026-12-17T03:00:00+01:00"))
+                .map_err(|_error| value.error("expected a time such as 2026-12-17T03:00:00+01:00"))
                 .ok()
         });
         let is_expected = fields.value_of("expected_notifications").is_some();
@@ -96,7 +96,7 @@ impl Case {
         let has_expectation =
             |alert: &TestAlert| alert.receivers.is_some() || alert.is_inhibited.is_some();
         if !is_expected && !case.alerts.iter().any(has_expectation) {
-            fields.value().fault(
+            fields.value().error(
                 "the test expects nothing: add expected_notifications, or an alert's \
                  expected_receivers or expected_inhibited",
             );
@@ -126,7 +126,7 @@ impl TestAlert {
             is_inhibited: fields.get("expected_inhibited"),
         };
         if alert.labels.is_empty() {
-            fields.value().fault("an alert needs labels");
+            fields.value().error("an alert needs labels");
         }
         alert
     }
@@ -139,7 +139,7 @@ impl TestSilence {
             let text = item.scalar().map(|scalar| scalar.text.as_str()).unwrap_or_default();
             let matcher = MatcherMode::default().parse_one(text);
             let matcher = matcher.map(|matcher| SilenceMatcher::from(&matcher.value));
-            matcher.map_err(|error| item.fault(error.to_string())).ok()
+            matcher.map_err(|error| item.error(error.to_string())).ok()
         });
         let matchers: Vec<SilenceMatcher> = matchers.collect();
         let silence = Silence {
@@ -149,7 +149,7 @@ impl TestSilence {
             ..Silence::default()
         };
         if let Err(error) = silence.validate(DEFAULT_START, false) {
-            fields.value().fault(error);
+            fields.value().error(error);
         }
         let (from, until) = span(fields);
         Self { matchers, from, until }
@@ -169,7 +169,7 @@ impl Expected {
         if expected.firing.is_empty() && expected.resolved.is_empty() {
             fields
                 .value()
-                .fault("an expected notification needs alerts: list them under firing or resolved");
+                .error("an expected notification needs alerts: list them under firing or resolved");
         }
         expected
     }
@@ -180,7 +180,7 @@ fn span(fields: &mut Fields<'_>) -> (Duration, Option<Duration>) {
     let from: Duration = fields.get_or_default("from");
     let until: Option<Duration> = fields.get("until");
     if until.is_some_and(|until| until <= from) {
-        fields.value().fault("until must be later than from");
+        fields.value().error("until must be later than from");
     }
     (from, until)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::cases::{Case, TestAlert, TestSilence};
 use crate::cli::virtual_run::{FOREVER, VirtualRun};
-use crate::engine::{LiveGroup, NotifyAnswer, NotifyRequest, Plan, Report, Standing};
+use crate::engine::{LiveGroup, NotifyRequest, NotifyStatus, Plan, Report, RequestStatus};
 use crate::model::{Alert, LabelSet, Silence, Timestamp};
 
 /// How often Prometheus resends an alert.
@@ -57,7 +57,7 @@ impl Simulation {
         self.run.advance(self.start + end);
         self.elapsed = Some(end);
         for (_, report) in self.run.take_reports() {
-            if let Report::Notify { request, answer: NotifyAnswer::Awaited } = report {
+            if let Report::Notify { request, answer: RequestStatus::InFlight } = report {
                 let sent = self.notification(&request);
                 if !self.sent.contains(&sent) {
                     self.sent.push(sent);
@@ -73,9 +73,10 @@ impl Simulation {
         let delivery = live.delivery.as_ref()?;
         let is_awaited = |group: &&LiveGroup| {
             live.members(group).any(|(alert, member)| {
-                let mut standings = group.standings(alert, member);
-                live.held(alert).is_none()
-                    && standings.any(|(_, standing)| matches!(standing, Standing::Pending { .. }))
+                let mut standings = group.statuses(alert, member);
+                live.mute_reason(alert).is_none()
+                    && standings
+                        .any(|(_, standing)| matches!(standing, NotifyStatus::Pending { .. }))
             })
         };
         let groups = live.groups.iter().filter(is_awaited);

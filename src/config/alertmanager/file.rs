@@ -41,7 +41,7 @@ pub struct AlertmanagerFile {
     pub event_recorder: Option<EventRecorderConfig>,
     /// Warnings, such as ambiguous matchers and sections that tocsin ignores.
     #[serde(skip)]
-    pub notices: Vec<Diagnostic>,
+    pub warnings: Vec<Diagnostic>,
 }
 
 impl AlertmanagerFile {
@@ -58,7 +58,11 @@ impl AlertmanagerFile {
 
     /// Like [`Self::parse`], but limits the cost of regular expressions because `text` is
     /// untrusted.
-    pub fn from_outside(path: &Path, text: &str, mode: MatcherMode) -> Result<Self, ConfigError> {
+    pub fn parse_untrusted(
+        path: &Path,
+        text: &str,
+        mode: MatcherMode,
+    ) -> Result<Self, ConfigError> {
         Self::parse_within(path, text, mode, Some(Allowance::of_file()))
     }
 
@@ -72,7 +76,7 @@ impl AlertmanagerFile {
             // Alertmanager resolves only a few relative paths against the file's directory.
             root.resolving_paths(false).fields(|fields| Self::decode(fields, mode))?
         })?;
-        file.notices = notices;
+        file.warnings = notices;
         Ok(file)
     }
 
@@ -126,7 +130,7 @@ impl AlertmanagerFile {
             receivers: &|name| receiver_names.contains(name),
             time_intervals: &|name| interval_names.contains(name),
         };
-        fields.refuse(&["routes"], "field routes not found", "it belongs under `route`");
+        fields.reject(&["routes"], "field routes not found", "it belongs under `route`");
         let route = fields.value_of("route").filter(|value| !value.is_null());
         if route.is_none() {
             fields.value().error_with_help(
@@ -150,7 +154,7 @@ impl AlertmanagerFile {
             mute_time_intervals,
             time_intervals,
             event_recorder,
-            notices: Vec::new(),
+            warnings: Vec::new(),
         })
     }
 }
@@ -184,7 +188,7 @@ fn check_unique(
     ] {
         for (item, interval) in fields.items(key).iter().zip(list) {
             if !seen.insert(&interval.name) {
-                item.fault(format!("{what} {:?} is not unique", interval.name));
+                item.error(format!("{what} {:?} is not unique", interval.name));
             }
         }
     }
@@ -202,7 +206,7 @@ fn check_tracing(fields: &mut Fields<'_>) {
             ),
         }
         if fields.text("endpoint").is_none() {
-            fields.value().fault("tracing endpoint must be set");
+            fields.value().error("tracing endpoint must be set");
         }
         let _sampling: Option<f64> = fields.get("sampling_fraction");
         let _insecure: Option<bool> = fields.get("insecure");

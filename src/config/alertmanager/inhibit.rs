@@ -56,7 +56,7 @@ impl InhibitRuleConfig {
         for item in fields.items("equal") {
             let name = String::decode(&item).unwrap_or_default();
             if !mode.is_label_name(&name) {
-                item.fault(format!("invalid label name {name:?} in equal list"));
+                item.error(format!("invalid label name {name:?} in equal list"));
             }
         }
         Self {

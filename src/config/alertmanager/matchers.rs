@@ -64,7 +64,7 @@ impl ConfiguredMatchers {
 
 fn check_name(name: &str, value: &Value<'_>) {
     if !is_legacy_label_name(name) {
-        value.key_fault(format!("invalid label name {name:?}"));
+        value.key_error(format!("invalid label name {name:?}"));
     }
 }
 
@@ -73,7 +73,7 @@ fn check_name(name: &str, value: &Value<'_>) {
 fn decode_regex(name: &str, value: &Value<'_>) -> Option<(String, Matcher)> {
     let text = if value.is_null() { String::new() } else { String::decode(value)? };
     if value.is_null() {
-        value.fault(format!("invalid regexp value for {name:?}"));
+        value.error(format!("invalid regexp value for {name:?}"));
         return None;
     }
     let compiled = match value.allowance() {
@@ -81,11 +81,11 @@ fn decode_regex(name: &str, value: &Value<'_>) -> Option<(String, Matcher)> {
         None => Regex::matcher(&text),
     };
     if let Err(error) = compiled {
-        value.fault(error.to_string());
+        value.error(error.to_string());
         return None;
     }
     let matcher = Matcher::new(MatchType::Regex, name, &format!("^(?:{text})$"));
-    matcher.map_err(|error| value.fault(error.to_string())).ok().map(|matcher| (text, matcher))
+    matcher.map_err(|error| value.error(error.to_string())).ok().map(|matcher| (text, matcher))
 }
 
 /// Decodes an element of `matchers`, which may contain several matchers.
@@ -109,7 +109,7 @@ fn decode_list(item: &Value<'_>, mode: MatcherMode) -> Option<Matchers> {
             Some(parsed.value)
         }
         Err(error) => {
-            item.fault(error.to_string());
+            item.error(error.to_string());
             None
         }
     }

@@ -60,7 +60,7 @@ impl ReceiverConfig {
         let receivers = fields.items("receivers").into_iter().filter_map(|item| {
             let receiver = item.fields(|fields| Self::decode(fields, global))?;
             if !receiver.name.is_empty() && !names.insert(receiver.name.clone()) {
-                item.fault(format!("notification config name {:?} is not unique", receiver.name));
+                item.error(format!("notification config name {:?} is not unique", receiver.name));
             }
             Some(receiver)
         });
@@ -70,7 +70,7 @@ impl ReceiverConfig {
     fn decode(fields: &mut Fields<'_>, global: &GlobalConfig) -> Self {
         let name: String = fields.get_or_default("name");
         if name.is_empty() {
-            fields.value().fault("missing name in receiver");
+            fields.value().error("missing name in receiver");
         }
         let mut labels: BTreeMap<String, String> = fields.get_or_default("labels");
         let label = labels.insert("name".to_owned(), name.clone());
@@ -97,7 +97,7 @@ impl IntegrationConfig {
         global: &GlobalConfig,
     ) -> Option<Self> {
         if item.is_null() {
-            item.fault(format!("missing {} config", kind.name));
+            item.error(format!("missing {} config", kind.name));
             return None;
         }
         item.fields(|fields| {

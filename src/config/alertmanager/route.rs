@@ -94,7 +94,7 @@ impl RouteConfig {
         value.fields(|fields| {
             let root = Self::decode(fields, names, mode);
             if root.receiver.is_none() {
-                fields.value().fault("root route must specify a default receiver");
+                fields.value().error("root route must specify a default receiver");
             }
             if !root.matchers.is_empty() {
                 let message = "root route must not have any matchers";
@@ -120,7 +120,7 @@ impl RouteConfig {
             let name = if value.is_null() { None } else { String::decode(&value) }
                 .filter(|name| !name.is_empty())?;
             if !(names.receivers)(&name) {
-                value.fault(format!("undefined receiver {name:?} used in route"));
+                value.error(format!("undefined receiver {name:?} used in route"));
             }
             Some(Located { value: name, position: value.position() })
         });
@@ -163,7 +163,7 @@ fn interval_names(
     let used = fields.items(key).into_iter().filter_map(|item| {
         let name = String::decode(&item)?;
         if !(names.time_intervals)(&name) {
-            item.fault(format!("undefined time interval {name:?} used in route"));
+            item.error(format!("undefined time interval {name:?} used in route"));
         }
         Some(Located { value: name, position: item.position() })
     });
@@ -182,7 +182,7 @@ fn decode_labels(fields: &mut Fields<'_>, mode: MatcherMode) -> BTreeMap<String,
     let labels = fields.value_of("labels").map(|value| value.entries()).unwrap_or_default();
     let labels = labels.into_iter().filter_map(|(name, value)| {
         if !mode.is_label_name(name) {
-            value.key_fault(format!("invalid label name {name:?} in route labels"));
+            value.key_error(format!("invalid label name {name:?} in route labels"));
         }
         let text = if value.is_null() { String::null() } else { String::decode(&value) };
         text.map(|text| (name.to_owned(), text))
@@ -201,14 +201,14 @@ fn group_by(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<GroupBy> {
             continue;
         }
         if !mode.is_label_name(&name) {
-            item.fault(format!("invalid label name {name:?} in group_by list"));
+            item.error(format!("invalid label name {name:?} in group_by list"));
         } else if labels.iter().any(|label| *label == name) {
-            item.fault(format!("duplicated label {name:?} in group_by"));
+            item.error(format!("duplicated label {name:?} in group_by"));
         }
         labels.push(name.into());
     }
     if all && !labels.is_empty() {
-        value.fault("cannot have wildcard group_by (`...`) and other labels at the same time");
+        value.error("cannot have wildcard group_by (`...`) and other labels at the same time");
     }
     Some(if all { GroupBy::All } else { GroupBy::Labels(labels) })
 }

@@ -174,7 +174,7 @@ impl<'k, 'f> Key<'k, 'f> {
     /// reported.
     pub(super) fn require<T>(&self, value: Option<T>, missing: &str) -> Option<T> {
         if value.is_none() && self.fields.present(&[self.name, self.file]).is_empty() {
-            self.fields.value().fault(missing);
+            self.fields.value().error(missing);
         }
         value
     }

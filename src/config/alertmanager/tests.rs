@@ -46,7 +46,7 @@ fn integrations(global: &str, receiver: &str) -> Vec<IntegrationConfig> {
 fn kafka_outputs_load_with_a_warning() {
     let kafka = "event_recorder: {kafka_outputs: [{brokers: ['kafka:9092'], topic: alerts}]}";
     let file = read(&format!("{kafka}\nroute: {{receiver: a}}\n{ONE_RECEIVER}"));
-    let notices: Vec<_> = file.notices.iter().map(ToString::to_string).collect();
+    let notices: Vec<_> = file.warnings.iter().map(ToString::to_string).collect();
     assert!(
         matches!(&notices[..], [notice] if notice.contains("kafka_outputs: ignored")),
         "{notices:?}"
@@ -60,7 +60,7 @@ fn matcher_mode_selects_the_grammar() {
     };
     let parsed = |matchers: &str, mode| {
         parse_as(&text(matchers), mode).map(|file| {
-            let notices: Vec<_> = file.notices.iter().map(ToString::to_string).collect();
+            let notices: Vec<_> = file.warnings.iter().map(ToString::to_string).collect();
             (file.route.routes[0].matchers.to_string(), notices.join("\n"))
         })
     };
@@ -201,7 +201,7 @@ fn untrusted_config_has_a_regex_budget() {
         format!("route: {{receiver: a, routes: [{routes}]}}\nreceivers: [{{name: a}}]\n")
     };
     let read = |text: &str| {
-        AlertmanagerFile::from_outside(Path::new("a.yml"), text, MatcherMode::default())
+        AlertmanagerFile::parse_untrusted(Path::new("a.yml"), text, MatcherMode::default())
     };
     let usual =
         file(r#"matchers: ['cluster=~"eu.*"', 'team=~"a|b"'], match_re: {host: 'db-[0-9]+'}"#);

@@ -34,7 +34,7 @@ pub(super) fn decode_all(
         item.fields(|fields| {
             let name: String = fields.get_or_default("name");
             if name.is_empty() {
-                fields.value().fault(unnamed);
+                fields.value().error(unnamed);
             }
             let intervals = fields.items("time_intervals").iter().filter_map(decode).collect();
             NamedTimeInterval { name: name.into(), intervals }
@@ -66,7 +66,7 @@ fn ranges<T>(
 
 fn decode_range(item: &Value<'_>, parse: impl Fn(&str) -> Result<Range, String>) -> Option<Range> {
     let text = String::decode(item)?;
-    parse(&text.to_lowercase()).map_err(|error| item.fault(error)).ok()
+    parse(&text.to_lowercase()).map_err(|error| item.error(error)).ok()
 }
 
 /// Parses `a:b`, or `a` as short for `a:a`.
@@ -149,7 +149,7 @@ fn years(text: &str) -> Result<Range, String> {
 fn time_of_day(fields: &mut Fields<'_>) -> Option<TimeRange> {
     let (start, end) = (fields.text("start_time"), fields.text("end_time"));
     let (Some(start), Some(end)) = (start, end) else {
-        fields.value().fault("both start and end times must be provided");
+        fields.value().error("both start and end times must be provided");
         return None;
     };
     let minute = |key, text: &str| {
@@ -162,7 +162,7 @@ fn time_of_day(fields: &mut Fields<'_>) -> Option<TimeRange> {
     let (start, end) = (minute("start_time", &start), minute("end_time", &end));
     let (start, end) = start.zip(end)?;
     if start >= end {
-        fields.value().fault("start time cannot be equal or greater than end time");
+        fields.value().error("start time cannot be equal or greater than end time");
     }
     Some(TimeRange { start, end })
 }
@@ -183,7 +183,7 @@ fn decode_location(value: &Value<'_>) -> Option<String> {
     let name = String::decode(value)?;
     // Go treats an empty zone name as UTC.
     if !matches!(name.as_str(), "" | "Local" | "UTC") && TimeZone::get(&name).is_err() {
-        value.fault(format!("unknown time zone {name}"));
+        value.error(format!("unknown time zone {name}"));
     }
     Some(if name.is_empty() { "UTC".to_owned() } else { name })
 }

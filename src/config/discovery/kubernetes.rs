@@ -78,7 +78,7 @@ impl KubernetesSdConfig {
         let role = fields.get_if_set("role");
         if !has_role {
             let roles = "pod, service, endpoints, endpointslice, node, ingress";
-            fields.value().fault(format!("role missing (one of: {roles})"));
+            fields.value().error(format!("role missing (one of: {roles})"));
         }
         let access = KubernetesAccess::decode(fields);
         let (mut namespaces, own_namespace) = fields
@@ -137,7 +137,7 @@ impl KubernetesAccess {
             (None, Some(path)) => Some(Self::Kubeconfig(path)),
             (None, None) if is_custom => {
                 let message = "to use custom HTTP client configuration please provide the 'api_server' URL explicitly";
-                fields.value().fault(message);
+                fields.value().error(message);
                 None
             }
             (None, None) => Some(Self::InCluster),
@@ -176,7 +176,7 @@ impl KubernetesSelector {
                 continue;
             };
             if selectors.iter().any(|other| other.role == selector.role) {
-                item.fault(format!("duplicated selector role: {}", selector.role.name()));
+                item.error(format!("duplicated selector role: {}", selector.role.name()));
             }
             selectors.push(selector);
         }

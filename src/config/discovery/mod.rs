@@ -183,7 +183,7 @@ fn section<T>(
 ) -> Vec<T> {
     let elements = fields.items(key).into_iter().filter_map(|item| {
         if item.is_null() {
-            item.fault(format!("empty or null section in {key}"));
+            item.error(format!("empty or null section in {key}"));
             return None;
         }
         item.fields(&decode)?
@@ -210,7 +210,7 @@ impl StaticConfig {
             let targets = group.entries().into_iter().filter(|(key, _)| *key == "targets");
             for target in targets.flat_map(|(_, targets)| targets.items()) {
                 if target.scalar().is_some_and(|scalar| scalar.text.contains('@')) {
-                    target.secret_fault("not a valid hostname: move the credentials to basic_auth");
+                    target.secret_error("not a valid hostname: move the credentials to basic_auth");
                 } else if let Some(scalar) =
                     target.scalar().filter(|scalar| scalar.text.contains('/'))
                 {
@@ -229,7 +229,7 @@ impl StaticConfig {
 fn decode_labels(value: &Value<'_>) -> LabelSet {
     let entries = value.entries().into_iter().filter_map(|(name, value)| {
         if name.is_empty() {
-            value.key_fault("\"\" is not a valid label name");
+            value.key_error("\"\" is not a valid label name");
         }
         let text = if value.is_null() { String::null() } else { String::decode(&value) };
         text.map(|text| (name, text))
@@ -243,7 +243,7 @@ impl FileSdConfig {
         if patterns.is_empty() {
             fields
                 .value()
-                .fault("file service discovery config must contain at least one path name");
+                .error("file service discovery config must contain at least one path name");
         }
         for pattern in &patterns {
             let text = pattern.scalar().map_or("", |scalar| scalar.text.as_str());
@@ -276,7 +276,7 @@ impl HttpSdConfig {
         let url: Option<Url> = fields.get_if_set("url");
         match url.as_ref().map(Url::parsed) {
             None if configured => {}
-            None => fields.value().fault("URL is missing"),
+            None => fields.value().error("URL is missing"),
             Some(url) if !matches!(url.scheme(), "http" | "https") => {
                 fields.error_at_keys(&["url"], "URL scheme must be 'http' or 'https'");
             }
@@ -295,13 +295,13 @@ impl DnsSdConfig {
     fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         let names: Vec<String> = fields.get_or_default("names");
         if names.is_empty() {
-            fields.value().fault("DNS-SD config must contain at least one SRV record name");
+            fields.value().error("DNS-SD config must contain at least one SRV record name");
         }
         let record_type = fields.get_or("type", DnsRecordType::Srv);
         let port = fields.get_or_default("port");
         if record_type != DnsRecordType::Srv && port == 0 {
             let message = "a port is required in DNS-SD configs for all record types except SRV";
-            fields.value().fault(message);
+            fields.value().error(message);
         }
         let refresh_interval = refresh_interval(fields, Duration::from_secs(30));
         Some(Self { names, record_type, port, refresh_interval, position: fields.position() })

@@ -93,9 +93,9 @@ impl HttpHeader {
     fn decode(name: &str, value: &Value<'_>) -> Option<Self> {
         if let Some(reserved) = RESERVED.iter().find(|reserved| reserved.eq_ignore_ascii_case(name))
         {
-            value.key_fault(format!("setting header {reserved:?} is not allowed"));
+            value.key_error(format!("setting header {reserved:?} is not allowed"));
         } else if http::HeaderName::from_bytes(name.as_bytes()).is_err() {
-            value.key_fault(format!("{name:?} is not a valid header name"));
+            value.key_error(format!("{name:?} is not a valid header name"));
         }
         let values = value.fields(|fields| {
             let plain: Vec<String> = fields.get_or_default("values");

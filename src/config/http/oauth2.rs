@@ -104,11 +104,11 @@ impl OAuth2 {
     pub(super) fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         let client_id: String = fields.get_or_default("client_id");
         if client_id.is_empty() {
-            fields.value().fault("oauth2 client_id must be configured");
+            fields.value().error("oauth2 client_id must be configured");
         }
         let token_url: Option<Url> = fields.get_if_set("token_url");
         if token_url.is_none() && fields.present(&["token_url"]).is_empty() {
-            fields.value().fault("oauth2 token_url must be configured");
+            fields.value().error("oauth2 token_url must be configured");
         }
         let grant = Grant::decode(fields);
         let scopes = fields.get_or_default("scopes");
@@ -132,7 +132,7 @@ impl Grant {
     fn decode(fields: &mut Fields<'_>) -> Self {
         let jwt = JwtBearer::decode(fields);
         let message = "cannot use secret ref without manager";
-        fields.refuse(&["client_secret_ref"], message, "use client_secret or client_secret_file");
+        fields.reject(&["client_secret_ref"], message, "use client_secret or client_secret_file");
         let secret: Secret = fields.get_or_default("client_secret");
         let secret_file: PathBuf = fields.get_or_default("client_secret_file");
         match fields.text("grant_type").as_deref() {
@@ -167,7 +167,7 @@ impl Grant {
 impl JwtBearer {
     fn decode(fields: &mut Fields<'_>) -> Self {
         let help = "use client_certificate_key or client_certificate_key_file";
-        fields.refuse(
+        fields.reject(
             &["client_certificate_key_ref"],
             "cannot use secret ref without manager",
             help,

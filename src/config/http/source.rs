@@ -33,7 +33,7 @@ impl<T: Decode + Default + PartialEq> Source<T> {
         message: &str,
     ) -> Option<Self> {
         let help = format!("use {inline} or {file}");
-        fields.refuse(&[reference], "cannot use secret ref without manager", &help);
+        fields.reject(&[reference], "cannot use secret ref without manager", &help);
         Self::decode_pair(fields, inline, file, message)
     }
 

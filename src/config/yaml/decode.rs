@@ -38,7 +38,7 @@ impl Decode for Secret {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let scalar = value.scalar();
         if scalar.is_none() {
-            value.secret_fault("must be a string, not a list or mapping");
+            value.secret_error("must be a string, not a list or mapping");
         }
         if scalar.is_some_and(|scalar| scalar.text.starts_with("${") && scalar.text.ends_with('}'))
         {
@@ -169,7 +169,7 @@ impl<T: Decode> Decode for Vec<T> {
             }
             let null = T::null();
             if null.is_none() {
-                item.fault("empty or null element");
+                item.error("empty or null element");
             }
             null
         });

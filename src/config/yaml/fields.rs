@@ -109,7 +109,7 @@ impl<'a> Fields<'a> {
     ) -> Vec<T> {
         let blocks = self.items(key).into_iter().filter_map(|item| {
             if item.is_null() {
-                item.fault("empty or null element");
+                item.error("empty or null element");
                 return None;
             }
             item.fields(&decode)?.into()
@@ -139,7 +139,7 @@ impl<'a> Fields<'a> {
     pub fn at_most_one(&self, keys: &[&'static str], message: &str) -> bool {
         let present = self.present(keys);
         if let [_, second, ..] = present.as_slice() {
-            second.key_fault(message);
+            second.key_error(message);
         }
         present.len() <= 1
     }
@@ -147,20 +147,20 @@ impl<'a> Fields<'a> {
     /// Reports an error at each of `keys` that is present.
     pub fn error_at_keys(&self, keys: &[&'static str], message: &str) {
         for value in self.present(keys) {
-            value.key_fault(message);
+            value.key_error(message);
         }
     }
 
     /// Reports an error at the key's value, or at the mapping if the key is missing.
     pub fn error_at_value(&self, key: &'static str, message: &str) {
         match self.entries.iter().find(|(name, _)| *name == key) {
-            Some((_, value)) => value.fault(message),
-            None => self.value.fault(message),
+            Some((_, value)) => value.error(message),
+            None => self.value.error(message),
         }
     }
 
     /// Reports an error with a hint at each of these unsupported keys that is present.
-    pub fn refuse(&mut self, keys: &[&'static str], message: &str, help: &str) {
+    pub fn reject(&mut self, keys: &[&'static str], message: &str, help: &str) {
         self.unsupported.extend(keys);
         for value in self.present(keys) {
             value.key_error_with_help(message, help);
@@ -200,7 +200,7 @@ impl<'a> Fields<'a> {
                             format!("expected one of: {}", self.requested.join(", ")),
                         );
                     }
-                    None => value.key_fault(message),
+                    None => value.key_error(message),
                 }
             }
         }

@@ -153,7 +153,7 @@ impl<'a> Value<'a> {
     }
 
     /// Reports an error at the value.
-    pub fn fault(&self, message: impl Into<String>) {
+    pub fn error(&self, message: impl Into<String>) {
         self.record(self.node, message.into(), None, false);
     }
 
@@ -163,12 +163,12 @@ impl<'a> Value<'a> {
     }
 
     /// Reports an error at the value without showing it, because it may be a secret.
-    pub fn secret_fault(&self, message: impl Into<String>) {
+    pub fn secret_error(&self, message: impl Into<String>) {
         self.record(self.node, message.into(), None, true);
     }
 
     /// Reports an error at the value's key.
-    pub fn key_fault(&self, message: impl Into<String>) {
+    pub fn key_error(&self, message: impl Into<String>) {
         self.record(self.key.unwrap_or(self.node), message.into(), None, false);
     }
 
@@ -248,7 +248,7 @@ impl<'a> Value<'a> {
 
     /// Reports a type mismatch.
     pub(super) fn expected(&self, what: &str) {
-        self.fault(format!("must be {what}, not {}", self.describe()));
+        self.error(format!("must be {what}, not {}", self.describe()));
     }
 
     /// Describes the value for an error message, quoting it if it is a scalar.

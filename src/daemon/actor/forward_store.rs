@@ -9,7 +9,7 @@ use super::mailbox::EngineHandle;
 use crate::daemon::upstream::Upstream;
 use crate::engine::Event;
 use crate::forward::{BoxFuture, Store};
-use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Owed, Timestamp};
+use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Timestamp};
 
 pub(crate) struct ForwardStore {
     pub(crate) engine: EngineHandle,
@@ -17,7 +17,7 @@ pub(crate) struct ForwardStore {
 }
 
 impl Store for ForwardStore {
-    fn meet(&self, destination: Destination) -> BoxFuture<()> {
+    fn before_first_send(&self, destination: Destination) -> BoxFuture<()> {
         let upstream = Arc::clone(&self.upstream);
         Box::pin(async move { upstream.hand_over_before_alerts(&destination).await })
     }
@@ -27,16 +27,16 @@ impl Store for ForwardStore {
         Box::pin(async move { engine.destinations(active).await })
     }
 
-    fn owed(
+    fn backlog(
         &self,
         destination: Destination,
         works_since: Timestamp,
         has_restarted: bool,
         limit: usize,
-    ) -> BoxFuture<Owed> {
+    ) -> BoxFuture<PendingAlerts> {
         let engine = self.engine.clone();
         Box::pin(async move {
-            engine.owed(destination, works_since, has_restarted, limit).await.unwrap_or_default()
+            engine.backlog(destination, works_since, has_restarted, limit).await.unwrap_or_default()
         })
     }
 

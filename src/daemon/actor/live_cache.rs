@@ -7,7 +7,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::mailbox::EngineHandle;
-use crate::engine::Live;
+use crate::engine::StatusView;
 
 /// The cache also expires without a new revision, because resends change annotations and silences
 /// run out.
@@ -22,7 +22,7 @@ pub(crate) struct LiveCache {
 
 #[derive(Debug)]
 struct CacheEntry {
-    live: Arc<Live>,
+    live: Arc<StatusView>,
     /// [`EngineHandle::changes`] before the copy was made.
     changes: u64,
     at: Instant,
@@ -34,7 +34,7 @@ impl LiveCache {
     }
 
     /// Returns `None` if the engine has stopped.
-    pub(crate) async fn get(&self, engine: &EngineHandle) -> Option<Arc<Live>> {
+    pub(crate) async fn get(&self, engine: &EngineHandle) -> Option<Arc<StatusView>> {
         let _permit = self.refresh_lock.acquire().await.ok()?;
         let changes = engine.changes();
         let at = Instant::now();

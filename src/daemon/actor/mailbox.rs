@@ -10,10 +10,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::queues::ForwardingView;
 use crate::daemon::telemetry::stats::{EngineStats, TaskCounters};
-use crate::engine::{DeliveryView, Engine, Event, Notifying, SilenceError, SilentRuleEngine};
-use crate::history::Push;
+use crate::engine::{DeliveryRole, DeliveryView, Engine, Event, SilenceError, SilentRuleEngine};
+use crate::history::PushOrigin;
 use crate::journal::{Durability, Position};
-use crate::model::{Alert, Destination, LabelSet, Owed, Silence, Timestamp};
+use crate::model::{Alert, Destination, LabelSet, PendingAlerts, Silence, Timestamp};
 
 /// Senders wait when this many commands are queued.
 const MAILBOX_CAPACITY: usize = 1024;
@@ -48,10 +48,10 @@ pub(crate) struct ReadState<'a> {
 }
 
 pub(crate) enum Command {
-    Push {
+    PushOrigin {
         alerts: Vec<Alert>,
         path: Option<Arc<str>>,
-        push: Arc<Push>,
+        push: Arc<PushOrigin>,
         reply: oneshot::Sender<PushResult>,
     },
     Event(Event),
@@ -63,12 +63,12 @@ pub(crate) enum Command {
         id: SmolStr,
         reply: oneshot::Sender<SilenceResult>,
     },
-    Owed {
+    Backlog {
         destination: Destination,
         works_since: Timestamp,
         has_restarted: bool,
         limit: usize,
-        reply: oneshot::Sender<Owed>,
+        reply: oneshot::Sender<PendingAlerts>,
     },
     Read(Box<dyn FnOnce(&ReadState<'_>) + Send>),
     RetryRejected {
@@ -91,7 +91,7 @@ pub(crate) struct EngineHandle {
     /// The active Alertmanagers, as the manager last reported them.
     active: watch::Sender<Vec<Destination>>,
     silent: watch::Receiver<Vec<SilentRuleEngine>>,
-    notifying: watch::Receiver<Notifying>,
+    notifying: watch::Receiver<DeliveryRole>,
     changes: Arc<AtomicU64>,
 }
 
@@ -100,7 +100,7 @@ impl EngineHandle {
     pub(crate) fn new() -> (Self, Mailbox) {
         let (mailbox, commands) = mpsc::channel(MAILBOX_CAPACITY);
         let (publish, silent) = watch::channel(Vec::new());
-        let (publish_notifying, notifying) = watch::channel(Notifying::default());
+        let (publish_notifying, notifying) = watch::channel(DeliveryRole::default());
         let changes = Arc::<AtomicU64>::default();
         (
             Self {
@@ -120,7 +120,7 @@ impl EngineHandle {
     }
 
     /// Whether tocsin currently notifies receivers itself.
-    pub(crate) fn notifying(&self) -> Notifying {
+    pub(crate) fn notifying(&self) -> DeliveryRole {
         *self.notifying.borrow()
     }
 
@@ -129,9 +129,9 @@ impl EngineHandle {
         &self,
         alerts: Vec<Alert>,
         path: Option<Arc<str>>,
-        push: Arc<Push>,
+        push: Arc<PushOrigin>,
     ) -> Option<PushResult> {
-        self.request(|reply| Command::Push { alerts, path, push, reply }).await
+        self.request(|reply| Command::PushOrigin { alerts, path, push, reply }).await
     }
 
     /// Sends an event without waiting for its result.
@@ -163,14 +163,14 @@ impl EngineHandle {
     }
 
     /// The changes that are pending for an Alertmanager.
-    pub(crate) async fn owed(
+    pub(crate) async fn backlog(
         &self,
         destination: Destination,
         works_since: Timestamp,
         has_restarted: bool,
         limit: usize,
-    ) -> Option<Owed> {
-        self.request(|reply| Command::Owed {
+    ) -> Option<PendingAlerts> {
+        self.request(|reply| Command::Backlog {
             destination,
             works_since,
             has_restarted,
@@ -251,6 +251,6 @@ impl EngineHandle {
 pub(crate) struct Mailbox {
     pub(crate) commands: mpsc::Receiver<Command>,
     pub(crate) silent: watch::Sender<Vec<SilentRuleEngine>>,
-    pub(crate) notifying: watch::Sender<Notifying>,
+    pub(crate) notifying: watch::Sender<DeliveryRole>,
     pub(crate) changes: Arc<AtomicU64>,
 }

@@ -8,8 +8,8 @@ use tokio::sync::watch;
 use super::Handle;
 use crate::daemon::clock;
 use crate::daemon::reload::intake_rules::IntakeRules;
-use crate::engine::{AlertView, DeliveryView, Edition, GroupView, Live, Report};
-use crate::history::{Fact, Push, Rules};
+use crate::engine::{AlertView, DeliveryView, GroupView, Report, StateVersion, StatusView};
+use crate::history::{HistoryEvent, PushOrigin, Rules};
 use crate::model::{Alert, LabelSet, Timestamp};
 use crate::notify::{GroupRoute, rendered_route_labels};
 
@@ -19,7 +19,7 @@ const MAX_CHUNK_ALERTS: usize = 1_000;
 
 /// The result of a push, once it is on disk or the journal has reported that it cannot write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Pushed {
+pub enum PushOutcome {
     Accepted,
     /// The store is full, so this many new alerts were rejected.
     Full(usize),
@@ -46,7 +46,7 @@ impl Handle {
 
     /// Passes alerts to the engine and waits until they are durable. `path` is the comma-separated
     /// list of tocsins that they came through, and is empty for a rule engine.
-    pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: Push) -> Pushed {
+    pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: PushOrigin) -> PushOutcome {
         let path = (!path.is_empty()).then_some(path);
         let push = Arc::new(push);
         let mut last = None;
@@ -54,10 +54,10 @@ impl Handle {
         for chunk in chunks(alerts) {
             let Some(result) = self.engine.push(chunk, path.clone(), Arc::clone(&push)).await
             else {
-                return Pushed::Stopping;
+                return PushOutcome::Stopping;
             };
             if result.is_stale {
-                return Pushed::Stale;
+                return PushOutcome::Stale;
             }
             last = result.position.or(last);
             refused += result.refused;
@@ -66,7 +66,7 @@ impl Handle {
             // The alerts are accepted even if the disk has failed and they are only in memory.
             self.journal.durable(position).await;
         }
-        if refused > 0 { Pushed::Full(refused) } else { Pushed::Accepted }
+        if refused > 0 { PushOutcome::Full(refused) } else { PushOutcome::Accepted }
     }
 
     /// Records in the history the alerts that relabelling dropped, each with its rule's index.
@@ -80,7 +80,7 @@ impl Handle {
         let unknown = Rules::default();
         history.record(dropped.into_iter().map(|(labels, rule)| {
             let report = Report::Dropped { labels, by: rules.name(rule) };
-            Fact::new(at, report, &unknown)
+            HistoryEvent::new(at, report, &unknown)
         }));
     }
 
@@ -102,16 +102,16 @@ impl Handle {
 
     /// The version of the state, for validating cached lists of alerts and groups. `None` during
     /// shutdown.
-    pub async fn edition(&self) -> Option<Edition> {
+    pub async fn state_version(&self) -> Option<StateVersion> {
         // Readers use the wall clock, which may be slightly behind the engine's.
         self.engine
-            .read(|state| state.engine.edition(clock::now(), state.counters.configurations))
+            .read(|state| state.engine.state_version(clock::now(), state.counters.configurations))
             .await
     }
 
     /// The firing alerts with their past and upcoming notifications. All readers share one copy
     /// until the state changes. `None` during shutdown.
-    pub async fn live(&self) -> Option<Arc<Live>> {
+    pub async fn live(&self) -> Option<Arc<StatusView>> {
         self.live.get(&self.engine).await
     }
 

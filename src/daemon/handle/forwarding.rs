@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::Handle;
-use crate::daemon::upstream::StatusThere;
-use crate::engine::Notifying;
+use crate::daemon::upstream::UpstreamStatus;
+use crate::engine::DeliveryRole;
 use crate::model::LabelSet;
 
 impl Handle {
@@ -14,13 +14,13 @@ impl Handle {
     /// `asking` is the tocsin that sends alerts here. If two fallbacks forward to each other, only
     /// the one with the lower ID claims to notify.
     #[must_use]
-    pub fn path_to_people(&self, asking: &str) -> Option<String> {
+    pub fn notifying_path(&self, asking: &str) -> Option<String> {
         let notifies = match self.engine.notifying() {
-            Notifying::Always => true,
-            Notifying::Fallback => *self.id < *asking || !self.manager.forwards_to(asking),
-            Notifying::Nobody => false,
+            DeliveryRole::Always => true,
+            DeliveryRole::Fallback => *self.id < *asking || !self.manager.forwards_to(asking),
+            DeliveryRole::Inactive => false,
         };
-        if notifies { Some(self.id.to_string()) } else { self.manager.path_to_people(asking) }
+        if notifies { Some(self.id.to_string()) } else { self.manager.path_to_notifier(asking) }
     }
 
     /// The push URLs of the active and the dropped Alertmanagers.
@@ -33,7 +33,11 @@ impl Handle {
 
     /// Asks the Alertmanagers with these push URLs what mutes an alert. Leaves out those that do
     /// not respond quickly.
-    pub async fn statuses(&self, urls: &[Arc<str>], labels: &LabelSet) -> Vec<StatusThere> {
+    pub async fn upstream_statuses(
+        &self,
+        urls: &[Arc<str>],
+        labels: &LabelSet,
+    ) -> Vec<UpstreamStatus> {
         self.upstream.statuses(urls, labels).await
     }
 

@@ -12,8 +12,8 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-pub use self::alerts::Pushed;
-pub use self::silences::SilenceRefusal;
+pub use self::alerts::PushOutcome;
+pub use self::silences::SilenceEditError;
 use super::actor::live_cache::LiveCache;
 use super::actor::mailbox::EngineHandle;
 use super::cluster::ClusterPeer;

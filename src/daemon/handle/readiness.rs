@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Handle;
 use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
-use crate::engine::Notifying;
+use crate::engine::DeliveryRole;
 use crate::journal::Status;
 use crate::model::format_duration;
 
@@ -43,7 +43,7 @@ impl Handle {
 
     /// The lines of `/-/ready?verbose` that need the engine: the fallback's state, unreadable
     /// silences, failing receivers and missed alerts.
-    pub async fn unheard(&self) -> Vec<(String, String)> {
+    pub async fn delivery_health(&self) -> Vec<(String, String)> {
         let view =
             tokio::time::timeout(ENGINE_TIMEOUT, self.engine.forwarding()).await.ok().flatten();
         let Some(view) = view else {
@@ -55,7 +55,7 @@ impl Handle {
         let receivers = view.failing().map(|failing| ("receivers".to_owned(), failing));
         let silences =
             self.upstream.warnings().into_iter().map(|warning| ("silences".to_owned(), warning));
-        let is_active = self.engine.notifying() == Notifying::Fallback;
+        let is_active = self.engine.notifying() == DeliveryRole::Fallback;
         let fallback = view.fallback(is_active).map(|state| ("fallback".to_owned(), state));
         let alerts = ("alerts".to_owned(), view.missed.to_string());
         fallback.into_iter().chain(silences).chain(receivers).chain([alerts]).collect()
@@ -130,7 +130,7 @@ impl Handle {
             return "none is silent".to_owned();
         }
         let lines = silent.iter().map(|engine| {
-            let since = engine.heard_at.to_rfc3339_millis();
+            let since = engine.last_push_at.to_rfc3339_millis();
             format!(
                 "{} has been silent since {since}, with {} alerts firing",
                 engine.name, engine.alerts

@@ -9,7 +9,7 @@ use super::Handle;
 
 impl Handle {
     /// Updates the metrics before a scrape.
-    pub async fn publish(&self) {
+    pub async fn update_metrics(&self) {
         let asked = Instant::now();
         let _permit = self.metrics_lock.acquire().await;
         let began = Instant::now();

@@ -8,15 +8,15 @@ use tokio::sync::Semaphore;
 use super::Handle;
 use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::clock;
-use crate::engine::{Notifying, SilenceError};
+use crate::engine::{DeliveryRole, SilenceError};
 use crate::model::{Silence, SilenceState};
 
 /// Why a silence was not created, updated or expired.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum SilenceRefusal {
+pub enum SilenceEditError {
     /// The engine rejected the change.
     #[error(transparent)]
-    Refused(#[from] SilenceError),
+    Rejected(#[from] SilenceError),
     /// Nothing was changed, because the daemon is shutting down.
     #[error("tocsin is shutting down")]
     Stopping,
@@ -25,7 +25,7 @@ pub enum SilenceRefusal {
 impl Handle {
     /// Creates a silence, or updates the one with its ID, and waits until the change is durable.
     /// Returns the ID of the resulting silence. A zero start time means now.
-    pub async fn set_silence(&self, silence: Silence) -> Result<SmolStr, SilenceRefusal> {
+    pub async fn set_silence(&self, silence: Silence) -> Result<SmolStr, SilenceEditError> {
         // Compiling regexes can be slow, so it must not happen on the engine task.
         static COMPILING: Semaphore = Semaphore::const_new(1);
         let permit = COMPILING.acquire().await;
@@ -34,23 +34,23 @@ impl Handle {
             silence.matcher_sets.compiled();
             silence
         });
-        let silence = compiled.await.map_err(|_stopping| SilenceRefusal::Stopping)?;
+        let silence = compiled.await.map_err(|_stopping| SilenceEditError::Stopping)?;
         self.await_durable(self.engine.set_silence(silence).await).await
     }
 
     /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
     /// An idle fallback rejects the request, because the silence would stay active at the
     /// Alertmanagers.
-    pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceRefusal> {
+    pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceEditError> {
         let is_active_silence = |silence: &Arc<Silence>| {
             !silence.is_acknowledgement() && silence.state_at(clock::now()) != SilenceState::Expired
         };
-        if self.engine.notifying() == Notifying::Nobody
+        if self.engine.notifying() == DeliveryRole::Inactive
             && let Some(delivery) = self.engine.delivery().await
             && delivery.plan().options().fallback_after.is_some()
             && delivery.silences().get(&id).is_some_and(is_active_silence)
         {
-            return Err(SilenceError::NotHere.into());
+            return Err(SilenceError::FallbackIdle.into());
         }
         self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
     }
@@ -59,8 +59,8 @@ impl Handle {
     async fn await_durable(
         &self,
         result: Option<SilenceResult>,
-    ) -> Result<SmolStr, SilenceRefusal> {
-        let result = result.ok_or(SilenceRefusal::Stopping)?;
+    ) -> Result<SmolStr, SilenceEditError> {
+        let result = result.ok_or(SilenceEditError::Stopping)?;
         if let Some(position) = result.position {
             self.journal.durable(position).await;
         }

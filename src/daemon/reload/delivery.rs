@@ -7,13 +7,13 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::template_files::load_templates;
-use crate::config::{AlertmanagerFile, Config, Coordinator, Refusal};
+use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError};
 use crate::daemon::options::DeliveryMode;
 use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
 use crate::engine::{self, EntryDefinition, Plan, PlanDefinition};
 use crate::history::Rules;
-use crate::notify::{Context, Integration, build_receiver_integrations};
+use crate::notify::{Integration, NotifyContext, build_receiver_integrations};
 use crate::template::Zone;
 
 /// Everything that the engine task needs from one configuration.
@@ -28,7 +28,7 @@ pub(crate) struct PreparedDelivery {
     pub(crate) unrouted: Vec<Arc<Integration>>,
     pub(crate) file: Option<Arc<AlertmanagerFile>>,
     /// Templates and the environment that they are rendered in.
-    pub(crate) context: Option<Arc<Context>>,
+    pub(crate) context: Option<Arc<NotifyContext>>,
     /// The file and line of each route and inhibition rule.
     pub(crate) rules: Rules,
 }
@@ -94,15 +94,15 @@ fn prepare(
     file: &Arc<AlertmanagerFile>,
     mut definition: PlanDefinition,
     external_url: &Arc<str>,
-    may_execute: bool,
-) -> Result<PreparedDelivery, Refusal> {
-    let context = Arc::new(Context {
+    allow_exec: bool,
+) -> Result<PreparedDelivery, SubscriberError> {
+    let context = Arc::new(NotifyContext {
         templates: load_templates(&file.templates)
             .map_err(|error| format!("failed to parse templates: {error}"))?,
         external_url: Arc::clone(external_url),
         zone: Zone::local("Local", jiff::tz::TimeZone::system),
         clock: clock::now,
-        may_execute,
+        allow_exec,
     });
     let mut integrations = Vec::new();
     let mut unrouted = Vec::new();
@@ -189,7 +189,7 @@ impl PreparedDelivery {
     /// integrations that cannot work, and invalid templates.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let (Some(file), Some(context)) = (&self.file, &self.context) else { return Vec::new() };
-        let mut warnings: Vec<String> = file.notices.iter().map(ToString::to_string).collect();
+        let mut warnings: Vec<String> = file.warnings.iter().map(ToString::to_string).collect();
         for route in file.route.walk() {
             for (name, source) in &route.labels {
                 let template = context.templates.text(source);
@@ -200,7 +200,7 @@ impl PreparedDelivery {
         }
         for integration in &self.integrations {
             let location = format!("{}: receiver {}", integration.position(), integration.id());
-            if let Some(reason) = integration.broken() {
+            if let Some(reason) = integration.broken_reason() {
                 warnings.push(format!("{location}: every notification will fail: {reason}"));
             }
             let broken = integration.broken_templates().into_iter();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::state_files::private_file;
 use crate::daemon::Options;
-use crate::journal::ask_disk;
+use crate::journal::with_disk_timeout;
 use crate::net::host_name;
 
 /// The file in `--storage.path` that keeps the default name.
@@ -44,8 +44,9 @@ pub(crate) fn resolve(options: &Options) -> Arc<str> {
     let new: Arc<str> = Arc::from(format!("{host}-{random}"));
     let path = options.storage_path.join(FILE);
     let candidate = Arc::clone(&new);
-    let stored =
-        ask_disk(DISK_TIMEOUT, move || read(&path).map_or_else(|| write(&path, candidate), Ok));
+    let stored = with_disk_timeout(DISK_TIMEOUT, move || {
+        read(&path).map_or_else(|| write(&path, candidate), Ok)
+    });
     let stored =
         stored.and_then(|stored| stored.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())));
     stored.unwrap_or_else(|err| {
@@ -93,7 +94,7 @@ mod tests {
     #[test]
     fn peers_share_a_name_and_the_flag_overrides_it() {
         let mut options = Options::default();
-        options.cluster = options.cluster.or_by_default();
+        options.cluster = options.cluster.with_default_listen_address();
         assert_eq!(&*resolve(&options), "cluster");
         options.cluster.label = "eu".to_owned();
         assert_eq!(&*resolve(&options), "eu");

@@ -4,7 +4,7 @@ use std::io::BufReader;
 
 use anyhow::Context as _;
 
-use crate::engine::{DecodeError, Detail, Engine, Loader, StoreLimits};
+use crate::engine::{DecodeError, Engine, Loader, ReportLevel, StoreLimits};
 use crate::journal::{Files, Journal, Options, Recovery};
 use crate::model::Timestamp;
 
@@ -38,7 +38,7 @@ pub fn recover(
     let loader = match replay.load(&mut recovery, limits) {
         Ok(loader) => loader,
         Err(reason) => {
-            recovery.give_up(&reason);
+            recovery.set_aside_all(&reason);
             Loader::new(limits.clone())
         }
     };
@@ -80,7 +80,7 @@ impl Replay {
         let engine = loader.engine();
         self.recorded_until.take_if(|until| *until < engine.ran_until());
         if let Some(at) = self.recorded_until {
-            engine.report(Detail::Changes);
+            engine.set_report_level(ReportLevel::Changes);
             engine.report_after(at);
         }
         while let Some((position, record)) = recovery.next_record() {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::engine::{Engine, Loader, StoreLimits};
-use crate::journal::{Journal, SetAside, Stretch};
+use crate::journal::{Epoch, Journal, SetAside};
 use crate::model::Timestamp;
 
 const SNAPSHOT_POLL: Duration = Duration::from_millis(100);
@@ -52,7 +52,7 @@ pub fn merge_set_aside(
 /// Fails on any damage: the lost part may hold the resolve of an alert or the end of a silence.
 fn load(aside: &SetAside, limits: &StoreLimits) -> io::Result<Engine> {
     let files = aside.files();
-    let stretch = Stretch::newest(&files)?;
+    let stretch = Epoch::newest(&files)?;
     let mut loader = match stretch.snapshot()? {
         Some(snapshot) => {
             Loader::restore(limits.clone(), BufReader::new(snapshot)).map_err(io::Error::other)?

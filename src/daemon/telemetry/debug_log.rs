@@ -3,12 +3,16 @@
 
 use std::sync::Arc;
 
-use crate::engine::{Detail, NotifyAnswer, Report};
+use crate::engine::{Report, ReportLevel, RequestStatus};
 use crate::model::{Accepted, Alert, Receipt, Suppression, Timestamp};
 
 /// The report level that the debug log needs from the engine.
-pub(crate) fn detail() -> Detail {
-    if tracing::enabled!(tracing::Level::DEBUG) { Detail::Everything } else { Detail::Nothing }
+pub(crate) fn detail() -> ReportLevel {
+    if tracing::enabled!(tracing::Level::DEBUG) {
+        ReportLevel::Everything
+    } else {
+        ReportLevel::Nothing
+    }
 }
 
 /// Logs accepted alerts, including resends.
@@ -53,7 +57,7 @@ pub(crate) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>)
             "Notifications will not be sent for muted alerts"
         ),
         // Like Alertmanager, log a success after retries at info level instead (see `notices`).
-        Report::Notify { request, answer: NotifyAnswer::Accepted } if request.attempts == 1 => {
+        Report::Notify { request, answer: RequestStatus::Accepted } if request.attempts == 1 => {
             tracing::debug!(
                 component = "dispatcher",
                 receiver = %request.integration.receiver,
@@ -65,7 +69,7 @@ pub(crate) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>)
                 "Notify success"
             )
         }
-        Report::Notify { request, answer: NotifyAnswer::Withheld } => tracing::debug!(
+        Report::Notify { request, answer: RequestStatus::Withheld } => tracing::debug!(
             component = "dispatcher",
             receiver = %request.integration.receiver,
             integration = format!("{}[{}]", request.integration.kind, request.integration.index),

@@ -216,7 +216,7 @@ impl JournalMetrics {
         }
         let totals = [
             ("appended", stats.appended),
-            ("not_kept", stats.not_kept),
+            ("not_kept", stats.discarded),
             ("synced", stats.synced),
             ("commit", stats.commits),
             ("failure", stats.failures),

@@ -30,7 +30,7 @@ pub(crate) fn log(notice: &Notice) {
             err = error,
             "Notify attempt failed, will retry later"
         ),
-        Notice::SilenceRefused { id, error } => tracing::error!(
+        Notice::SilenceRejected { id, error } => tracing::error!(
             component = "silences",
             id = %id,
             err = %error,
@@ -39,7 +39,7 @@ pub(crate) fn log(notice: &Notice) {
         Notice::RuleEngineSilent(silent) => tracing::warn!(
             component = "engine",
             rule_engine = silent.name,
-            heard_at = %silent.heard_at.to_rfc3339_millis(),
+            heard_at = %silent.last_push_at.to_rfc3339_millis(),
             num_alerts = silent.alerts,
             "A rule engine stopped sending, and all its firing alerts timed out. Check that it is \
              running and can reach tocsin"

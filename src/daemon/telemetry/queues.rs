@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::engine::{Engine, IntegrationCounts, Plan, Trouble};
+use crate::engine::{Engine, FailureStreak, IntegrationCounts, Plan};
 use crate::forward::QueueView;
 use crate::model::{Balance, Destination, IntegrationId, Outcome, RejectedAlert, Timestamp};
 
@@ -113,7 +113,7 @@ impl ForwardingView {
         let delivery = engine.delivery();
         let fires =
             |labels| engine.alerts().get(labels).is_some_and(|known| known.is_firing_at(now));
-        let undelivered = engine.unheard(now);
+        let undelivered = engine.undelivered(now);
         Self {
             balances: ledger.balances().map(|(to, balance)| (to.clone(), *balance)).collect(),
             rejected: ledger
@@ -126,7 +126,7 @@ impl ForwardingView {
             integrations: delivery.counts().integrations.clone(),
             missed: MissedAlerts {
                 unnoticed: undelivered.unnoticed,
-                refused: undelivered.refused,
+                refused: undelivered.rejected,
                 limit: engine.limits().per_alertname,
                 limited,
             },
@@ -156,8 +156,8 @@ impl ForwardingView {
                     let all = self.integrations.iter();
                     all.filter(|(id, _)| id.receiver == receiver.name).map(|(_, counts)| counts)
                 };
-                let trouble: Option<&Trouble> = counts()
-                    .filter_map(|counts| counts.trouble.as_ref())
+                let trouble: Option<&FailureStreak> = counts()
+                    .filter_map(|counts| counts.failure_streak.as_ref())
                     .min_by_key(|trouble| trouble.since);
                 ReceiverView {
                     name: &receiver.name,

@@ -41,7 +41,7 @@ impl EngineStats {
         Self {
             alerts: engine.alerts().len(),
             bytes: engine.alerts().bytes(),
-            max_bytes: engine.limits().bytes_max,
+            max_bytes: engine.limits().max_bytes,
             per_alertname_limit: engine.limits().per_alertname,
             balance,
             counters,

@@ -14,7 +14,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An alert's status at one Alertmanager.
 #[derive(Debug)]
-pub struct StatusThere {
+pub struct UpstreamStatus {
     /// The Alertmanager's push URL.
     pub url: Arc<str>,
     pub status: AlertStatus,
@@ -25,7 +25,11 @@ pub struct StatusThere {
 impl Upstream {
     /// Asks the Alertmanagers with these push URLs concurrently. Leaves out those that do not have
     /// the alert or do not respond in time.
-    pub(crate) async fn statuses(&self, urls: &[Arc<str>], labels: &LabelSet) -> Vec<StatusThere> {
+    pub(crate) async fn statuses(
+        &self,
+        urls: &[Arc<str>],
+        labels: &LabelSet,
+    ) -> Vec<UpstreamStatus> {
         let active = self.engine.active().borrow().clone();
         let deadline = Instant::now() + STATUS_TIMEOUT;
         let requests: JoinSet<_> = (active
@@ -33,18 +37,18 @@ impl Upstream {
             .filter(|destination| urls.contains(&destination.url)))
         .filter_map(|destination| Some(status(self.client(destination)?, labels.clone(), deadline)))
         .collect();
-        let mut statuses: Vec<StatusThere> =
+        let mut statuses: Vec<UpstreamStatus> =
             requests.join_all().await.into_iter().flatten().collect();
         statuses.sort_by(|left, right| left.url.cmp(&right.url));
         statuses
     }
 }
 
-async fn status(client: Client, labels: LabelSet, deadline: Instant) -> Option<StatusThere> {
+async fn status(client: Client, labels: LabelSet, deadline: Instant) -> Option<UpstreamStatus> {
     let status = timeout_at(deadline, client.alert(&labels)).await.ok()?.ok()??.status;
     let silence = match status.silenced_by.as_ref().and_then(|ids| ids.first()) {
         Some(id) => timeout_at(deadline, client.silence(id)).await.ok().and_then(Result::ok),
         None => None,
     };
-    Some(StatusThere { url: client.url, status, silence: silence.map(Silence::from) })
+    Some(UpstreamStatus { url: client.url, status, silence: silence.map(Silence::from) })
 }

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use url::Url;
 
 use crate::config::{Config, Coordinator};
-use crate::forward::{TOCSIN_PATH, Tocsin};
+use crate::forward::{PeerInfo, TOCSIN_PATH};
 use crate::model::{
     ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
     SilenceMatcher, Timestamp,
@@ -168,11 +168,11 @@ impl Client {
     }
 
     /// Also returns the server's identity if it is a tocsin.
-    async fn get<T: DeserializeOwned>(&self, url: Url) -> Result<(T, Option<Tocsin>), String> {
+    async fn get<T: DeserializeOwned>(&self, url: Url) -> Result<(T, Option<PeerInfo>), String> {
         let mut request = Request::new(Method::GET, url, self.timeout);
         let path = HeaderValue::from_str(&self.own_id);
         request.headers.extend(path.map(|path| (HeaderName::from_static(TOCSIN_PATH), path)));
-        request.max_answer = MAX_RESPONSE_BYTES;
+        request.max_response_bytes = MAX_RESPONSE_BYTES;
         let response = self.http.send(request).await.map_err(|error| error.to_string())?;
         if response.status != StatusCode::OK {
             return Err(response.status_text());
@@ -181,6 +181,6 @@ impl Client {
             return Err(format!("the response is larger than {MAX_RESPONSE_BYTES} bytes"));
         }
         let value = serde_json::from_slice(&response.body).map_err(|error| error.to_string())?;
-        Ok((value, Tocsin::of(&response.headers)))
+        Ok((value, PeerInfo::of(&response.headers)))
     }
 }

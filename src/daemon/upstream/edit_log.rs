@@ -17,7 +17,7 @@ use tokio::sync::Semaphore;
 use super::plan::{Edit, Handover, is_handover_id};
 use crate::daemon::storage::state_files::private_file;
 use crate::engine::SilenceTable;
-use crate::journal::ask_disk;
+use crate::journal::with_disk_timeout;
 use crate::model::{Silence, Timestamp};
 
 const FILE_NAME: &str = "handover.json";
@@ -52,8 +52,8 @@ impl EditLog {
     pub(crate) async fn restore(&self, silences: Arc<SilenceTable>, now: Timestamp) {
         let path = self.path.clone();
         let read = tokio::task::spawn_blocking(move || {
-            let bytes =
-                ask_disk(DISK_TIMEOUT, move || fs::read(path))?.ok_or(ErrorKind::TimedOut)??;
+            let bytes = with_disk_timeout(DISK_TIMEOUT, move || fs::read(path))?
+                .ok_or(ErrorKind::TimedOut)??;
             io::Result::Ok(serde_json::from_slice(&bytes)?)
         });
         let edits = read.await.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|err| {

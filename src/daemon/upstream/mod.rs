@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::watch;
 
-pub use self::alert_status::StatusThere;
+pub use self::alert_status::UpstreamStatus;
 use self::client::{Client, Clients};
 use self::edit_log::EditLog;
 pub(crate) use self::plan::{new_silence_id, superseded};

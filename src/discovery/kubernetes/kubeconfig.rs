@@ -42,7 +42,7 @@ pub(super) fn read(path: &Path, position: &Position) -> Result<(Url, HttpClientC
 fn current(fields: &mut Fields<'_>, position: &Position) -> Option<(Url, HttpClientConfig)> {
     let name = fields.text("current-context");
     if name.is_none() {
-        fields.value().fault("no current-context is set");
+        fields.value().error("no current-context is set");
     }
     let context = entry(fields, "contexts", "context", &name?, |fields| {
         let names = (fields.text("cluster"), fields.text("user"));
@@ -57,7 +57,7 @@ fn current(fields: &mut Fields<'_>, position: &Position) -> Option<(Url, HttpCli
     let cluster = entry(fields, "clusters", "cluster", &cluster.unwrap_or_default(), |fields| {
         let server: Option<crate::config::Url> = fields.get_if_set("server");
         if server.is_none() {
-            fields.value().fault("no server is set");
+            fields.value().error("no server is set");
         }
         let tls_config = TlsConfig {
             ca: data_or_file(fields, "certificate-authority-data", "certificate-authority"),
@@ -100,7 +100,7 @@ fn entry<T>(
     let found = fields.items(list).into_iter().find(|item| item.entries().iter().any(is_named));
     let found = found.and_then(|item| item.entries().into_iter().find(|(name, _)| *name == key));
     if found.is_none() {
-        fields.value().fault(format!("{name:?} is not in {list}"));
+        fields.value().error(format!("{name:?} is not in {list}"));
     }
     found?.1.fields(decode)
 }
@@ -112,7 +112,7 @@ fn credentials(
 ) -> (Option<Authentication>, Option<ClientCertificate>) {
     let programs = ["exec", "auth-provider", "as", "as-uid", "as-groups", "as-user-extra"];
     let help = "use a token, a username and password, or a client certificate";
-    fields.refuse(&programs, "not supported by tocsin", help);
+    fields.reject(&programs, "not supported by tocsin", help);
     let token_file: Option<PathBuf> = fields.get_if_set("tokenFile");
     let token: Option<Secret> = fields.get_if_set("token");
     let (username, password) = (fields.text("username"), fields.get_if_set("password"));
@@ -149,7 +149,7 @@ fn data_or_file(
     let decoded =
         STANDARD.decode(text.expose().trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     if decoded.is_none() {
-        value.secret_fault("must be base64-encoded text");
+        value.secret_error("must be base64-encoded text");
     }
     decoded.map(Source::Inline)
 }

@@ -15,14 +15,14 @@ use tokio_rustls::TlsAcceptor;
 
 /// A fault to inject into an [`ApiServer`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum Fault {
     /// Closes all connections once.
-    BreakOff,
+    Disconnect,
     /// Closes all connections and expires all earlier resource versions.
     Expire,
     /// Closes every connection until the outage is ended.
-    Away,
-    Back,
+    Down,
+    Up,
     /// Delays responses and events.
     Lag(Duration),
 }
@@ -106,24 +106,24 @@ impl ApiServer {
         self.state.changed.send_replace(());
     }
 
-    pub(crate) fn suffer(&self, trouble: Trouble) {
+    pub(crate) fn inject(&self, trouble: Fault) {
         let mut data = self.state.data();
         match trouble {
-            Trouble::BreakOff => data.disconnects += 1,
-            Trouble::Expire => {
+            Fault::Disconnect => data.disconnects += 1,
+            Fault::Expire => {
                 data.version += 1;
                 (data.oldest, data.disconnects) = (data.version, data.disconnects + 1);
             }
-            Trouble::Away => (data.is_down, data.disconnects) = (true, data.disconnects + 1),
-            Trouble::Back => data.is_down = false,
-            Trouble::Lag(lag) => data.lag = lag,
+            Fault::Down => (data.is_down, data.disconnects) = (true, data.disconnects + 1),
+            Fault::Up => data.is_down = false,
+            Fault::Lag(lag) => data.lag = lag,
         }
         drop(data);
         self.state.changed.send_replace(());
     }
 
     /// The request line and headers of every request so far.
-    pub(crate) fn asked(&self) -> Vec<String> {
+    pub(crate) fn requests(&self) -> Vec<String> {
         self.state.data().requests.clone()
     }
 }

@@ -17,7 +17,7 @@ use super::collection::{Collection, Kind};
 use super::object::Object;
 use crate::discovery::metrics::Metrics;
 use crate::discovery::outage::{Outage, Severity};
-use crate::net::{Request, Response, SendError, Streamed};
+use crate::net::{Request, Response, SendError, StreamedResponse};
 
 /// Timeout for one page of a list, or for the headers of a watch.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -156,7 +156,7 @@ impl Watcher {
             }
             let mut request =
                 Request::new(Method::GET, self.collection.url(&parameters), RESPONSE_TIMEOUT);
-            request.max_answer = MAX_PAGE_BYTES;
+            request.max_response_bytes = MAX_PAGE_BYTES;
             let response = self.access.client.send(request).await?;
             if response.status != StatusCode::OK {
                 return Err(error_from_response(&response));
@@ -201,7 +201,7 @@ impl Watcher {
         let begin = Instant::now();
         let mut response = self.access.client.stream(request).await?;
         if response.status() != StatusCode::OK {
-            return Err(error_from_response(&response.whole().await?));
+            return Err(error_from_response(&response.read_to_end().await?));
         }
         let mut buffer = BytesMut::new();
         let mut has_events = false;
@@ -259,7 +259,7 @@ fn too_many() -> WatchError {
 
 /// Reads the next non-empty line. Returns `None` at the end of the response or at the deadline.
 async fn next_line(
-    response: &mut Streamed,
+    response: &mut StreamedResponse,
     buffer: &mut BytesMut,
     deadline: Instant,
 ) -> Result<Option<BytesMut>, WatchError> {

@@ -9,7 +9,7 @@ use super::*;
 use crate::config::{ConfigHash, PrometheusConfig};
 use crate::discovery::consul::ConsulDiscovery;
 use crate::discovery::refresh::{Update, Updates};
-use crate::net::testing::{Answer, Seen, Server};
+use crate::net::testing::{MockResponse, RecordedRequest, Server};
 
 /// The mock's responses by path, each with the index of its last change. The mock never blocks: it
 /// responds as if the wait had timed out.
@@ -17,7 +17,7 @@ type Catalog = Arc<Mutex<Vec<(&'static str, u64, Value)>>>;
 
 async fn server(catalog: &Catalog) -> Server {
     let catalog = Arc::clone(catalog);
-    Server::start(move |seen: &Seen| -> Answer {
+    Server::start(move |seen: &RecordedRequest| -> MockResponse {
         let catalog = catalog.lock().unwrap();
         match catalog.iter().rev().find(|(path, ..)| *path == seen.uri.path()) {
             Some((_, index, body)) => {
@@ -113,8 +113,11 @@ async fn instances_become_targets_with_all_labels() {
     );
     assert!(labels(1).contains(&"__address__=[fd00::1]:9093".to_owned()));
     assert!(labels(1).contains(&"…health=passing".to_owned()));
-    let requested =
-        server.seen().into_iter().find(|seen| seen.uri.path() == "/v1/health/service/am").unwrap();
+    let requested = server
+        .requests()
+        .into_iter()
+        .find(|seen| seen.uri.path() == "/v1/health/service/am")
+        .unwrap();
     assert_eq!(requested.uri.query(), Some("filter=x+%3D%3D+1&stale=&node-meta=rack%3A7"));
     assert_eq!(requested.header("x-consul-token"), Some("secret"));
 }
@@ -134,7 +137,7 @@ async fn catalog_changes_are_watched_and_errors_keep_the_targets() {
 
     change("/v1/health/service/am", 6, json!([instance("10.0.0.3", &Value::Null)]));
     assert_eq!(next(&mut updates).await[0].targets[0].get("__address__"), Some("10.0.0.3:9093"));
-    let requested = server.seen();
+    let requested = server.requests();
     let blocking = requested
         .iter()
         .filter_map(|seen| seen.uri.query())

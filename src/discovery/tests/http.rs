@@ -4,7 +4,7 @@ use std::time::Duration;
 use super::*;
 use crate::config::{HttpClientConfig, HttpSdConfig, Url};
 use crate::discovery::http::HttpDiscovery;
-use crate::net::testing::{Answer, Server, ok};
+use crate::net::testing::{MockResponse, Server, ok};
 
 fn discovery(server: &Server, metrics: Metrics) -> HttpDiscovery {
     let config = HttpSdConfig {
@@ -16,7 +16,7 @@ fn discovery(server: &Server, metrics: Metrics) -> HttpDiscovery {
     HttpDiscovery::new(&config, "Prometheus/3.14.0", metrics).unwrap()
 }
 
-fn json(text: &str) -> Answer {
+fn json(text: &str) -> MockResponse {
     (200, vec![("content-type", "application/json; charset=utf-8".to_owned())], text.to_owned())
 }
 
@@ -53,7 +53,7 @@ async fn each_error_leaves_the_groups_for_the_next_response_to_replace() {
 
         let failures = "prometheus_sd_http_failures_total";
         assert_eq!(metric_lines(&registry, failures), format!("{failures} 1"));
-        let request = &server.seen()[0];
+        let request = &server.requests()[0];
         assert_eq!(request.header("accept"), Some("application/json"));
         assert_eq!(request.header("user-agent"), Some("Prometheus/3.14.0"));
         assert_eq!(request.header("x-prometheus-refresh-interval-seconds"), Some("30.5"));

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 use super::follower::Follower;
 use super::*;
 use crate::config::{ConfigHash, KubernetesSdConfig, PrometheusConfig};
-use crate::discovery::kubernetes::mock::{ApiServer, Trouble};
+use crate::discovery::kubernetes::mock::{ApiServer, Fault};
 use crate::discovery::kubernetes::{KubernetesDiscovery, ServiceAccount};
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
 
@@ -110,7 +110,7 @@ async fn victoria_metrics_targets(address: SocketAddr) -> Found {
     let client = HttpClient::plain(ClientOptions::default()).unwrap();
     let url = url::Url::parse(&format!("http://{address}/api/v1/targets")).unwrap();
     let mut request = Request::new(::http::Method::GET, url, DEADLINE);
-    request.max_answer = 1 << 24;
+    request.max_response_bytes = 1 << 24;
     let Ok(response) = client.send(request).await else { return Found::new() };
     let response: Value = serde_json::from_slice(&response.body).unwrap_or_default();
     let mut found = Found::new();
@@ -206,20 +206,20 @@ async fn watches_survive_disconnects_expiry_and_lag() {
     server.set("pods", pod("a", "10.0.0.4"));
     server.delete("pods", "n/c");
     follower.expect(&["10.0.0.4:9093", "10.0.0.2:9093"]).await;
-    let lists = || server.asked().iter().filter(|head| !head.contains("watch=")).count();
+    let lists = || server.requests().iter().filter(|head| !head.contains("watch=")).count();
     let listed = lists();
 
-    server.suffer(Trouble::BreakOff);
+    server.inject(Fault::Disconnect);
     server.set("pods", pod("b", "10.0.0.5"));
     follower.expect(&["10.0.0.4:9093", "10.0.0.5:9093"]).await;
     assert_eq!(lists(), listed, "a watch resumes without relisting");
 
-    server.suffer(Trouble::Expire);
+    server.inject(Fault::Expire);
     server.delete("pods", "n/a");
     follower.expect(&["10.0.0.5:9093"]).await;
     assert!(lists() > listed);
 
-    server.suffer(Trouble::Lag(Duration::from_millis(300)));
+    server.inject(Fault::Lag(Duration::from_millis(300)));
     server.set("pods", pod("a", "10.0.0.6"));
     follower.expect(&["10.0.0.6:9093", "10.0.0.5:9093"]).await;
     let events =
@@ -234,7 +234,7 @@ async fn a_ten_minute_outage_keeps_the_targets() {
     server.set("pods", pod("b", "10.0.0.2"));
     let mut follower = follow(&section_at(&server, "role: pod"));
     follower.expect(&["10.0.0.1:9093", "10.0.0.2:9093"]).await;
-    server.suffer(Trouble::Away);
+    server.inject(Fault::Down);
     server.delete("pods", "n/b");
     tokio::time::pause();
     let update = timeout(Duration::from_secs(600), follower.updates.recv()).await;
@@ -242,7 +242,7 @@ async fn a_ten_minute_outage_keeps_the_targets() {
     tokio::time::resume();
     let failures = metric_lines(&follower.registry, "prometheus_sd_kubernetes_failures_total");
     assert_ne!(failures, "prometheus_sd_kubernetes_failures_total 0");
-    server.suffer(Trouble::Back);
+    server.inject(Fault::Up);
     follower.expect(&["10.0.0.1:9093"]).await;
 }
 
@@ -295,7 +295,7 @@ async fn requests_carry_namespaces_and_selectors() {
         }),
     );
     follower.expect(&["10.0.0.1:1"]).await;
-    let requested = server.asked();
+    let requested = server.requests();
     assert!(requested.iter().all(|head| head.contains("authorization: Bearer secret")));
     let mut lists: Vec<_> = requested.iter().filter(|head| !head.contains("watch=")).collect();
     lists.sort();
@@ -335,7 +335,7 @@ async fn kubeconfig_uses_the_current_context() {
     ] {
         write(user);
         follow(&config).expect(&["10.0.0.1:9093"]).await;
-        let requested = server.asked().pop().unwrap();
+        let requested = server.requests().pop().unwrap();
         assert!(requested.contains(&format!("authorization: {header}\r\n")), "{requested}");
     }
     let account = ServiceAccount::default();

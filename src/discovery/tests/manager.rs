@@ -112,7 +112,7 @@ async fn equal_sections_share_a_provider_that_survives_reloads() {
     running.expect(&[("0", &["h:1"]), ("1", &["s:1", "h:1"])]).await;
     running.apply(&[set("2", vec![http])]);
     running.expect(&[("2", &["h:1"])]).await;
-    assert_eq!(server.seen().len(), 1);
+    assert_eq!(server.requests().len(), 1);
     let refreshed =
         metric_lines(&running.registry, "prometheus_sd_refresh_duration_histogram_seconds_count");
     assert_eq!(

@@ -138,7 +138,7 @@ impl AggregationGroup {
     }
 
     fn index_of(&self, id: AlertId) -> Result<usize, usize> {
-        id.place_in(&self.members, |member| member.id)
+        id.search_in(&self.members, |member| member.id)
     }
 
     /// Each alert's pending integrations. An alert appears a second time if it is in the running

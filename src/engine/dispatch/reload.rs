@@ -57,7 +57,7 @@ impl LocalDelivery {
         for (id, counts) in &mut self.counts.integrations {
             // A removed integration is never retried, so its failures would stay forever.
             if !plan.has_integration(id) {
-                counts.trouble = None;
+                counts.failure_streak = None;
             }
         }
         let slots = self.dispatcher.slots();

@@ -106,7 +106,7 @@ impl LocalDelivery {
         self.grace.stopped_at = self.grace.stopped_at - by;
         self.grace.previous_run = (self.grace.previous_run.0 - by, self.grace.previous_run.1 - by);
         self.grace.started_at = self.grace.started_at - by;
-        self.inhibitor.change(self.grace, |alert| alert.set_back(now, by));
+        self.inhibitor.change(self.grace, |alert| alert.after_clock_step_back(now, by));
         self.maintenance_at = self.maintenance_at.map(|at| at - by);
     }
 }

@@ -72,7 +72,7 @@ impl Dispatcher {
             group
                 .members
                 .iter_mut()
-                .for_each(|member| member.alert = member.alert.set_back(now, by));
+                .for_each(|member| member.alert = member.alert.after_clock_step_back(now, by));
             group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
             group.queued_since = group.queued_since.map(|since| since - by);
         }
@@ -86,7 +86,7 @@ impl Dispatcher {
                 content
                     .alerts
                     .iter_mut()
-                    .for_each(|alert| alert.alert = alert.alert.set_back(now, by));
+                    .for_each(|alert| alert.alert = alert.alert.after_clock_step_back(now, by));
                 if let Phase::Waiting(until) | Phase::Settled(until) = &mut flush.phase {
                     *until = *until - by;
                 }

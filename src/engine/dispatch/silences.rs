@@ -20,7 +20,7 @@ impl LocalDelivery {
         now: Timestamp,
     ) -> Result<SilenceChange, SilenceError> {
         if self.is_idle() {
-            return Err(SilenceError::NotHere);
+            return Err(SilenceError::FallbackIdle);
         }
         let options = self.options();
         let change = self.silences.set(silence, new_id.clone(), now, &options)?;
@@ -69,13 +69,13 @@ impl LocalDelivery {
             return false;
         }
         if let Err(error) = self.silences.check_capacity(&silence, now) {
-            self.outbox.push(Action::Notice(Notice::SilenceRefused { id, error }));
+            self.outbox.push(Action::Notice(Notice::SilenceRejected { id, error }));
             return false;
         }
         let mut compiled = silence.matcher_sets.compiled().sets.iter();
         if let Some(error) = compiled.find_map(|set| set.as_ref().err()) {
             let error = SilenceError::Invalid(error.to_string());
-            self.outbox.push(Action::Notice(Notice::SilenceRefused { id: id.clone(), error }));
+            self.outbox.push(Action::Notice(Notice::SilenceRejected { id: id.clone(), error }));
         }
         let changed = self.silences.merge(silence, expires_at, now);
         if changed && let Some(silence) = self.silences.get(&id) {

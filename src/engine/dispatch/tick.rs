@@ -16,7 +16,7 @@ use super::pipeline::wait::peer_wait;
 use crate::engine::action::{Action, Notice};
 use crate::engine::fallback::coverage::Coverage;
 use crate::engine::persist::legacy::v2;
-use crate::engine::report::{Detail, Report};
+use crate::engine::report::{Report, ReportLevel};
 use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
 
 impl LocalDelivery {
@@ -59,7 +59,7 @@ impl LocalDelivery {
         if alerts.is_empty() {
             return;
         }
-        if self.outbox.reports.detail == Detail::Everything {
+        if self.outbox.reports.detail == ReportLevel::Everything {
             let alerts = alerts.iter().map(|alert| Arc::clone(&alert.alert)).collect();
             self.outbox.reports.push(at, Report::Flushing { group: key, alerts });
         }

@@ -5,10 +5,10 @@ use crate::model::AlertId;
 
 /// Whether tocsin itself sends notifications.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Notifying {
+pub enum DeliveryRole {
     /// There is no plan, tocsin is a shadow, or the fallback is idle.
     #[default]
-    Nobody,
+    Inactive,
     /// In place of the Alertmanagers, because alerts are stranded or every Alertmanager is down.
     Fallback,
     /// Regardless of any Alertmanager.
@@ -17,12 +17,12 @@ pub enum Notifying {
 
 impl LocalDelivery {
     #[must_use]
-    pub fn notifying(&self) -> Notifying {
+    pub fn role(&self) -> DeliveryRole {
         match self.plan.as_ref().map(|plan| plan.options()) {
-            Some(options) if options.shadow => Notifying::Nobody,
-            Some(options) if options.fallback_after.is_none() => Notifying::Always,
-            Some(_) if !self.is_idle() => Notifying::Fallback,
-            _ => Notifying::Nobody,
+            Some(options) if options.shadow => DeliveryRole::Inactive,
+            Some(options) if options.fallback_after.is_none() => DeliveryRole::Always,
+            Some(_) if !self.is_idle() => DeliveryRole::Fallback,
+            _ => DeliveryRole::Inactive,
         }
     }
 

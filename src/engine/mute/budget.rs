@@ -22,14 +22,14 @@ type Clock = dyn Fn() -> Duration + Send + Sync;
 
 /// Hands out slices of work.
 #[derive(Clone)]
-pub struct Shares {
+pub struct WorkBudget {
     clock: Option<Arc<Clock>>,
     steps: u64,
     /// Until this time, polls get only the allowance for cheap comparisons.
     paused_until: Duration,
 }
 
-impl Default for Shares {
+impl Default for WorkBudget {
     fn default() -> Self {
         Self { clock: None, steps: SLICE_STEPS, paused_until: Duration::ZERO }
     }
@@ -47,7 +47,7 @@ pub(crate) struct WorkSlice {
     pub(crate) steps: u64,
 }
 
-impl Shares {
+impl WorkBudget {
     /// `clock` returns the time since any fixed instant.
     pub fn timed(clock: impl Fn() -> Duration + Send + Sync + 'static) -> Self {
         Self {
@@ -129,7 +129,7 @@ impl WorkSlice {
     }
 }
 
-impl fmt::Debug for Shares {
+impl fmt::Debug for WorkBudget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Shares")
     }
@@ -146,7 +146,7 @@ mod tests {
         let now = Arc::new(AtomicU64::new(3_600_000));
         let clock = Arc::clone(&now);
         let mut budget =
-            Shares::timed(move || Duration::from_millis(clock.load(Ordering::Relaxed)));
+            WorkBudget::timed(move || Duration::from_millis(clock.load(Ordering::Relaxed)));
         let mut slice = budget.next_poll_slice();
         assert!(slice.allows(CHEAP_STEPS + 1));
         slice.spend(CHEAP_STEPS + 1);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use smol_str::SmolStr;
 
-use super::budget::{Shares, WorkSlice};
+use super::budget::{WorkBudget, WorkSlice};
 use super::silence_matches::SilenceMatches;
 use super::silence_table::{SilenceCounts, SilenceTable, bytes_of};
 use crate::engine::routing::definition::Options;
@@ -29,7 +29,7 @@ pub enum SilenceError {
         "the Alertmanagers are sending notifications and ignore silences made in tocsin; \
          create or expire the silence on an Alertmanager, and tocsin will apply it too"
     )]
-    NotHere,
+    FallbackIdle,
     #[error("{0}")]
     Invalid(String),
     #[error("silence not found")]
@@ -64,8 +64,8 @@ pub enum SilenceError {
 /// can read.
 fn check_size(silence: &Silence, options: &Options) -> Result<(), SilenceError> {
     let limit = match options.max_silence_size_bytes {
-        0 => statepb::MAX_ENTRY,
-        limit => limit.min(statepb::MAX_ENTRY),
+        0 => statepb::MAX_ENTRY_BYTES,
+        limit => limit.min(statepb::MAX_ENTRY_BYTES),
     };
     let size = statepb::silence_len(silence, silence.ends_at + options.retention);
     if size > limit { Err(SilenceError::TooLarge { size, limit }) } else { Ok(()) }
@@ -92,7 +92,7 @@ pub struct Silences {
     /// The bytes merged since a snapshot was last requested for them.
     merged_bytes: usize,
     pub(in crate::engine) stopwatch: Stopwatch,
-    pub(in crate::engine) budget: Shares,
+    pub(in crate::engine) budget: WorkBudget,
 }
 
 impl Silences {
@@ -228,7 +228,7 @@ impl Silences {
 
     /// Returns true, once, when more than `MAX_SILENCES_BYTES` have been merged. A startup would
     /// have to compile them all.
-    pub(in crate::engine) fn is_snapshot_due(&mut self) -> bool {
+    pub(in crate::engine) fn take_snapshot_request(&mut self) -> bool {
         let is_due = self.merged_bytes > MAX_SILENCES_BYTES;
         if is_due {
             self.merged_bytes = 0;

@@ -122,7 +122,7 @@ impl SilenceTable {
         let mut found: Vec<(SilenceState, Arc<Silence>)> = self
             .stored
             .values()
-            .map(|stored| (stored.silence.shown_state_at(now), &stored.silence))
+            .map(|stored| (stored.silence.api_state_at(now), &stored.silence))
             .filter(|(state, silence)| {
                 query.ids.as_ref().is_none_or(|ids| ids.contains(&silence.id))
                     && (query.states.is_empty() || query.states.contains(state))

@@ -28,7 +28,7 @@ use super::record_kind::{
     ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, begin_record,
 };
 use crate::engine::store::ledger::RecordedOutcome;
-use crate::lz4::expand;
+use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, Destination, Outcome, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
@@ -130,7 +130,7 @@ fn content_of(record: &[u8], kind: u8) -> Option<&[u8]> {
 pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> {
     let compressed = content_of(record, COMPRESSED);
     let expanded = compressed
-        .map(|bytes| expand(bytes).ok_or(DecodeError::Invalid("compression")))
+        .map(|bytes| decompress_block(bytes).ok_or(DecodeError::Invalid("compression")))
         .transpose()?;
     let mut reader = Reader::new(expanded.as_deref().unwrap_or(record));
     let version = reader.byte("version")?;

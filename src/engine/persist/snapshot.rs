@@ -32,7 +32,7 @@ use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::Ledger;
 use crate::engine::store::ledger::state::{DURABLE, DestinationState};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
-use crate::lz4::{Compressor, expand};
+use crate::lz4::{Compressor, decompress_block};
 use crate::model::{
     Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp,
 };
@@ -322,7 +322,7 @@ pub(super) fn next_section(input: &mut impl BufRead) -> Result<Option<(u8, Vec<u
 }
 
 fn read_alerts(section: &[u8], destinations: usize) -> Result<FlaggedAlerts, DecodeError> {
-    let section = expand(section).ok_or(DecodeError::Invalid("compression"))?;
+    let section = decompress_block(section).ok_or(DecodeError::Invalid("compression"))?;
     let reader = &mut Reader::new(&section);
     let mut alerts = Vec::new();
     let mut url = Arc::default();
@@ -411,12 +411,12 @@ impl Engine {
 
     /// Returns true, once, when a startup would have too much to replay. The journal cannot tell
     /// from its size, because a resend takes only five bytes.
-    pub fn is_snapshot_due(&mut self) -> bool {
+    pub fn take_snapshot_request(&mut self) -> bool {
         let is_due = self.sequence.0 - self.snapshot_sequence.0
             >= MAX_REPLAYED_STATES.max(self.alerts.len() as u64);
         if is_due {
             self.snapshot_sequence = self.sequence;
         }
-        is_due || self.delivery.silences.is_snapshot_due()
+        is_due || self.delivery.silences.take_snapshot_request()
     }
 }

@@ -71,7 +71,7 @@ impl EntryDefinition {
 
 impl From<&AlertmanagerConfig> for EntryDefinition {
     fn from(config: &AlertmanagerConfig) -> Self {
-        let (rules, names) = config.alert_relabel_configs.written();
+        let (rules, names) = config.alert_relabel_configs.configured();
         Self::new(*config.hash().as_bytes(), rules, names)
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::model::{
-    Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, read_ahead,
+    Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, prefetch,
 };
 
 /// An alert's index in the slab. It is reused after the alert is removed.
@@ -198,7 +198,7 @@ impl Alerts {
         self.slots
             .iter_mut()
             .flatten()
-            .for_each(|stored| stored.alert = stored.alert.set_back(now, by));
+            .for_each(|stored| stored.alert = stored.alert.after_clock_step_back(now, by));
     }
 
     pub(in crate::engine) fn hashed(&self, alert: Alert) -> HashedAlert {
@@ -210,7 +210,7 @@ impl Alerts {
     pub(in crate::engine) fn read_ahead(&self, alerts: &[HashedAlert]) {
         let slots: Vec<AlertSlot> =
             alerts.iter().filter_map(|alert| self.by_hash.get(&alert.hash).copied()).collect();
-        read_ahead(slots.iter().filter_map(|slot| Some(&*self.at(*slot)?.alert)));
+        prefetch(slots.iter().filter_map(|slot| Some(&*self.at(*slot)?.alert)));
     }
 
     fn slot_of(&self, labels: &LabelSet) -> Option<AlertSlot> {

@@ -8,9 +8,9 @@ use super::alerts::{Alerts, Capacity};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreLimits {
     /// `--alerts.max`. New alerts beyond it are rejected.
-    pub alerts_max: usize,
+    pub max_alerts: usize,
     /// `--alerts.max-bytes`. New alerts beyond it are rejected.
-    pub bytes_max: usize,
+    pub max_bytes: usize,
     /// `--alerts.per-alertname-limit`. New alerts beyond it are dropped. 0 means no limit.
     pub per_alertname: usize,
     /// How long after its `endsAt` a pending resolve is still sent.
@@ -24,8 +24,8 @@ pub struct StoreLimits {
 impl Default for StoreLimits {
     fn default() -> Self {
         Self {
-            alerts_max: 1_000_000,
-            bytes_max: usize::MAX,
+            max_alerts: 1_000_000,
+            max_bytes: usize::MAX,
             per_alertname: 0,
             end_expiry: Duration::from_secs(24 * 3600),
             resolved_retention: Duration::from_secs(20 * 60),
@@ -35,7 +35,7 @@ impl Default for StoreLimits {
 
 impl StoreLimits {
     pub(in crate::engine) fn capacity(&self) -> Capacity {
-        Capacity { alerts: self.alerts_max, bytes: self.bytes_max }
+        Capacity { alerts: self.max_alerts, bytes: self.max_bytes }
     }
 }
 

@@ -39,7 +39,7 @@ pub struct SilentRuleEngine {
     /// The origin of its `generatorURL`.
     pub name: Box<str>,
     /// The time of its last push.
-    pub heard_at: Timestamp,
+    pub last_push_at: Timestamp,
     /// How many of its firing alerts timed out.
     pub alerts: usize,
 }
@@ -50,7 +50,7 @@ pub(crate) struct RuleEngines(BTreeMap<Box<str>, RuleEngine>);
 
 #[derive(Debug)]
 struct RuleEngine {
-    heard_at: Timestamp,
+    last_push_at: Timestamp,
     /// How long its alerts stay firing without a resend.
     validity: Duration,
     check_at: Timestamp,
@@ -84,7 +84,7 @@ impl RuleEngines {
                 returned.push(name.into());
                 if let Some(validity) = validity.filter(|_| !is_full) {
                     let known = RuleEngine {
-                        heard_at: now,
+                        last_push_at: now,
                         validity,
                         check_at: round_up_to_second(now + validity),
                         timed_out: 0,
@@ -99,10 +99,10 @@ impl RuleEngines {
             if known.left_firing > 0 {
                 returned.push(name.into());
             }
-            known.has_resent |= known.heard_at < now;
+            known.has_resent |= known.last_push_at < now;
             known.is_replaced = false;
             known.validity = validity.unwrap_or(known.validity);
-            known.heard_at = now;
+            known.last_push_at = now;
             known.check_at = round_up_to_second(now + known.validity);
             known.timed_out = 0;
             known.left_firing = 0;
@@ -153,7 +153,12 @@ impl RuleEngines {
         });
         for StoredAlert { alert, .. } in firing {
             let Some(name) = name(alert) else { continue };
-            if self.0.get(name).filter(is_due).is_some_and(|known| alert.ends_at > known.heard_at) {
+            if self
+                .0
+                .get(name)
+                .filter(is_due)
+                .is_some_and(|known| alert.ends_at > known.last_push_at)
+            {
                 let (count, last) = fired.entry(name).or_insert((0, Timestamp::ZERO));
                 *count = *count + 1;
                 *last = alert.ends_at.max(*last);
@@ -173,16 +178,16 @@ impl RuleEngines {
             {
                 return false;
             }
-            let silent_at = last.max(known.heard_at + known.validity * SILENT_AFTER_PERIODS);
+            let silent_at = last.max(known.last_push_at + known.validity * SILENT_AFTER_PERIODS);
             if silent_at > now {
                 known.check_at = round_up_to_second(silent_at);
             } else {
                 known.left_firing = known.timed_out;
                 known.check_at = now + MAX_SILENT_DURATION;
                 let name = name.clone();
-                let heard_at = known.heard_at;
+                let heard_at = known.last_push_at;
                 let alerts = known.left_firing;
-                silent.push(SilentRuleEngine { name, heard_at, alerts });
+                silent.push(SilentRuleEngine { name, last_push_at: heard_at, alerts });
             }
             true
         });
@@ -194,7 +199,7 @@ impl RuleEngines {
         self.0.iter().filter(|(_, known)| known.left_firing > 0).map(|(name, known)| {
             SilentRuleEngine {
                 name: name.clone(),
-                heard_at: known.heard_at,
+                last_push_at: known.last_push_at,
                 alerts: known.left_firing,
             }
         })
@@ -203,7 +208,7 @@ impl RuleEngines {
 
 /// The `RuleEngineSilent` alert. It fires until the rule engine pushes again.
 pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
-    let SilentRuleEngine { name, heard_at, alerts } = silent;
+    let SilentRuleEngine { name, last_push_at: heard_at, alerts } = silent;
     let summary = format!("Rule engine {name} has stopped sending alerts");
     let description = format!(
         "Its last push was at {}, with {alerts} firing alerts. They have timed out without \

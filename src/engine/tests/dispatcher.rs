@@ -29,7 +29,7 @@ fn a_group_waits_then_flushes_every_interval() {
     assert_eq!(sim.take_sent(), [sent(630, &["-a", "-b", "-c"])]);
     assert!(sim.engine.delivery().dispatcher().is_empty(), "the group is gone with its last alert");
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0 && balance.accepted == 6, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0 && balance.accepted == 6, "{balance:?}");
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn beyond_the_limit_alerts_wait_until_a_group_is_gone() {
         [sent(330, &["-a"]), sent(330, &["c"])],
         "c is older than group_wait when it is let in"
     );
-    assert!(sim.engine.delivery().balance().holds());
+    assert!(sim.engine.delivery().balance().is_balanced());
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn what_is_over_leaves_though_its_group_never_had_room() {
     sim.advance(secs(1800));
     assert_eq!(sim.engine.alerts().len(), 1);
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
 #[test]

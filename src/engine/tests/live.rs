@@ -7,23 +7,24 @@ use tokio::time::Instant;
 use super::sim::{Answer, START, Sim, matcher, plan, root, secs, silence_matcher};
 use crate::engine::routing::definition::InhibitRuleDefinition;
 use crate::engine::{
-    Detail, Event, Held, Live, Options, PlanDefinition, Report, RouteDefinition, Standing,
+    Event, MuteReason, NotifyStatus, Options, PlanDefinition, Report, ReportLevel, RouteDefinition,
+    StatusView,
 };
 use crate::model::{Destination, NamedTimeInterval, Silence, TimeInterval, TimeRange, Timestamp};
 
-fn live(sim: &Sim) -> Live {
+fn live(sim: &Sim) -> StatusView {
     sim.engine.live(sim.now)
 }
 
 /// How the first integration of each group of the alert `name` stands.
-fn standings(sim: &Sim, name: &str) -> Vec<Standing> {
+fn standings(sim: &Sim, name: &str) -> Vec<NotifyStatus> {
     let live = live(sim);
     let alert =
         live.alerts.iter().find(|alert| alert.alert.labels.get("name") == Some(name)).unwrap();
     let groups = live.groups_of(alert.id);
     groups
         .filter_map(|(group, member)| {
-            group.standings(alert, member).next().map(|(_, standing)| standing)
+            group.statuses(alert, member).next().map(|(_, standing)| standing)
         })
         .collect()
 }
@@ -36,12 +37,13 @@ fn at(seconds: u64) -> Timestamp {
 fn says_when_somebody_will_be_notified_and_is_right() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     sim.fire(&[("name", "a")]);
-    assert_eq!(standings(&sim, "a"), [Standing::Pending { next: Some(at(30)) }]);
+    assert_eq!(standings(&sim, "a"), [NotifyStatus::Pending { next: Some(at(30)) }]);
     sim.advance(secs(40));
     sim.fire(&[("name", "b")]);
-    assert_eq!(standings(&sim, "b"), [Standing::Pending { next: Some(at(330)) }]);
+    assert_eq!(standings(&sim, "b"), [NotifyStatus::Pending { next: Some(at(330)) }]);
     sim.advance(secs(600));
-    let [Standing::Notified { at: Some(notified_at), next: Some(next) }] = standings(&sim, "a")[..]
+    let [NotifyStatus::Notified { at: Some(notified_at), next: Some(next) }] =
+        standings(&sim, "a")[..]
     else {
         panic!("{:?}", standings(&sim, "a"));
     };
@@ -57,7 +59,8 @@ fn a_receiver_that_fails_is_tried_again_when_it_says() {
     sim.answers.insert("team".to_owned(), Answer::Retry);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(31));
-    let [Standing::Failed { next: Some(next), error: Some(error), .. }] = &standings(&sim, "a")[..]
+    let [NotifyStatus::Failed { next: Some(next), error: Some(error), .. }] =
+        &standings(&sim, "a")[..]
     else {
         panic!("{:?}", standings(&sim, "a"));
     };
@@ -67,7 +70,7 @@ fn a_receiver_that_fails_is_tried_again_when_it_says() {
     assert_eq!(sim.attempts, attempts + 1);
     sim.answers.clear();
     sim.advance(secs(60));
-    assert!(matches!(standings(&sim, "a")[..], [Standing::Notified { .. }]));
+    assert!(matches!(standings(&sim, "a")[..], [NotifyStatus::Notified { .. }]));
 }
 
 #[test]
@@ -95,9 +98,9 @@ fn says_what_holds_an_alert_back() {
     let held: Vec<String> = live
         .alerts
         .iter()
-        .map(|alert| match live.held(alert) {
-            Some(Held::Silenced(silence)) => format!("by {}", silence.created_by),
-            Some(Held::Inhibited(by)) => {
+        .map(|alert| match live.mute_reason(alert) {
+            Some(MuteReason::Silenced(silence)) => format!("by {}", silence.created_by),
+            Some(MuteReason::Inhibited(by)) => {
                 format!("by {}", by.labels.get("name").unwrap_or_default())
             }
             None => "free".to_owned(),
@@ -143,10 +146,10 @@ fn fallback(definition: PlanDefinition) -> Sim {
 fn while_alertmanagers_notify_nobody_is_pending_here() {
     let mut sim = fallback(plan(vec![root(&["group"])]));
     sim.fire(&[("name", "a")]);
-    assert_eq!(standings(&sim, "a"), [Standing::Forwarded]);
+    assert_eq!(standings(&sim, "a"), [NotifyStatus::Forwarded]);
     sim.advance(secs(200));
     assert!(
-        matches!(standings(&sim, "a")[..], [Standing::Notified { .. }]),
+        matches!(standings(&sim, "a")[..], [NotifyStatus::Notified { .. }]),
         "no Alertmanager answered"
     );
 }
@@ -168,7 +171,8 @@ fn who_was_notified_that_an_alert_fired_before_knows_nothing_of_this_time() {
     sim.take_sent();
     sim.fire(&[("name", "a")]);
     for _ in 0..2 {
-        let [Standing::NotifiedBefore { at: before, next: Some(next) }] = standings(&sim, "a")[..]
+        let [NotifyStatus::NotifiedBefore { at: before, next: Some(next) }] =
+            standings(&sim, "a")[..]
         else {
             panic!("{:?}", standings(&sim, "a"));
         };
@@ -190,12 +194,13 @@ fn a_receiver_that_never_answers_is_failing() {
     sim.advance(secs(31));
     assert_eq!(
         standings(&sim, "a"),
-        [Standing::Pending { next: Some(sim.now) }],
+        [NotifyStatus::Pending { next: Some(sim.now) }],
         "it is on its way"
     );
     // The next flush is on its way.
     sim.advance(secs(400));
-    let [Standing::Failed { next: Some(next), error: Some(error), .. }] = &standings(&sim, "a")[..]
+    let [NotifyStatus::Failed { next: Some(next), error: Some(error), .. }] =
+        &standings(&sim, "a")[..]
     else {
         panic!("{:?}", standings(&sim, "a"));
     };
@@ -211,10 +216,11 @@ fn rules_of_ours_hold_nothing_back_while_alertmanagers_notify() {
     };
     let mut sim =
         fallback(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
-    sim.engine.report(Detail::Changes);
+    sim.engine.set_report_level(ReportLevel::Changes);
     sim.fire(&[("name", "source")]);
     sim.fire(&[("name", "target")]);
-    let is_held = |sim: &Sim| live(sim).alerts.iter().any(|alert| live(sim).held(alert).is_some());
+    let is_held =
+        |sim: &Sim| live(sim).alerts.iter().any(|alert| live(sim).mute_reason(alert).is_some());
     let is_reported = |sim: &mut Sim| {
         sim.engine.take_reports().iter().any(|(_, report)| matches!(report, Report::Muted { .. }))
     };
@@ -231,9 +237,9 @@ fn an_alert_that_several_alertmanagers_missed_counts_once() {
     sim.handle(Event::Destinations(vec![to("http://one"), to("http://two")]));
     sim.fire(&[("name", "a")]);
     sim.resolve(&[("name", "a")]);
-    assert_eq!(sim.engine.unheard(sim.now).unnoticed, 0, "a request may still be in flight");
+    assert_eq!(sim.engine.undelivered(sim.now).unnoticed, 0, "a request may still be in flight");
     sim.advance(secs(180));
-    assert_eq!(sim.engine.unheard(sim.now).unnoticed, 1);
+    assert_eq!(sim.engine.undelivered(sim.now).unnoticed, 1);
 }
 
 /// Whoever asks holds up the engine.
@@ -250,7 +256,7 @@ fn to_count_what_nobody_could_hear_takes_no_look_at_all_alerts() {
         let one = |_time| {
             let began = Instant::now();
             for _time in 0..10 {
-                assert_eq!(sim.engine.unheard(sim.now).unnoticed, 0);
+                assert_eq!(sim.engine.undelivered(sim.now).unnoticed, 0);
             }
             began.elapsed()
         };
@@ -266,13 +272,13 @@ fn an_alert_that_is_remembered_has_not_timed_out() {
     sim.push(&[("name", "a")], sim.now, sim.now + secs(240));
     sim.advance(secs(60));
     sim.kill();
-    sim.engine.report(Detail::Changes);
+    sim.engine.set_report_level(ReportLevel::Changes);
     let has_timed_out = |sim: &mut Sim| {
         sim.engine.take_reports().iter().any(|(_, report)| matches!(report, Report::TimedOut(_)))
     };
     sim.advance(secs(600));
     assert_eq!((live(&sim).alerts.len(), has_timed_out(&mut sim)), (1, false));
-    assert_eq!(live(&sim).alerts[0].remembered_until, Some(at(60 + 900)));
+    assert_eq!(live(&sim).alerts[0].restored_until, Some(at(60 + 900)));
     sim.advance(secs(600));
     assert_eq!((live(&sim).alerts.len(), has_timed_out(&mut sim)), (0, true));
 }

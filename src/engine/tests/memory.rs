@@ -111,7 +111,7 @@ fn a_first_page_is_owed_over_a_stop_while_its_alert_may_fire() {
         sim.advance(secs(2000));
         let balance = sim.engine.delivery().balance();
         assert_eq!(balance.count(Outcome::Unnoticed), u64::from(pages.is_empty()), "{balance:?}");
-        assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+        assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
     }
 }
 
@@ -205,7 +205,7 @@ fn what_a_peer_notified_as_resolved_while_we_were_away_is_not_paged() {
     })));
     sim.advance(secs(3000));
     assert_eq!(sim.take_sent(), []);
-    assert!(sim.engine.delivery().balance().holds());
+    assert!(sim.engine.delivery().balance().is_balanced());
 }
 
 /// The log's newest entry is a peer's, which says nothing of an alert that only we still took for firing.

@@ -47,7 +47,7 @@ fn newest_notified(sim: &Sim, name: &str) -> Option<String> {
 /// How many changes had this outcome, once nothing is pending.
 fn count(sim: &Sim, outcome: Outcome) -> u64 {
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
     balance.count(outcome)
 }
 
@@ -221,7 +221,7 @@ fn an_old_group_is_closed_by_the_peer_that_notified_more() {
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(1200));
     assert_eq!(sim.take_sent(), [], "b may still fire");
-    assert!(sim.engine.delivery().balance().holds());
+    assert!(sim.engine.delivery().balance().is_balanced());
 }
 
 /// What it had to say has moved to another group while the first one notified it.

@@ -11,7 +11,7 @@ use proptest::test_runner::RngSeed;
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, silence_matcher};
 use crate::engine::{
     AlertView, Cluster, DeliveryEvent, Engine, Event, InhibitRuleDefinition, PlanDefinition,
-    RouteDefinition, Shares, StoreLimits,
+    RouteDefinition, StoreLimits, WorkBudget,
 };
 use crate::model::{Silence, Timestamp};
 
@@ -184,7 +184,7 @@ impl Life {
         let mut sim = Sim::new(definition(0, muting));
         if steps.len().is_multiple_of(2) {
             // A silence or two at a time: groups wait.
-            sim.compare_slowly(Shares::counted(15));
+            sim.compare_slowly(WorkBudget::counted(15));
         }
         let mut life = Self {
             sim,
@@ -201,7 +201,7 @@ impl Life {
             life.step(step)?;
             life.witness.look(&life.sim)?;
             let delivery = life.sim.engine.delivery();
-            prop_assert!(delivery.balance().holds(), "{:?}", delivery.balance());
+            prop_assert!(delivery.balance().is_balanced(), "{:?}", delivery.balance());
         }
         Ok(life)
     }
@@ -352,7 +352,7 @@ impl Life {
     fn check(&self) -> Result<(), TestCaseError> {
         let delivery = self.sim.engine.delivery();
         let balance = delivery.balance();
-        prop_assert!(balance.holds() && balance.pending == 0, "G2: {balance:?}");
+        prop_assert!(balance.is_balanced() && balance.pending == 0, "G2: {balance:?}");
         prop_assert!(delivery.dispatcher().groups().next().is_none(), "a group is left");
         for ((to, group, name), (_, ended)) in &self.witness.newest {
             prop_assert!(*ended, "G3: {to} {group} was never notified that {name} is resolved");
@@ -413,7 +413,7 @@ proptest! {
             last.take_if(|_| matches!(step, Step::Kill { .. }));
             // At the very instant of their end alerts are over, and silences are not.
             let now = life.sim.now + Duration::from_nanos(1);
-            let (edition, listed) = (life.sim.engine.edition(now, 0), life.listed(now)?);
+            let (edition, listed) = (life.sim.engine.state_version(now, 0), life.listed(now)?);
             if let Some((_, before)) = last.filter(|(before, _)| *before == edition) {
                 prop_assert_eq!(&before, &listed);
             }

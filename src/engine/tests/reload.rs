@@ -7,7 +7,8 @@ use std::time::Duration;
 use super::sim::{Answer, Sent, Sim, matcher, plan, receiver, root, secs, sent};
 use super::stages::silence;
 use crate::engine::{
-    DeliveryEvent, Event, Integration, Plan, PlanDefinition, Receiver, RouteDefinition, Standing,
+    DeliveryEvent, Event, Integration, NotifyStatus, Plan, PlanDefinition, Receiver,
+    RouteDefinition,
 };
 
 fn two_routes(group_interval: u64) -> PlanDefinition {
@@ -42,7 +43,7 @@ fn the_same_group_keeps_its_timers_and_notifies_nothing_twice() {
     sim.resolve(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(300));
     assert_eq!(sim.take_sent(), [sent(130, &["-a"])], "the tick set before the reload stands");
-    assert!(sim.engine.delivery().balance().holds());
+    assert!(sim.engine.delivery().balance().is_balanced());
 }
 
 #[test]
@@ -100,7 +101,7 @@ fn the_resolve_of_an_old_group_is_not_tried_again_once_its_alert_fires_anew() {
     sim.resolve(&alert);
     sim.advance(secs(900));
     assert_eq!(sim.take_sent().len(), 2, "both hear that it is resolved");
-    assert!(sim.engine.delivery().balance().holds());
+    assert!(sim.engine.delivery().balance().is_balanced());
 }
 
 #[test]
@@ -171,7 +172,7 @@ fn a_receiver_that_was_notified_hears_of_the_resolve_although_its_route_is_gone(
     );
     assert!(sim.engine.delivery().dispatcher().groups().next().is_none());
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
 /// As of every other alert: an Alertmanager forgets what was resolved under a silence.
@@ -204,7 +205,7 @@ fn a_receiver_that_is_gone_is_not_notified() {
     sim.advance(secs(700));
     assert!(sim.sent.iter().all(|sent| &*sent.notification.integration.receiver == "team"));
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
 #[test]
@@ -251,7 +252,7 @@ fn without_a_plan_nobody_is_notified_and_the_balance_is_closed() {
     sim.handle(Event::PlanRemoved);
     sim.advance(secs(3600));
     assert_eq!(sim.engine.delivery().dispatcher().groups().count(), 0);
-    assert!(sim.engine.delivery().balance().holds());
+    assert!(sim.engine.delivery().balance().is_balanced());
     assert_eq!(sim.engine.delivery().balance().pending, 0);
     assert_eq!(sim.take_sent(), []);
     sim.apply(two_routes(300));
@@ -297,7 +298,7 @@ fn a_thousand_groups_do_not_notice_ten_reloads_in_ten_seconds() {
     }
     assert_eq!((notified.len(), sim.attempts, sim.ambiguous), (1000, 1000, 0));
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
 /// Where each message went, and what it said.
@@ -497,7 +498,12 @@ fn an_integration_that_is_removed_between_two_attempts_is_not_tried_again() {
     sim.advance(secs(600));
     assert_eq!(sim.attempts, attempts);
     assert!(
-        sim.engine.delivery().counts().integrations.values().all(|counts| counts.trouble.is_none())
+        sim.engine
+            .delivery()
+            .counts()
+            .integrations
+            .values()
+            .all(|counts| counts.failure_streak.is_none())
     );
 }
 
@@ -541,6 +547,6 @@ fn a_removed_integration_does_not_clear_the_failure_of_the_one_that_takes_its_pl
     sim.apply(receiver(&["email", "slack"]));
     let live = sim.engine.live(sim.now);
     let (alert, member) = live.members(&live.groups[0]).next().unwrap();
-    let (_, slack) = live.groups[0].standings(alert, member).nth(1).unwrap();
-    assert!(matches!(slack, Standing::Failed { .. }), "{slack:?}");
+    let (_, slack) = live.groups[0].statuses(alert, member).nth(1).unwrap();
+    assert!(matches!(slack, NotifyStatus::Failed { .. }), "{slack:?}");
 }

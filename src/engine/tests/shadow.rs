@@ -1,8 +1,8 @@
 //! A shadow: everything is decided, nobody is notified, and nobody believes that somebody was.
 
 use super::sim::{Sim, plan, root, secs, sent};
-use crate::engine::report::{NotifyAnswer, Report};
-use crate::engine::{Detail, Options, PlanDefinition};
+use crate::engine::report::{Report, RequestStatus};
+use crate::engine::{Options, PlanDefinition, ReportLevel};
 use crate::model::{Outcome, Suppression, Timestamp};
 
 fn definition(shadow: bool) -> PlanDefinition {
@@ -15,7 +15,7 @@ fn definition(shadow: bool) -> PlanDefinition {
 /// When notifications were withheld, in seconds, and how many alerts each had.
 fn withheld(sim: &mut Sim) -> Vec<(u64, usize)> {
     let is_withheld = |(at, report): (Timestamp, Report)| match report {
-        Report::Notify { request, answer: NotifyAnswer::Withheld } => {
+        Report::Notify { request, answer: RequestStatus::Withheld } => {
             Some((at.since(super::sim::START).as_secs(), request.alerts.len()))
         }
         _ => None,
@@ -26,7 +26,7 @@ fn withheld(sim: &mut Sim) -> Vec<(u64, usize)> {
 #[test]
 fn it_decides_as_if_it_had_notified_and_tells_no_peer() {
     let mut sim = Sim::new(definition(true));
-    sim.engine.report(Detail::Changes);
+    sim.engine.set_report_level(ReportLevel::Changes);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(5 * 3600));
     sim.resolve(&[("name", "a")]);
@@ -39,7 +39,7 @@ fn it_decides_as_if_it_had_notified_and_tells_no_peer() {
     assert_eq!((sim.take_sent(), sim.attempts), (vec![], 0));
     assert!(sim.gossip.is_empty(), "{:?}", sim.gossip);
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds());
+    assert!(balance.is_balanced());
     assert_eq!((balance.pending, balance.count(Outcome::Suppressed(Suppression::Shadow))), (0, 2));
 }
 
@@ -49,7 +49,7 @@ fn after_a_start_it_does_not_repeat_itself() {
     sim.fire(&[("name", "a")]);
     sim.advance(secs(60));
     sim.kill();
-    sim.engine.report(Detail::Changes);
+    sim.engine.set_report_level(ReportLevel::Changes);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(600));
     assert_eq!(withheld(&mut sim), []);

@@ -51,7 +51,7 @@ fn states_include_both_bounds() {
     let states = [9, 10, 20, 21].map(|at| silence.state_at(after(at)));
     use SilenceState::{Active, Expired, Pending};
     assert_eq!(states, [Pending, Active, Active, Expired]);
-    assert_eq!(silence.shown_state_at(after(20)), Expired, "as API v2 shows it");
+    assert_eq!(silence.api_state_at(after(20)), Expired, "as API v2 shows it");
 }
 
 #[test]
@@ -123,19 +123,19 @@ fn changes_in_place_only_what_rewrites_no_history() {
         ((-3600, 7200), (-3600, 0), true),
         ((-3600, 7200), (-3600, 10800), true),
     ];
-    for ((starts, ends), (new_starts, new_ends), in_place) in cases {
+    for ((starts, ends), (new_starts, new_ends), run_blocking) in cases {
         let mut silences = Silences::default();
         merged(&mut silences, "old", starts, ends);
         let new = Silence { id: "old".into(), ..silence(&["a=b"], new_starts, new_ends) };
         let ids = set(&mut silences, new, "new").unwrap();
         let was_over = ends < 0;
-        let expected: &[&str] = match (in_place, was_over) {
+        let expected: &[&str] = match (run_blocking, was_over) {
             (true, _) => &["old", "old"],
             (false, true) => &["new", "new"],
             (false, false) => &["new", "old", "new"],
         };
         assert_eq!(ids, expected, "{starts}..{ends} to {new_starts}..{new_ends}");
-        if !in_place {
+        if !run_blocking {
             assert_ne!(silences.get("old").unwrap().state_at(NOW + secs(1)), SilenceState::Active);
             assert!(silences.get("new").unwrap().starts_at >= NOW);
         }

@@ -9,7 +9,7 @@ use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record::{Record, decode};
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Engine, Event, Handled, Integration, MatcherDefinition, Notice,
-    Plan, PlanDefinition, Receiver, RouteDefinition, Shares, StoreLimits,
+    Plan, PlanDefinition, Receiver, RouteDefinition, StoreLimits, WorkBudget,
 };
 use crate::model::{
     Accepted, Alert, DeliveryId, DeliveryOutcome, FailureReason, LabelSet, Notification,
@@ -137,7 +137,7 @@ pub(super) struct Sim {
     /// How many requests were given up although the receiver took them, for all that the sender knows.
     pub(super) ambiguous: usize,
     /// How much the engine compares at a time; all ahead by default.
-    pub(super) shares: Option<Shares>,
+    pub(super) shares: Option<WorkBudget>,
     /// The number of the last push: the annotation `number` of what it pushed.
     pushes: usize,
 }
@@ -320,8 +320,8 @@ impl Sim {
     }
 
     /// From now on nothing is compared ahead, and little at a time.
-    pub(super) fn compare_slowly(&mut self, shares: Shares) {
-        self.engine.work_in(shares.clone());
+    pub(super) fn compare_slowly(&mut self, shares: WorkBudget) {
+        self.engine.set_budget(shares.clone());
         self.shares = Some(shares);
     }
 
@@ -386,7 +386,7 @@ impl Sim {
     /// Dies, and starts again from the journal. What was on its way is lost.
     pub(super) fn kill(&mut self) {
         self.engine = self.recovered();
-        self.engine.work_in(self.shares.clone().unwrap_or_default());
+        self.engine.set_budget(self.shares.clone().unwrap_or_default());
         self.reports.clear();
         self.start();
     }

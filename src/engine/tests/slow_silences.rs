@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::sim::{START, Sim, plan, root, secs, sent, silence_matcher};
-use crate::engine::Shares;
+use crate::engine::WorkBudget;
 use crate::model::Silence;
 
 /// Some 40 milliseconds, at 20 nanoseconds a step.
@@ -30,7 +30,7 @@ fn sim() -> Sim {
         assert!(sim.engine.delivery.silences.merge(silence, START + secs(7200), START));
     }
     sim.checkpoint();
-    sim.compare_slowly(Shares::default());
+    sim.compare_slowly(WorkBudget::default());
     sim
 }
 

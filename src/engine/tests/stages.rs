@@ -81,7 +81,7 @@ fn a_stage_that_empties_the_list_ends_the_flush_with_success() {
     assert!(sim.engine.delivery().dispatcher().is_empty(), "the end was dropped with its alert");
     assert!(sim.notices.is_empty());
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0);
+    assert!(balance.is_balanced() && balance.pending == 0);
     assert_eq!(suppressed(&sim, Suppression::Silence), (2, 2));
 }
 
@@ -252,7 +252,7 @@ fn a_resolve_during_the_wait_for_peers_is_theirs_to_notify_first() {
     sim.advance(secs(10));
     assert_eq!(sim.take_sent(), [sent(345, &["-a"])], "after the next tick and the peer timeout");
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
 /// Of two integrations the first peer has notified one. The other is notified of how things are at the end of the wait, and the
@@ -282,7 +282,7 @@ fn a_resolve_during_the_wait_for_peers_reaches_each_integration_once() {
     assert_eq!(notified, [0]);
     assert_eq!(sim.take_sent(), [sent(345, &["-a", "b"])]);
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
 #[test]
@@ -357,7 +357,7 @@ fn two_integrations_of_one_receiver_are_notified_on_their_own() {
     sim.advance(secs(300));
     assert_eq!(sim.take_sent(), [sent(630, &["-b"])]);
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0, "{balance:?}");
+    assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
     assert_eq!(balance.count(Outcome::Suppressed(Suppression::SendResolved)), 2);
     // The log says for both that all has ended: if it fires again, it is a first notification.
     sim.fire(&[("name", "a")]);
@@ -434,7 +434,7 @@ fn what_a_lost_connection_may_have_delivered_is_notified_as_resolved() {
         sim.advance(secs(600));
         let ended = sim.take_sent().iter().filter(|(_, names)| *names == ["-a"]).count();
         assert_eq!(ended, ends, "{answer:?}, killed: {kill}");
-        assert!(sim.engine.delivery().balance().holds());
+        assert!(sim.engine.delivery().balance().is_balanced());
     }
 }
 

@@ -87,28 +87,28 @@ fn many_new_alerts_are_recorded_in_less_than_their_texts() {
 fn after_a_million_states_a_snapshot_is_due_once() {
     let mut engine = Engine::new(StoreLimits::default());
     engine.sequence = Sequence(999_999);
-    assert!(!engine.is_snapshot_due());
+    assert!(!engine.take_snapshot_request());
     engine.handle(at(0), alerts(vec![alert("a", 0, 240)]));
-    assert_eq!([engine.is_snapshot_due(), engine.is_snapshot_due()], [true, false]);
+    assert_eq!([engine.take_snapshot_request(), engine.take_snapshot_request()], [true, false]);
 
     engine.sequence = Sequence(2_000_000);
     drop(engine.begin_snapshot());
-    assert!(!engine.is_snapshot_due(), "one that the journal has asked for counts");
+    assert!(!engine.take_snapshot_request(), "one that the journal has asked for counts");
 }
 
 #[test]
 fn refuses_unknown_alerts_beyond_the_limit() {
-    let mut engine = Engine::new(StoreLimits { alerts_max: 2, ..StoreLimits::default() });
+    let mut engine = Engine::new(StoreLimits { max_alerts: 2, ..StoreLimits::default() });
     let handled = engine
         .handle(at(0), alerts(vec![alert("a", 0, 240), alert("b", 0, 240), alert("c", 0, 240)]));
-    assert_eq!((handled.accepted.len(), handled.refused), (2, 1));
+    assert_eq!((handled.accepted.len(), handled.rejected), (2, 1));
     let handled = engine.handle(at(60), alerts(vec![alert("a", 0, 300), alert("c", 0, 300)]));
-    assert_eq!((handled.accepted.len(), handled.refused), (1, 1));
+    assert_eq!((handled.accepted.len(), handled.rejected), (1, 1));
 }
 
 /// A full store of 200 resolved alerts, all pending but the first.
 fn full_of_resolves() -> Engine {
-    let mut engine = Engine::new(StoreLimits { alerts_max: 200, ..StoreLimits::default() });
+    let mut engine = Engine::new(StoreLimits { max_alerts: 200, ..StoreLimits::default() });
     engine.handle(at(0), active(&["am"]));
     let resolves = (0..200).map(|n| alert(&format!("alert{n}"), -10, -1)).collect();
     let accepted = engine.handle(at(0), alerts(resolves)).accepted;
@@ -121,7 +121,7 @@ fn the_resolve_of_an_unknown_alert_evicts_no_pending_alert() {
     let mut engine = full_of_resolves();
     let handled =
         engine.handle(at(1), alerts(vec![alert("fits", -10, -1), alert("unknown", -10, -1)]));
-    assert_eq!((handled.accepted.len(), handled.refused), (1, 1));
+    assert_eq!((handled.accepted.len(), handled.rejected), (1, 1));
     assert_eq!(engine.ledger().balance().pending, 200);
 }
 
@@ -130,11 +130,11 @@ fn a_firing_alert_evicts_pending_resolves_only_when_nothing_else_is_left() {
     let mut engine = full_of_resolves();
     let evicted =
         |engine: &Engine| count(engine, Outcome::Expired(crate::model::Expiry::StoreFull));
-    assert_eq!(engine.handle(at(1), alerts(vec![alert("first", 0, 240)])).refused, 0);
+    assert_eq!(engine.handle(at(1), alerts(vec![alert("first", 0, 240)])).rejected, 0);
     assert_eq!(evicted(&engine), 0);
     let handled =
         engine.handle(at(2), alerts(vec![alert("unknown", -10, -1), alert("second", 0, 240)]));
-    assert_eq!((handled.accepted[0].alert.name(), handled.refused), ("second", 1));
+    assert_eq!((handled.accepted[0].alert.name(), handled.rejected), ("second", 1));
     assert!(evicted(&engine) > 0);
 }
 
@@ -272,7 +272,7 @@ proptest! {
                 (snapshot, records) = (engine.snapshot().into_bytes(), Vec::new());
             }
             if let Deed::Owed { destination: which } = deed {
-                engine.owed(at(now), &destination(NAMES[usize::from(*which)]), at(0), pause % 2 == 0, 3);
+                engine.backlog(at(now), &destination(NAMES[usize::from(*which)]), at(0), pause % 2 == 0, 3);
             } else if let Some(event) = event(deed, now, &outcomes) {
                 let handled = engine.handle(at(now), event);
                 records.extend(handled.record);
@@ -280,9 +280,9 @@ proptest! {
             } else {
                 engine.poll(at(now));
             }
-            prop_assert!(engine.ledger().balance().holds());
+            prop_assert!(engine.ledger().balance().is_balanced());
             for (_, balance) in engine.ledger().balances() {
-                prop_assert!(balance.holds());
+                prop_assert!(balance.is_balanced());
             }
         }
         engine.poll(at(now));
@@ -315,7 +315,7 @@ proptest! {
         if let Ok(mut damaged) = Engine::restore(StoreLimits::default(), &snapshot[..]) {
             let _refused = damaged.replay(&record);
             damaged.handle(at(60), alerts(vec![alert("a", 0, 300)]));
-            prop_assert!(damaged.ledger().balances().all(|(_, balance)| balance.holds()));
+            prop_assert!(damaged.ledger().balances().all(|(_, balance)| balance.is_balanced()));
         }
     }
 }
@@ -371,7 +371,7 @@ fn an_alertname_has_its_limit_and_what_has_ended_makes_room() {
     };
     let push = |engine: &mut Engine, now: i64, alerts: Vec<Alert>| {
         let handled = engine.handle(at(now), Event::Alerts { alerts, path: None });
-        (handled.accepted.len(), handled.limited, handled.refused)
+        (handled.accepted.len(), handled.limited, handled.rejected)
     };
     let three = vec![
         alert("1", "A", 100),

@@ -134,6 +134,6 @@ fn an_incident_that_nobody_could_be_notified_of_is_unnoticed() {
     sim.advance(secs(600));
     assert_eq!(sim.take_sent(), []);
     let balance = sim.engine.delivery().balance();
-    assert!(balance.holds() && balance.pending == 0);
+    assert!(balance.is_balanced() && balance.pending == 0);
     assert_eq!((balance.count(Outcome::Unnoticed), balance.count(Outcome::Superseded)), (1, 0));
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::delivery::DeliveryView;
 use super::live_alert::LiveAlert;
-use super::notify_status::{LiveGroup, LiveMember, Standing};
+use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 use crate::engine::engine::Engine;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
@@ -16,7 +16,7 @@ use crate::model::{Alert, AlertId, Change, Silence, Timestamp};
 
 /// The firing alerts and their notification status at one time.
 #[derive(Debug, Clone)]
-pub struct Live {
+pub struct StatusView {
     pub at: Timestamp,
     /// `None` without an `alertmanager.yml`.
     pub delivery: Option<DeliveryView>,
@@ -38,20 +38,20 @@ pub struct Live {
 
 /// The status of a firing alert at one Alertmanager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AtAlertmanager<'a> {
+pub enum ForwardStatus<'a> {
     /// The Alertmanager has accepted the alert.
-    Acknowledged,
+    Accepted,
     Pending,
     /// The Alertmanager rejected the alert permanently, with this reason.
-    Refused(&'a str),
+    Rejected(&'a str),
     /// The alert will not be sent: the entry's `alert_relabel_configs` drop it, or it has timed
     /// out.
-    Nothing,
+    NotSent,
 }
 
 /// What mutes an alert for all receivers.
 #[derive(Debug, Clone)]
-pub enum Held {
+pub enum MuteReason {
     /// The matching silence that ends last.
     Silenced(Arc<Silence>),
     /// The source alert.
@@ -68,7 +68,7 @@ pub fn muted_in_all<T>(groups: impl IntoIterator<Item = Option<T>>) -> Option<T>
 
 impl Engine {
     #[must_use]
-    pub fn live(&self, now: Timestamp) -> Live {
+    pub fn live(&self, now: Timestamp) -> StatusView {
         let grace = self.delivery.grace;
         let destinations = self.ledger.destinations();
         let known = destinations.iter().filter(|state| !state.destination.url.is_empty()).take(64);
@@ -91,7 +91,7 @@ impl Engine {
                 id: stored.id,
                 alert: grace.shown(&stored.alert),
                 starts_at: stored.alert.starts_at,
-                remembered_until: stored
+                restored_until: stored
                     .alert
                     .is_resolved_at(now)
                     .then(|| grace.end_of(&stored.alert)),
@@ -110,7 +110,7 @@ impl Engine {
             let index = alertmanagers.iter().position(|url| *url == rejected.destination.url)?;
             Some(((stored.id, index), Arc::clone(&rejected.reason)))
         });
-        Live {
+        StatusView {
             at: now,
             delivery: self.delivery.view(),
             alerts,
@@ -123,11 +123,11 @@ impl Engine {
     }
 }
 
-impl Live {
+impl StatusView {
     /// The alert's index in [`Self::alerts`].
     #[must_use]
     pub fn index(&self, id: AlertId) -> Option<usize> {
-        id.place_in(&self.alerts, |alert| alert.id).ok()
+        id.search_in(&self.alerts, |alert| alert.id).ok()
     }
 
     /// How many alerts are stranded; `None` unless the fallback is active.
@@ -147,8 +147,8 @@ impl Live {
             self.alerts.iter().filter(has).map(|alert| alert.id).collect();
         for group in &self.groups {
             let was_notified = |(alert, member): &(&LiveAlert, LiveMember)| {
-                let mut standings = group.standings(alert, *member);
-                standings.any(|(_, standing)| matches!(standing, Standing::Notified { .. }))
+                let mut standings = group.statuses(alert, *member);
+                standings.any(|(_, standing)| matches!(standing, NotifyStatus::Notified { .. }))
             };
             known.extend(self.members(group).filter(was_notified).map(|(alert, _)| alert.id));
         }
@@ -178,17 +178,17 @@ impl Live {
     pub fn at_alertmanagers(
         &self,
         alert: &LiveAlert,
-    ) -> impl Iterator<Item = (&Arc<str>, AtAlertmanager<'_>)> {
+    ) -> impl Iterator<Item = (&Arc<str>, ForwardStatus<'_>)> {
         let id = alert.id;
         let pending = alert.pending;
         let accepted = alert.accepted;
         self.alertmanagers.iter().enumerate().map(move |(index, url)| {
             let rejection = || self.rejections.get(&(id, index));
             let at = match (pending >> index & 1, accepted >> index & 1) {
-                (1, _) => AtAlertmanager::Pending,
-                (_, 1) => AtAlertmanager::Acknowledged,
+                (1, _) => ForwardStatus::Pending,
+                (_, 1) => ForwardStatus::Accepted,
                 _ => rejection()
-                    .map_or(AtAlertmanager::Nothing, |reason| AtAlertmanager::Refused(reason)),
+                    .map_or(ForwardStatus::NotSent, |reason| ForwardStatus::Rejected(reason)),
             };
             (url, at)
         })
@@ -222,17 +222,21 @@ impl Live {
 
     /// The silence or inhibition that mutes an alert.
     #[must_use]
-    pub fn held(&self, alert: &LiveAlert) -> Option<Held> {
-        self.held_as(alert, &self.targets(alert, None))
+    pub fn mute_reason(&self, alert: &LiveAlert) -> Option<MuteReason> {
+        self.mute_reason_with_targets(alert, &self.targets(alert, None))
     }
 
     /// The same, with the alert's `targets` already known.
     #[must_use]
-    pub fn held_as(&self, alert: &LiveAlert, targets: &[Target]) -> Option<Held> {
+    pub fn mute_reason_with_targets(
+        &self,
+        alert: &LiveAlert,
+        targets: &[Target],
+    ) -> Option<MuteReason> {
         if let Some(silence) =
             self.silences(alert).into_iter().max_by_key(|silence| silence.ends_at)
         {
-            return Some(Held::Silenced(Arc::clone(silence)));
+            return Some(MuteReason::Silenced(Arc::clone(silence)));
         }
         // The Alertmanagers have their own inhibition rules. tocsin knows only their silences.
         if alert.is_covered {
@@ -240,7 +244,7 @@ impl Live {
         }
         let (_, inhibitor) =
             self.delivery.as_ref()?.inhibitor(targets, &alert.alert.labels, self.at)?;
-        Some(Held::Inhibited(inhibitor))
+        Some(MuteReason::Inhibited(inhibitor))
     }
 
     /// The `wanted` silences that match an alert.

@@ -13,7 +13,7 @@ pub struct LiveAlert {
     /// A copy of `alert.starts_at`, which saves a pointer dereference.
     pub starts_at: Timestamp,
     /// For a restored alert whose `endsAt` has passed: when it resolves unless it is pushed again.
-    pub remembered_until: Option<Timestamp>,
+    pub restored_until: Option<Timestamp>,
     /// Whether tocsin is a fallback and leaves this alert to the Alertmanagers.
     pub is_covered: bool,
     /// One bit for each Alertmanager that has accepted the firing.

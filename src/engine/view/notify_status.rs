@@ -59,7 +59,7 @@ struct LiveIntegration {
 
 /// The status of a firing, unmuted alert at one integration.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Standing {
+pub enum NotifyStatus {
     /// Notified at `at`. If nothing changes, the notification is repeated at `next`.
     Notified { at: Option<Timestamp>, next: Option<Timestamp> },
     /// Notified at `at`, before the alert resolved and fired again. No resolve was sent in between,
@@ -97,7 +97,7 @@ impl LocalDelivery {
         let failed_before = |bit: u8, id| {
             let counts = self.counts.integrations.get(id).filter(|_| group.failing.contains(bit));
             counts
-                .and_then(|counts| counts.trouble.as_ref())
+                .and_then(|counts| counts.failure_streak.as_ref())
                 .map(|trouble| Arc::from(trouble.error.as_str()))
         };
         let integrations = (0..).zip(&group.receiver.integrations).map(|(bit, (id, _))| {
@@ -206,54 +206,54 @@ impl LiveGroup {
     }
 
     /// The alert's status at each integration of the receiver.
-    pub fn standings(
+    pub fn statuses(
         &self,
         alert: &LiveAlert,
         member: LiveMember,
-    ) -> impl Iterator<Item = (&IntegrationId, Standing)> {
+    ) -> impl Iterator<Item = (&IntegrationId, NotifyStatus)> {
         let starts_at = alert.starts_at;
         let integrations = self.receiver.integrations.iter();
         let is_forwarded = alert.is_covered && member.notified.is_empty();
         (0..).zip(integrations.zip(&self.integrations)).map(move |(bit, ((id, _), integration))| {
-            let standing = || self.standing(starts_at, member, bit, integration);
-            (id, if is_forwarded { Standing::Forwarded } else { standing() })
+            let standing = || self.status(starts_at, member, bit, integration);
+            (id, if is_forwarded { NotifyStatus::Forwarded } else { standing() })
         })
     }
 
-    fn standing(
+    fn status(
         &self,
         starts_at: Timestamp,
         member: LiveMember,
         bit: u8,
         integration: &LiveIntegration,
-    ) -> Standing {
+    ) -> NotifyStatus {
         let next = integration.attempt_at.or(self.next_flush);
         if integration.is_failing {
             let attempts = integration.attempts;
             let error = integration.error.clone();
-            return Standing::Failed { next, attempts, error };
+            return NotifyStatus::Failed { next, attempts, error };
         }
         if !member.notified.contains(bit) && integration.is_waiting_for_peers {
-            return Standing::PeersFirst { next };
+            return NotifyStatus::PeersFirst { next };
         }
         if !member.notified.contains(bit) && !integration.is_known {
             return if integration.is_queued {
-                Standing::Queued
+                NotifyStatus::Queued
             } else {
-                Standing::Pending { next }
+                NotifyStatus::Pending { next }
             };
         }
         let at = integration.notified_at;
         let next = at.and_then(|at| self.repeat_after(at));
         match at {
             _ if integration.notified_by == Some(NotifiedBy::Nobody) => {
-                Standing::Withheld { at, next }
+                NotifyStatus::Withheld { at, next }
             }
             // A peer may have received the alert earlier, from another rule engine.
             Some(at) if at < starts_at && integration.notified_by != Some(NotifiedBy::Peer) => {
-                Standing::NotifiedBefore { at, next }
+                NotifyStatus::NotifiedBefore { at, next }
             }
-            _ => Standing::Notified { at, next },
+            _ => NotifyStatus::Notified { at, next },
         }
     }
 

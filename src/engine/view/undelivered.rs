@@ -11,12 +11,12 @@ pub struct Undelivered {
     /// Alerts that resolved before an Alertmanager or an integration could be sent them as firing.
     pub unnoticed: u64,
     /// Firing alerts that every Alertmanager that was sent them has rejected.
-    pub refused: u64,
+    pub rejected: u64,
 }
 
 impl Engine {
     #[must_use]
-    pub fn unheard(&self, now: Timestamp) -> Undelivered {
+    pub fn undelivered(&self, now: Timestamp) -> Undelivered {
         let alerts = self.alerts();
         let ledger = self.ledger();
         let refused = |rejected: &RejectedAlert| {
@@ -31,7 +31,7 @@ impl Engine {
         Undelivered {
             unnoticed: of(ledger.gone()).max(counted)
                 + self.delivery().balance().count(Outcome::Unnoticed),
-            refused: ledger.rejected().filter_map(refused).collect::<BTreeSet<AlertId>>().len()
+            rejected: ledger.rejected().filter_map(refused).collect::<BTreeSet<AlertId>>().len()
                 as u64,
         }
     }

@@ -6,7 +6,7 @@ use crate::model::{Sequence, Timestamp};
 /// A cache key. While it is unchanged, so are the views of alerts and groups, and the statuses
 /// computed from them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Edition {
+pub struct StateVersion {
     sequence: Sequence,
     changes: u64,
     /// Counts config loads, because the plan does not contain the whole configuration.
@@ -19,7 +19,7 @@ pub struct Edition {
 
 impl Engine {
     #[must_use]
-    pub fn edition(&self, now: Timestamp, configuration: u64) -> Edition {
+    pub fn state_version(&self, now: Timestamp, configuration: u64) -> StateVersion {
         let delivery = &self.delivery;
         let grace = self.delivery.grace;
         let alerts = self.alerts.iter().map(|stored| &stored.alert);
@@ -31,9 +31,9 @@ impl Engine {
         let routes = delivery.plan().into_iter().flat_map(|plan| plan.routes.iter());
         let templates = routes.filter(|route| !route.options.labels.is_empty()).map(|_| now);
         let until = ends.chain(silences).chain(templates).filter(|at| *at >= now).min();
-        Edition {
+        StateVersion {
             sequence: self.sequence,
-            changes: self.changes(),
+            changes: self.revision(),
             configuration,
             due: self.next_timeout(),
             until,

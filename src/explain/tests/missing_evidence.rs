@@ -2,7 +2,7 @@
 
 use super::super::lookup::dropped_too;
 use super::*;
-use crate::history::{Fact, Gap, History, Rules, Settings};
+use crate::history::{Gap, History, HistoryEvent, Rules, Settings};
 
 fn at(seconds: u64) -> Timestamp {
     START + Duration::from_secs(seconds)
@@ -15,7 +15,7 @@ fn fired(from: u64, until: Option<u64>) -> Firing {
         accepted_at: at(from),
         resolved_at: until.map(at),
         timed_out: false,
-        heard,
+        received_at: heard,
     }
 }
 
@@ -214,7 +214,8 @@ fn one_alertmanager_does_not_speak_for_another_nor_for_the_time_before_an_inhibi
             silenced_by,
             state: "suppressed".to_owned(),
         };
-        let there = StatusThere { url: to("am").url, status, silence: Some(silence("bob", START)) };
+        let there =
+            UpstreamStatus { url: to("am").url, status, silence: Some(silence("bob", START)) };
         let asked: Vec<_> = asked.iter().map(|host| to(host).url).collect();
         let (mut verdict, source) =
             (json!({ "answer": "forwarded" }), Fixture::new(&[]).fire("Down").alert);
@@ -260,11 +261,16 @@ fn no_alertmanager_is_awaited_for_what_has_timed_out() {
 async fn a_drop_is_not_hidden_by_another_match() {
     let directory = tempfile::tempdir().unwrap();
     let (directory, time) = (directory.path().to_owned(), Duration::from_hours(1));
-    let settings =
-        Settings { directory, time, bytes: 1 << 30, memory: usize::MAX, clock: || START };
+    let settings = Settings {
+        directory,
+        retention_time: time,
+        retention_bytes: 1 << 30,
+        rebuild_memory_bytes: usize::MAX,
+        clock: || START,
+    };
     let history = History::start(&settings, Rules::default(), false).unwrap();
     let dropped = engine::Report::Dropped { labels: labels("a"), by: "a rule".to_owned() };
-    history.record([Fact::new(at(20), dropped, &Rules::default())]);
+    history.record([HistoryEvent::new(at(20), dropped, &Rules::default())]);
     let all = Matchers::default();
     let ask = |firing, then| {
         let evidence = evidence(&later(), past(&[firing], &[event(1, "notified")]), then);

@@ -10,12 +10,12 @@ use tokio::time::Instant;
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
 use crate::forward::alertmanager::{Alertmanager, Batch};
-use crate::forward::chain::Tocsin;
+use crate::forward::chain::PeerInfo;
 use crate::forward::post::PostVerdict;
 use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
 use crate::forward::view::QueueView;
-use crate::model::{AlertId, Destination, Owed, Timestamp};
+use crate::model::{AlertId, Destination, PendingAlerts, Timestamp};
 
 #[derive(Debug)]
 pub(super) struct State {
@@ -58,7 +58,7 @@ impl Recipient {
     pub(super) async fn handshake(&self, store: &dyn Store) -> SendResult {
         let has_restarted = self.has_restarted().await;
         if has_restarted.is_ok() {
-            store.meet(self.destination.clone()).await;
+            store.before_first_send(self.destination.clone()).await;
         }
         match has_restarted {
             Ok(Some(at)) => SendResult::Restarted(at),
@@ -75,7 +75,7 @@ impl Recipient {
         limit: usize,
     ) -> TaskResult {
         let backlog =
-            store.owed(self.destination.clone(), self.healthy_since, has_restarted, limit).await;
+            store.backlog(self.destination.clone(), self.healthy_since, has_restarted, limit).await;
         TaskResult::Backlog { destination: self.destination, backlog }
     }
 
@@ -96,7 +96,7 @@ impl Recipient {
 pub(super) enum TaskResult {
     Backlog {
         destination: Destination,
-        backlog: Owed,
+        backlog: PendingAlerts,
     },
     Posted {
         destination: Destination,
@@ -122,7 +122,7 @@ pub(super) enum SendResult {
     Unreachable(String),
     Responded {
         verdict: PostVerdict,
-        tocsin: Option<Tocsin>,
+        tocsin: Option<PeerInfo>,
         took: Duration,
     },
 }

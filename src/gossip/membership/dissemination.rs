@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::{Membership, Node, Output, State};
 use crate::gossip::wire::{
-    COMPOUND_OVERHEAD, Message, PACKET_SIZE, PART_OVERHEAD, kind, label_overhead, seal,
+    COMPOUND_OVERHEAD, Message, PACKET_SIZE, PART_OVERHEAD, encode_packets, kind, label_overhead,
 };
 
 /// The type byte in front of a payload.
@@ -66,7 +66,7 @@ impl Membership {
     }
 
     pub(super) fn send_packet(&mut self, to: SocketAddr, messages: &[Vec<u8>], with_crc: bool) {
-        for packet in seal(messages, with_crc, &self.config.label) {
+        for packet in encode_packets(messages, with_crc, &self.config.label) {
             self.outputs.push_back(Output::Packet { to, packet });
         }
     }

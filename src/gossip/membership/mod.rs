@@ -236,7 +236,7 @@ impl Membership {
 
     /// A datagram from `from` has arrived.
     pub fn handle_packet(&mut self, now: Duration, from: SocketAddr, packet: &[u8]) {
-        let opened = match crate::gossip::wire::open(packet, &self.config.label) {
+        let opened = match crate::gossip::wire::decode_packet(packet, &self.config.label) {
             Ok(opened) => opened,
             Err(err) => {
                 self.counters.packets_refused += 1;
@@ -244,7 +244,7 @@ impl Membership {
                 return;
             }
         };
-        for err in &opened.refused {
+        for err in &opened.errors {
             self.counters.packets_refused += 1;
             tracing::debug!(component = "cluster", peer = %from, %err, "message dropped");
         }

@@ -1,7 +1,7 @@
 //! Rules of membership, one node at a time; whole clusters are simulated in `tests/it/gossip_simulation.rs`.
 
 use super::*;
-use crate::gossip::wire::{Accusation, Ack, IndirectPing, open, seal};
+use crate::gossip::wire::{Accusation, Ack, IndirectPing, decode_packet, encode_packets};
 
 const MILLI: Duration = Duration::from_millis(1);
 
@@ -36,7 +36,7 @@ fn accusation(from: &str, node: &str, incarnation: u32) -> Accusation {
 
 /// Hands `message` to `ours` as a packet from `addr(2)`.
 fn hear(ours: &mut Membership, now: Duration, message: Message) {
-    let packet = seal(&[message.encode()], true, "").remove(0);
+    let packet = encode_packets(&[message.encode()], true, "").remove(0);
     ours.handle_packet(now, addr(2), &packet);
 }
 
@@ -47,7 +47,7 @@ fn said(ours: &mut Membership) -> (Vec<(SocketAddr, Vec<Message>)>, Vec<Output>)
     while let Some(output) = ours.poll() {
         match output {
             Output::Packet { to, packet } => {
-                packets.push((to, open(&packet, "").unwrap().messages))
+                packets.push((to, decode_packet(&packet, "").unwrap().messages))
             }
             other => others.push(other),
         }
@@ -413,7 +413,7 @@ fn packets_keep_to_their_size() {
         ours.handle_timeout(now);
         while let Some(output) = ours.poll() {
             let Output::Packet { packet, .. } = output else { continue };
-            let opened = open(&packet, "a label").unwrap();
+            let opened = decode_packet(&packet, "a label").unwrap();
             let size: usize =
                 opened.messages.iter().map(|message| message.encode().len() + 2).sum();
             assert!(2 + size + 9 <= 1400 + 2, "{size}");

@@ -83,9 +83,11 @@ async fn seal(message: StreamMessage) -> Result<Vec<u8>, String> {
         _ => false,
     };
     if !large {
-        return Ok(message.seal());
+        return Ok(message.encode_compressed());
     }
-    tokio::task::spawn_blocking(move || message.seal()).await.map_err(|err| err.to_string())
+    tokio::task::spawn_blocking(move || message.encode_compressed())
+        .await
+        .map_err(|err| err.to_string())
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -20,7 +20,7 @@ pub use message::{
     kind, socket_addr,
 };
 pub use packet::{
-    COMPOUND_OVERHEAD, MAX_PACKET, PACKET_SIZE, PART_OVERHEAD, label_header, label_overhead, open,
-    seal,
+    COMPOUND_OVERHEAD, MAX_PACKET, PACKET_SIZE, PART_OVERHEAD, decode_packet, encode_packets,
+    label_header, label_overhead,
 };
 pub use stream::{NodeState, PushPull, SMALL_STREAM, StreamDecoder, StreamMessage};

@@ -22,11 +22,11 @@ pub const COMPOUND_OVERHEAD: usize = 2;
 
 /// A decoded packet.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Opened {
+pub struct DecodedPacket {
     /// The valid messages, in order.
     pub messages: Vec<Message>,
     /// An error for each invalid message.
-    pub refused: Vec<WireError>,
+    pub errors: Vec<WireError>,
 }
 
 /// The bytes a label adds to a packet or stream.
@@ -69,7 +69,7 @@ pub(super) fn strip_label<'a>(bytes: &'a [u8], label: &str) -> Result<&'a [u8], 
 
 /// Decodes a datagram of the cluster `label`. A wrong label or CRC fails the whole packet. An
 /// invalid message affects only itself.
-pub fn open(bytes: &[u8], label: &str) -> Result<Opened, WireError> {
+pub fn decode_packet(bytes: &[u8], label: &str) -> Result<DecodedPacket, WireError> {
     let mut bytes = strip_label(bytes, label)?;
     if let [kind::HAS_CRC, a, b, c, d, rest @ ..] = bytes {
         let (expected, found) = (u32::from_be_bytes([*a, *b, *c, *d]), crc(rest));
@@ -78,14 +78,14 @@ pub fn open(bytes: &[u8], label: &str) -> Result<Opened, WireError> {
         }
         bytes = rest;
     }
-    let mut opened = Opened::default();
+    let mut opened = DecodedPacket::default();
     let mut budget = 4 * MAX_PACKET;
     unwrap(bytes, MAX_NESTING, &mut budget, &mut opened);
     Ok(opened)
 }
 
-fn unwrap(bytes: &[u8], nesting: usize, budget: &mut usize, opened: &mut Opened) {
-    if opened.messages.len() + opened.refused.len() >= MAX_MESSAGES {
+fn unwrap(bytes: &[u8], nesting: usize, budget: &mut usize, opened: &mut DecodedPacket) {
+    if opened.messages.len() + opened.errors.len() >= MAX_MESSAGES {
         return;
     }
     let inner = match (bytes.first(), nesting.checked_sub(1)) {
@@ -104,13 +104,13 @@ fn unwrap(bytes: &[u8], nesting: usize, budget: &mut usize, opened: &mut Opened)
         _ => Message::decode(bytes).map(|message| opened.messages.push(message)),
     };
     if let Err(err) = inner {
-        opened.refused.push(err);
+        opened.errors.push(err);
     }
 }
 
 /// Splits a compound into its messages. If it is truncated, returns the complete ones and records
 /// the error in `opened`.
-fn parts<'a>(bytes: &'a [u8], opened: &mut Opened) -> Result<Vec<&'a [u8]>, WireError> {
+fn parts<'a>(bytes: &'a [u8], opened: &mut DecodedPacket) -> Result<Vec<&'a [u8]>, WireError> {
     let count = usize::from(*bytes.get(1).ok_or(WireError::Truncated { needed: 2 })?);
     let start = COMPOUND_OVERHEAD + PART_OVERHEAD * count;
     let lengths =
@@ -120,7 +120,7 @@ fn parts<'a>(bytes: &'a [u8], opened: &mut Opened) -> Result<Vec<&'a [u8]>, Wire
     for length in lengths.chunks_exact(PART_OVERHEAD) {
         let end = position + usize::from(u16::from_be_bytes([length[0], length[1]]));
         let Some(part) = bytes.get(position..end) else {
-            opened.refused.push(WireError::Truncated { needed: end });
+            opened.errors.push(WireError::Truncated { needed: end });
             break;
         };
         parts.push(part);
@@ -171,7 +171,7 @@ fn crc(bytes: &[u8]) -> u32 {
 /// Packs encoded messages into packets, one per [`MAX_PARTS`] messages. Each packet is compressed
 /// if that makes it shorter.
 #[must_use]
-pub fn seal(messages: &[Vec<u8>], with_crc: bool, label: &str) -> Vec<Vec<u8>> {
+pub fn encode_packets(messages: &[Vec<u8>], with_crc: bool, label: &str) -> Vec<Vec<u8>> {
     messages.chunks(MAX_PARTS).map(|messages| seal_one(messages, with_crc, label)).collect()
 }
 

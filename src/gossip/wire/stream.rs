@@ -85,7 +85,7 @@ impl StreamMessage {
 
     /// Encodes and compresses the message. Like Alertmanager, it compresses even if that is longer.
     #[must_use]
-    pub fn seal(&self) -> Vec<u8> {
+    pub fn encode_compressed(&self) -> Vec<u8> {
         packet::compressed(&self.encode())
     }
 }

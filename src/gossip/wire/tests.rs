@@ -21,14 +21,14 @@ fn fixture(name: &str) -> Vec<u8> {
 }
 
 fn opened(name: &str) -> Vec<Message> {
-    let opened = open(&fixture(name), "").unwrap();
-    assert_eq!(opened.refused, [], "{name}");
+    let opened = decode_packet(&fixture(name), "").unwrap();
+    assert_eq!(opened.errors, [], "{name}");
     opened.messages
 }
 
 fn sealed(messages: &[Message], with_crc: bool) -> Vec<u8> {
     let messages: Vec<Vec<u8>> = messages.iter().map(Message::encode).collect();
-    let mut packets = seal(&messages, with_crc, "");
+    let mut packets = encode_packets(&messages, with_crc, "");
     assert_eq!(packets.len(), 1);
     packets.remove(0)
 }
@@ -110,7 +110,7 @@ fn streams_round_trip() {
         let (wire, plain) = (fixture(&format!("{name}.bin")), fixture(&format!("{name}.plain")));
         let message = streamed(&wire);
         assert_eq!(message.encode(), plain, "{name}");
-        assert_eq!(message.seal(), wire, "{name}");
+        assert_eq!(message.encode_compressed(), wire, "{name}");
         assert_eq!(streamed(&plain), message, "{name}");
     }
 }
@@ -233,7 +233,7 @@ fn frames_of_the_tls_transport() {
         assert_eq!(frame.encode(), bytes);
         let Frame::Packet { from, packet } = frame else { panic!("a packet") };
         assert_eq!(from, "127.0.0.1:19194");
-        assert!(open(&packet, "").is_ok_and(|opened| opened.refused.is_empty()));
+        assert!(decode_packet(&packet, "").is_ok_and(|opened| opened.errors.is_empty()));
     }
     assert_eq!(decoder.next_frame(), Ok(None));
 
@@ -299,13 +299,13 @@ fn odd_forms_of_msgpack_are_read() {
 #[test]
 fn labels_keep_clusters_apart() {
     let message = [Message::Nack(7).encode()];
-    let ours = seal(&message, true, "ours").remove(0);
+    let ours = encode_packets(&message, true, "ours").remove(0);
     assert_eq!(ours[..6], hex("f4 04 6f757273")[..]);
-    assert!(open(&ours, "ours").is_ok());
-    assert_eq!(open(&ours, ""), Err(WireError::Label { found: "ours".into() }));
-    assert_eq!(open(&ours, "other"), Err(WireError::Label { found: "ours".into() }));
-    assert_eq!(open(&message[0], "ours"), Err(WireError::Label { found: String::new() }));
-    assert_eq!(open(&[0xf4, 0], ""), Err(WireError::Empty));
+    assert!(decode_packet(&ours, "ours").is_ok());
+    assert_eq!(decode_packet(&ours, ""), Err(WireError::Label { found: "ours".into() }));
+    assert_eq!(decode_packet(&ours, "other"), Err(WireError::Label { found: "ours".into() }));
+    assert_eq!(decode_packet(&message[0], "ours"), Err(WireError::Label { found: String::new() }));
+    assert_eq!(decode_packet(&[0xf4, 0], ""), Err(WireError::Empty));
 
     let plain = fixture("14-tcp-fallback-ping.bin");
     let labelled = [label_header("ours"), plain.clone()].concat();
@@ -326,16 +326,16 @@ fn labels_keep_clusters_apart() {
 fn invalid_messages_are_rejected() {
     let mut packet = fixture("17-suspect-crc.bin");
     packet[20] ^= 1;
-    assert!(matches!(open(&packet, ""), Err(WireError::Crc { .. })));
+    assert!(matches!(decode_packet(&packet, ""), Err(WireError::Crc { .. })));
     for (name, bytes) in [
         ("push/pull", "06 80"),
         ("err", "0d 80"),
         ("encrypted", "0a 00"),
         ("CRC in compound", "07 01 0006 0c 0000000000"),
     ] {
-        let opened = open(&hex(bytes), "").unwrap();
+        let opened = decode_packet(&hex(bytes), "").unwrap();
         assert_eq!(opened.messages, [], "{name}");
-        assert!(matches!(opened.refused[..], [WireError::Type(_)]), "{name}");
+        assert!(matches!(opened.errors[..], [WireError::Type(_)]), "{name}");
     }
     for kind in [
         kind::INDIRECT_PING,
@@ -353,8 +353,8 @@ fn invalid_messages_are_rejected() {
     assert_eq!(StreamDecoder::request("").push(&unknown), Err(WireError::Algorithm(5)));
     let empty = hex("09 82 a4 416c676f 00 a3 427566 a3 000302");
     assert_eq!(StreamDecoder::request("").push(&empty), Err(WireError::Empty));
-    assert_eq!(open(&empty, "").unwrap().refused, [WireError::Empty]);
-    assert_eq!(open(&[], "").unwrap().refused, [WireError::Empty]);
+    assert_eq!(decode_packet(&empty, "").unwrap().errors, [WireError::Empty]);
+    assert_eq!(decode_packet(&[], "").unwrap().errors, [WireError::Empty]);
 }
 
 #[test]
@@ -367,16 +367,17 @@ fn truncated_compounds_yield_their_complete_messages() {
     packet.extend_from_slice(&nack);
     packet.extend_from_slice(&[0xee, 0]);
     packet.extend_from_slice(&nack);
-    let opened = open(&packet, "").unwrap();
+    let opened = decode_packet(&packet, "").unwrap();
     assert_eq!(opened.messages, [Message::Nack(1)]);
     assert_eq!(
-        opened.refused,
+        opened.errors,
         [WireError::Truncated { needed: packet.len() + 1 }, WireError::Type(0xee)]
     );
 
     let many = vec![nack; 300];
-    let packets = seal(&many, false, "");
-    let found: usize = packets.iter().map(|packet| open(packet, "").unwrap().messages.len()).sum();
+    let packets = encode_packets(&many, false, "");
+    let found: usize =
+        packets.iter().map(|packet| decode_packet(packet, "").unwrap().messages.len()).sum();
     assert_eq!((packets.len(), found), (3, 300));
 }
 
@@ -385,7 +386,7 @@ fn large_streams_need_a_raised_limit() {
     let exchange =
         PushPull { join: true, user_state: vec![b'x'; 300_000].into(), ..Default::default() };
     let message = StreamMessage::PushPull(exchange);
-    for bytes in [message.encode(), message.seal()] {
+    for bytes in [message.encode(), message.encode_compressed()] {
         let mut decoder = StreamDecoder::request("");
         assert!(matches!(decoder.push(&bytes), Err(WireError::Limit { .. })));
         assert!(decoder.is_small());

@@ -9,7 +9,7 @@ use rusqlite::{Connection, params};
 
 use super::schema::{PAGE_PAYLOAD_BYTES, from_nanos, millis, nanos, timestamp};
 use super::texts::{ContentLocation, ContentWriter};
-use crate::history::event::Push;
+use crate::history::event::PushOrigin;
 use crate::history::types::Firing;
 use crate::model::{Alert, HashedMap, Timestamp};
 
@@ -70,7 +70,7 @@ impl Block {
         connection: &Connection,
         change: Change,
         alert: &Alert,
-        push: Option<&Push>,
+        push: Option<&PushOrigin>,
     ) -> rusqlite::Result<()> {
         let mut bytes = [0; CHANGE_BYTES];
         bytes[..8].copy_from_slice(&change.alert.to_le_bytes());
@@ -181,7 +181,7 @@ pub(crate) fn firings(
                 if let Some(known) = known {
                     known.times.resolved_at = Some(timestamp(change.since));
                     known.times.timed_out = change.kind == ChangeKind::TimedOut as u8;
-                    let received_at = &mut known.times.heard[1];
+                    let received_at = &mut known.times.received_at[1];
                     if received_at.is_zero() {
                         *received_at = from_nanos(change.received_nanos);
                     }
@@ -193,7 +193,7 @@ pub(crate) fn firings(
                 accepted_at: timestamp(change.received_at),
                 resolved_at: None,
                 timed_out: false,
-                heard: [from_nanos(change.received_nanos), Timestamp::ZERO],
+                received_at: [from_nanos(change.received_nanos), Timestamp::ZERO],
             };
             let span = Span { alert: change.alert, times, texts: (id, number - 1) };
             if let Some(known) = known {

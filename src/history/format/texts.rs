@@ -10,8 +10,8 @@ use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension as _};
 
 use super::labels::{Labels, LabelsWriter, NAME_LABEL};
-use crate::history::event::Push;
-use crate::lz4::{Compressor, expand};
+use crate::history::event::PushOrigin;
+use crate::lz4::{Compressor, decompress_block};
 use crate::model::{Alert, LabelSet, MatchType, Matcher, Matchers};
 
 /// The content of an alert, without its times.
@@ -63,7 +63,7 @@ pub(crate) struct ContentWriter {
 }
 
 impl ContentWriter {
-    pub(crate) fn push(&mut self, alert: &Alert, push: Option<&Push>) {
+    pub(crate) fn push(&mut self, alert: &Alert, push: Option<&PushOrigin>) {
         self.labels.push(&alert.labels);
         let (sender, before) =
             push.map(|push| (&*push.sender, push.before(alert))).unwrap_or_default();
@@ -214,7 +214,7 @@ impl<'a> ContentReader<'a> {
     fn open(&mut self, block: i64) -> rusqlite::Result<()> {
         let packed: Option<Vec<u8>> = self.column("SELECT texts FROM texts WHERE id = ?", block)?;
         self.texts_block = block;
-        self.texts = packed.and_then(|packed| expand(&packed)).unwrap_or_default();
+        self.texts = packed.and_then(|packed| decompress_block(&packed)).unwrap_or_default();
         self.ranges.clear();
         let (mut next, mut ranges) = (0, <[Range<usize>; FIELDS]>::default());
         loop {

@@ -32,7 +32,7 @@ impl History {
         let mut rows = query.query((millis(since), MAX_SCANNED_ROWS))?;
         while let Some(row) = rows.next()? {
             let labels: String = row.get(0)?;
-            if wanted.passes_written(&labels) {
+            if wanted.passes_formatted(&labels) {
                 let (by, at, times) = (row.get(1)?, timestamp(row.get(2)?), row.get::<_, i64>(3)?);
                 return Ok(Some(Dropped { labels, by, at, times: times.cast_unsigned() }));
             }

@@ -144,8 +144,11 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
             times.timed_out,
             json(&content.annotations),
             content.generator_url,
-            nanos(times.heard[0]),
-            times.resolved_at.filter(|_| !times.heard[1].is_zero()).map(|_| nanos(times.heard[1])),
+            nanos(times.received_at[0]),
+            times
+                .resolved_at
+                .filter(|_| !times.received_at[1].is_zero())
+                .map(|_| nanos(times.received_at[1])),
             content.origin.sender,
             content.origin.labels.as_ref().map(json),
         ])?;

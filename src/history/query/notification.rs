@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use super::recorded::{RecordedNotification, Recording};
+use super::recorded::{HistoryReader, RecordedNotification};
 use crate::history::error::HistoryError;
 use crate::history::handle::History;
 use crate::history::types::Firing;
@@ -26,7 +26,7 @@ pub struct NotificationDetail {
 impl History {
     /// Returns the notification, or the decision not to notify, with this ID. Blocks on I/O.
     pub fn notification_detail(&self, id: i64) -> Result<Option<NotificationDetail>, HistoryError> {
-        let recording = Recording::of(self.open()?);
+        let recording = HistoryReader::of(self.open()?);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };
         let at = notification.at;
         let mut missing: HashSet<u64> =

@@ -16,7 +16,7 @@ use crate::model::{LabelSet, Silence, Timestamp};
 
 /// The history of one period.
 #[derive(Debug)]
-pub struct Recorded {
+pub struct RecordedPeriod {
     pub since: Timestamp,
     /// The time of the last recorded event.
     pub until: Timestamp,
@@ -54,12 +54,12 @@ pub struct RecordedNotification {
 
 /// A history opened for reading: the live file or an export.
 #[derive(Debug)]
-pub struct Recording {
+pub struct HistoryReader {
     connection: Connection,
     is_copy: bool,
 }
 
-impl Recording {
+impl HistoryReader {
     /// Opens `copy`, a file from `tocsin history export`, or else the history in `storage`.
     pub fn open(copy: Option<&Path>, storage: &Path) -> Result<Self, HistoryError> {
         let connection =
@@ -83,7 +83,7 @@ impl Recording {
 
     /// Returns the last `length` of history, or as much as retention has kept. Also includes the
     /// alerts that fired up to `before` earlier.
-    pub fn last(&self, length: Duration, before: Duration) -> Result<Recorded, HistoryError> {
+    pub fn last(&self, length: Duration, before: Duration) -> Result<RecordedPeriod, HistoryError> {
         let until = "SELECT until FROM recorded";
         let until = self.connection.query_row(until, [], |row| row.get(0).map(from_nanos))?;
         let since =
@@ -91,7 +91,7 @@ impl Recording {
                 Gap::Removed(before) => since.max(*before),
                 _ => since,
             });
-        Ok(Recorded {
+        Ok(RecordedPeriod {
             since,
             until,
             firings: self.firings(since - before, until)?,
@@ -138,7 +138,7 @@ impl Recording {
             });
             firings.collect::<rusqlite::Result<_>>()?
         };
-        firings.sort_by_key(|(_, times)| times.heard[0]);
+        firings.sort_by_key(|(_, times)| times.received_at[0]);
         Ok(firings)
     }
 
@@ -156,7 +156,7 @@ impl Recording {
                 accepted_at: timestamp(row.get(2)?),
                 resolved_at: row.get::<_, Option<i64>>(3)?.map(timestamp),
                 timed_out: row.get(4)?,
-                heard: [
+                received_at: [
                     from_nanos(row.get(5)?),
                     row.get::<_, Option<i64>>(6)?.map_or(Timestamp::ZERO, from_nanos),
                 ],

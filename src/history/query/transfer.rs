@@ -59,7 +59,7 @@ impl History {
 
 impl RowStream {
     /// Returns the next chunk, or `None` after the last. Blocks on I/O.
-    pub fn next_piece(&mut self) -> Result<Option<Vec<u8>>, HistoryError> {
+    pub fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, HistoryError> {
         let mut chunk = Vec::new();
         if (self.table, self.after) == (0, i64::MIN) {
             push(&mut chunk, VERSION as u8, |_values| {});
@@ -121,7 +121,7 @@ fn push_values(values: &mut Vec<u8>, row: &Row<'_>) {
 
 /// The receiving side of a transfer. It stores the rows in a temporary file and exports that.
 #[derive(Debug)]
-pub struct Copied {
+pub struct ExportWriter {
     copy: PathBuf,
     /// The temporary file, next to the export.
     part: PathBuf,
@@ -132,7 +132,7 @@ pub struct Copied {
     is_complete: bool,
 }
 
-impl Copied {
+impl ExportWriter {
     /// Starts an export to `copy`, which must not exist.
     pub fn create(copy: &Path) -> Result<Self, HistoryError> {
         let mut part = copy.to_owned().into_os_string();
@@ -149,7 +149,7 @@ impl Copied {
     }
 
     /// Processes received bytes.
-    pub fn take(&mut self, bytes: &[u8]) -> Result<(), HistoryError> {
+    pub fn write_chunk(&mut self, bytes: &[u8]) -> Result<(), HistoryError> {
         self.rest.extend(bytes);
         let mut rest = &*self.rest;
         while let Some((length, after)) = rest.split_first_chunk() {
@@ -184,7 +184,7 @@ impl Copied {
     }
 }
 
-impl Drop for Copied {
+impl Drop for ExportWriter {
     fn drop(&mut self) {
         for suffix in ["", "-wal", "-shm"] {
             let mut path = self.part.clone().into_os_string();

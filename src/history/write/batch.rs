@@ -4,8 +4,8 @@ use rusqlite::params;
 
 use super::cache::LastRows;
 use super::insert::RowWriter;
-use crate::engine::{NotifyAnswer, Report};
-use crate::history::event::Fact;
+use crate::engine::{Report, RequestStatus};
+use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::ChangeKind;
 use crate::history::format::gaps;
 use crate::history::format::schema::{millis, nanos};
@@ -13,12 +13,12 @@ use crate::model::{Change, HashedMap, format_label_set, hash_labels};
 
 impl RowWriter<'_> {
     /// Writes a batch of events.
-    pub(super) fn write_batch(&mut self, events: &[Vec<Fact>]) -> rusqlite::Result<()> {
+    pub(super) fn write_batch(&mut self, events: &[Vec<HistoryEvent>]) -> rusqlite::Result<()> {
         let last_responses = last_responses(events);
         self.last = LastRows::before(self.transaction, events)?;
         for (index, event) in events.iter().flatten().enumerate() {
             // If the response is in the same batch, write the row only once, with that response.
-            let is_awaited = matches!(&event.report, Report::Notify { request, answer: NotifyAnswer::Awaited }
+            let is_awaited = matches!(&event.report, Report::Notify { request, answer: RequestStatus::InFlight }
                 if last_responses.get(&request.delivery.0).is_some_and(|answer| *answer > index));
             if !is_awaited {
                 self.write_event(event)?;
@@ -38,7 +38,7 @@ impl RowWriter<'_> {
             .map(drop)
     }
 
-    fn write_event(&mut self, event: &Fact) -> rusqlite::Result<()> {
+    fn write_event(&mut self, event: &HistoryEvent) -> rusqlite::Result<()> {
         match &event.report {
             Report::Changed { alert, hash, change: Change::Firing } => self.record_firing(
                 *hash,
@@ -70,7 +70,7 @@ impl RowWriter<'_> {
             Report::Silence(silence) => self.silence(event.at, silence),
             Report::Configured => self.configured(event),
             Report::Started => self.fail_in_flight(event.at),
-            Report::Away(since) => {
+            Report::Downtime(since) => {
                 gaps::write(self.transaction, gaps::AWAY, [*since, event.at].map(millis), 0)
             }
             Report::Dropped { labels, by } => {
@@ -88,10 +88,10 @@ impl RowWriter<'_> {
 
 /// Returns the index of each delivery's last response in the batch. Responses recovered from the
 /// journal have no receipt and are excluded, because they need their request's row.
-fn last_responses(events: &[Vec<Fact>]) -> HashedMap<usize> {
+fn last_responses(events: &[Vec<HistoryEvent>]) -> HashedMap<usize> {
     let answers =
         events.iter().flatten().enumerate().filter_map(|(index, event)| match &event.report {
-            Report::Notify { answer: NotifyAnswer::Awaited, .. } => None,
+            Report::Notify { answer: RequestStatus::InFlight, .. } => None,
             Report::Notify { request, .. } => {
                 event.receipt.as_ref().map(|_| (request.delivery.0, index))
             }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use rusqlite::Connection;
 
 use crate::engine::Report;
-use crate::history::event::Fact;
+use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::Block;
 use crate::history::format::lists::List;
 use crate::history::format::schema::millis;
@@ -51,7 +51,10 @@ pub(super) struct LastRows(HashedMap<Option<u32>>);
 
 impl LastRows {
     /// Looks up the rows that were written before `events`.
-    pub(super) fn before(connection: &Connection, events: &[Vec<Fact>]) -> rusqlite::Result<Self> {
+    pub(super) fn before(
+        connection: &Connection,
+        events: &[Vec<HistoryEvent>],
+    ) -> rusqlite::Result<Self> {
         let mut last = HashedMap::default();
         let mut since = i64::MAX;
         for event in events.iter().flatten() {

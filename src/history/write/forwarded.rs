@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rusqlite::params;
 
 use super::insert::RowWriter;
-use crate::history::event::Fact;
+use crate::history::event::HistoryEvent;
 use crate::history::format::lists::Item;
 use crate::history::format::schema::millis;
 use crate::history::rules::Rule;
@@ -14,7 +14,7 @@ use crate::model::{Alert, Change, Destination, Outcome, Suppression, Timestamp, 
 impl RowWriter<'_> {
     pub(super) fn forwarded(
         &mut self,
-        event: &Fact,
+        event: &HistoryEvent,
         to: &Destination,
         outcomes: &[(Arc<Alert>, Change, Outcome)],
     ) -> rusqlite::Result<()> {
@@ -42,7 +42,7 @@ impl RowWriter<'_> {
     /// unknown.
     fn relabelling(
         &mut self,
-        event: &Fact,
+        event: &HistoryEvent,
         to: &Destination,
         alert: &Alert,
     ) -> rusqlite::Result<i64> {

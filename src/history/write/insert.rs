@@ -6,14 +6,16 @@ use std::sync::Arc;
 use rusqlite::{Transaction, params};
 
 use super::cache::{LastRows, RowCache};
-use crate::engine::{NotifyAnswer, NotifyRequest};
-use crate::history::event::{Fact, Push};
+use crate::engine::{NotifyRequest, RequestStatus};
+use crate::history::event::{HistoryEvent, PushOrigin};
 use crate::history::format::blocks::{self, ChangeKind};
 use crate::history::format::notified;
 use crate::history::format::schema::{UNFINISHED, key, millis};
 use crate::history::rules::Rule;
 use crate::history::types::INTERRUPTED_REASON;
-use crate::model::{Alert, IntegrationId, Receipt, Silence, Timestamp, hash_labels, short};
+use crate::model::{
+    Alert, IntegrationId, Receipt, Silence, Timestamp, hash_labels, truncate_for_display,
+};
 
 /// Writes rows within one transaction.
 pub(super) struct RowWriter<'a> {
@@ -33,7 +35,7 @@ impl<'a> RowWriter<'a> {
         alert: &Alert,
         kind: ChangeKind,
         at: Timestamp,
-        push: Option<&Push>,
+        push: Option<&PushOrigin>,
     ) -> rusqlite::Result<()> {
         self.cache.alerts.insert(key, ());
         let change = blocks::Change { alert: key, since: alert.starts_at, received_at: at, kind };
@@ -66,7 +68,7 @@ impl<'a> RowWriter<'a> {
         }
     }
 
-    pub(super) fn configured(&self, event: &Fact) -> rusqlite::Result<()> {
+    pub(super) fn configured(&self, event: &HistoryEvent) -> rusqlite::Result<()> {
         let mut insert =
             self.transaction.prepare("INSERT INTO configurations VALUES (?, ?, ?, ?, ?)")?;
         for (kind, file, md5) in event.rules.files() {
@@ -98,11 +100,11 @@ impl<'a> RowWriter<'a> {
 
     pub(super) fn notification(
         &mut self,
-        event: &Fact,
+        event: &HistoryEvent,
         request: &NotifyRequest,
-        answer: &NotifyAnswer,
+        answer: &RequestStatus,
     ) -> rusqlite::Result<()> {
-        let is_first = request.attempts == 1 && *answer == NotifyAnswer::Awaited;
+        let is_first = request.attempts == 1 && *answer == RequestStatus::InFlight;
         let known = self.cache.open.get(&request.delivery.0).copied();
         let known = match known {
             // An event without a receipt was recovered from the journal, so its row may already
@@ -110,20 +112,20 @@ impl<'a> RowWriter<'a> {
             None if event.receipt.is_none() && !is_first => self.find_in_flight(request)?,
             known => known,
         };
-        if let Some(id) = known.filter(|_| *answer == NotifyAnswer::Awaited) {
+        if let Some(id) = known.filter(|_| *answer == RequestStatus::InFlight) {
             return self.record_retry(id, request);
         }
         let is_firing = |alert: &Arc<Alert>| !alert.is_resolved_at(request.flushed_at);
         let some_fire = request.alerts.iter().any(is_firing);
         let receipt = event.receipt.as_deref();
         let (outcome, reason) = match answer {
-            NotifyAnswer::Awaited => ("pending", "on its way".to_owned()),
-            NotifyAnswer::Withheld => ("withheld", "not sent: --delivery.local=shadow".to_owned()),
-            NotifyAnswer::Accepted => (delivered_outcome(some_fire), accepted(receipt)),
-            NotifyAnswer::Failed { error, .. } => ("failed", error.clone()),
+            RequestStatus::InFlight => ("pending", "on its way".to_owned()),
+            RequestStatus::Withheld => ("withheld", "not sent: --delivery.local=shadow".to_owned()),
+            RequestStatus::Accepted => (delivered_outcome(some_fire), accepted(receipt)),
+            RequestStatus::Failed { error, .. } => ("failed", error.clone()),
         };
         let (retried, unconfirmed) = match answer {
-            NotifyAnswer::Failed { is_retried, unconfirmed, .. } => (*is_retried, *unconfirmed),
+            RequestStatus::Failed { is_retried, unconfirmed, .. } => (*is_retried, *unconfirmed),
             _ => (false, false),
         };
         let duration =
@@ -159,7 +161,7 @@ impl<'a> RowWriter<'a> {
                 retried,
                 duration,
                 attempts: request.attempts,
-                answered_at: (*answer != NotifyAnswer::Awaited).then(|| millis(event.at)),
+                answered_at: (*answer != RequestStatus::InFlight).then(|| millis(event.at)),
                 rule: Cow::Borrowed(event.rules.route(request.group.route)),
                 ..NotificationRow::default()
             };
@@ -168,12 +170,12 @@ impl<'a> RowWriter<'a> {
             self.insert(request.flushed_at, &row, &alerts)?
         };
         match answer {
-            NotifyAnswer::Accepted
-            | NotifyAnswer::Withheld
-            | NotifyAnswer::Failed { is_retried: false, .. } => {
+            RequestStatus::Accepted
+            | RequestStatus::Withheld
+            | RequestStatus::Failed { is_retried: false, .. } => {
                 self.cache.open.remove(&request.delivery.0);
             }
-            NotifyAnswer::Awaited | NotifyAnswer::Failed { .. } => {
+            RequestStatus::InFlight | RequestStatus::Failed { .. } => {
                 self.cache.open.insert(request.delivery.0, id);
             }
         }
@@ -233,8 +235,8 @@ impl<'a> RowWriter<'a> {
             row.integration,
             keys.first().map_or(0, |(key, _)| key.cast_signed()),
             first.map(|alert| alert.fingerprint().to_string()).unwrap_or_default(),
-            first.map(|alert| short(alert.name())).unwrap_or_default(),
-            first.map(|alert| short(alert.summary())).unwrap_or_default(),
+            first.map(|alert| truncate_for_display(alert.name())).unwrap_or_default(),
+            first.map(|alert| truncate_for_display(alert.summary())).unwrap_or_default(),
             i64::try_from(alerts.len()).unwrap_or(i64::MAX),
             row.why,
             row.fallback,
@@ -326,7 +328,7 @@ pub(super) struct NotificationRow<'a> {
 /// Formats the reason of a delivered notification, such as `200 OK in 210 ms`.
 fn accepted(receipt: Option<&Receipt>) -> String {
     let Some(receipt) = receipt else { return "accepted; the answer was not kept".to_owned() };
-    let answer = if receipt.answer.is_empty() { "accepted" } else { &receipt.answer };
+    let answer = if receipt.response.is_empty() { "accepted" } else { &receipt.response };
     format!("{answer} in {} ms", receipt.duration.as_millis())
 }
 

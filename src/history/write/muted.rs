@@ -8,17 +8,17 @@ use rusqlite::params;
 
 use super::insert::{NotificationRow, RowWriter, matchers};
 use crate::engine::{GroupOrigin, MutedAlert, MutedBy};
-use crate::history::event::Fact;
+use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
 use crate::history::rules::{Rule, Rules};
-use crate::model::{Alert, Suppression, hash_labels, short};
+use crate::model::{Alert, Suppression, hash_labels, truncate_for_display};
 
 /// Alerts, each with whether it is firing.
 type FlaggedAlerts<'a> = Vec<(&'a Alert, bool)>;
 
 /// Returns the reason that the history records for a muted alert, and the rule responsible.
 #[must_use]
-pub fn held_back(
+pub fn mute_reason(
     rules: &Rules,
     group: &GroupOrigin,
     reason: Suppression,
@@ -33,7 +33,7 @@ impl RowWriter<'_> {
     /// the last flush.
     pub(super) fn muted(
         &mut self,
-        event: &Fact,
+        event: &HistoryEvent,
         group: &GroupOrigin,
         reason: Suppression,
         alerts: &[MutedAlert],
@@ -84,17 +84,17 @@ fn row<'a>(
     match by {
         MutedBy::Silence(silence) => NotificationRow {
             outcome: "silenced",
-            reason: format!("silenced by {}", short(&silence.created_by)),
+            reason: format!("silenced by {}", truncate_for_display(&silence.created_by)),
             cause: silence.id.to_string(),
             rule: Cow::Owned(Rule {
-                text: short(&matchers(silence)).into_owned(),
+                text: truncate_for_display(&matchers(silence)).into_owned(),
                 ..Rule::default()
             }),
             ..row
         },
         MutedBy::Inhibition { rule, source } => NotificationRow {
             outcome: "inhibited",
-            reason: format!("inhibited by {}", short(source.name())),
+            reason: format!("inhibited by {}", truncate_for_display(source.name())),
             cause: source.fingerprint().to_string(),
             rule: Cow::Owned(rules.inhibit_rule(*rule)),
             ..row

@@ -6,14 +6,14 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::insert::{NotificationRow, RowWriter, delivered_outcome};
 use crate::engine::PeerNotification;
-use crate::history::event::Fact;
+use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
 use crate::model::{Alert, hash_labels};
 
 impl RowWriter<'_> {
     pub(super) fn notified_by_peer(
         &mut self,
-        event: &Fact,
+        event: &HistoryEvent,
         notification: &PeerNotification,
     ) -> rusqlite::Result<()> {
         let PeerNotification { at, peer, group, integration, alerts } = notification;

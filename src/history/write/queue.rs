@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::history::event::Fact;
+use crate::history::event::HistoryEvent;
 use crate::model::Timestamp;
 
 /// The queue fills up only while the file cannot be written. Further events are dropped.
@@ -37,7 +37,7 @@ pub(crate) struct Queue {
 #[derive(Debug, Default)]
 struct State {
     /// The batches as they were recorded, to avoid copying.
-    waiting: Vec<Vec<Fact>>,
+    waiting: Vec<Vec<HistoryEvent>>,
     /// The number of waiting events. `bytes` is their size, and `since` is when the first was
     /// queued.
     count: usize,
@@ -56,7 +56,7 @@ struct State {
 
 impl Queue {
     /// Adds events, and drops those that do not fit.
-    pub(crate) fn push(&self, mut events: Vec<Fact>) {
+    pub(crate) fn push(&self, mut events: Vec<HistoryEvent>) {
         let mut state = self.lock();
         let before = state.count;
         let is_late = state.since.is_some_and(|since| since.elapsed() > LATE_THRESHOLD);
@@ -119,7 +119,7 @@ impl Queue {
 
     /// Waits up to `timeout` for events, and returns a batch with the number of dropped events.
     /// Returns `None` at shutdown, once the queue is empty.
-    pub(crate) fn next_batch(&self, timeout: Duration) -> Option<(Vec<Vec<Fact>>, u64)> {
+    pub(crate) fn next_batch(&self, timeout: Duration) -> Option<(Vec<Vec<HistoryEvent>>, u64)> {
         let mut state = self.lock();
         if state.count == 0 && !state.is_stopping && !state.is_file_missing {
             state =

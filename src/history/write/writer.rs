@@ -13,7 +13,7 @@ use super::queue::Queue;
 use super::retention::Retention;
 use crate::engine::Report;
 use crate::history::error::FileError;
-use crate::history::event::Fact;
+use crate::history::event::HistoryEvent;
 use crate::history::format::file::{self, FILE_NAME, identity, with_suffix};
 use crate::history::format::gaps;
 use crate::history::format::schema::{self, millis};
@@ -58,7 +58,11 @@ impl Writer {
         is_behind: bool,
         queue: Arc<Queue>,
     ) -> Self {
-        let retention = Retention { time: settings.time, bytes: settings.bytes, checked_at: 0 };
+        let retention = Retention {
+            time: settings.retention_time,
+            bytes: settings.retention_bytes,
+            checked_at: 0,
+        };
         Self {
             path,
             retention,
@@ -112,7 +116,7 @@ impl Writer {
 
     /// Retries until the write succeeds or tocsin shuts down. New events wait in the queue
     /// meanwhile.
-    fn write_until_done(&mut self, events: &[Vec<Fact>], dropped: u64) {
+    fn write_until_done(&mut self, events: &[Vec<HistoryEvent>], dropped: u64) {
         loop {
             let error = match self.write(events, dropped) {
                 Ok(()) => None,
@@ -137,7 +141,7 @@ impl Writer {
         }
     }
 
-    fn write(&mut self, events: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+    fn write(&mut self, events: &[Vec<HistoryEvent>], dropped: u64) -> Result<(), FileError> {
         match self.write_or_reset(events, dropped) {
             Err(error) if error.is_damage() => {
                 self.connection = None;
@@ -156,12 +160,16 @@ impl Writer {
     }
 
     /// After an error, forgets the rows that were rolled back.
-    fn write_or_reset(&mut self, events: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+    fn write_or_reset(
+        &mut self,
+        events: &[Vec<HistoryEvent>],
+        dropped: u64,
+    ) -> Result<(), FileError> {
         let open = self.cache.open.clone();
         self.write_once(events, dropped).inspect_err(|_| self.cache = RowCache::new(open))
     }
 
-    fn write_once(&mut self, events: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+    fn write_once(&mut self, events: &[Vec<HistoryEvent>], dropped: u64) -> Result<(), FileError> {
         self.open()?;
         if let Some(event) =
             events.iter().flatten().rfind(|event| matches!(event.report, Report::Configured))
@@ -181,19 +189,20 @@ impl Writer {
     /// Recovers the events between two times from the journal. Records a gap if the journal does
     /// not reach back to `since`.
     fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), FileError> {
-        let Settings { directory, time, memory, .. } = self.settings.clone();
+        let Settings { directory, retention_time: time, rebuild_memory_bytes: memory, .. } =
+            self.settings.clone();
         let mut events = Vec::new();
         let mut written = Ok(());
         // If the journal is unreadable, the history starts empty.
         let replayed = replay_journal(&directory, since.max(until - time), memory, |engine| {
             let reports = engine.take_reports();
             if !reports.is_empty() {
-                let rules = self.rules.under(engine.delivery().plan());
+                let rules = self.rules.for_plan(engine.delivery().plan());
                 events.extend(
                     reports
                         .into_iter()
                         .filter(|(at, _)| since < *at && *at < until)
-                        .map(|(at, report)| Fact::new(at, report, &rules)),
+                        .map(|(at, report)| HistoryEvent::new(at, report, &rules)),
                 );
             }
             if events.len() >= RECOVERY_BATCH_SIZE {
@@ -232,7 +241,7 @@ impl Writer {
         Ok(())
     }
 
-    fn commit(&mut self, events: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+    fn commit(&mut self, events: &[Vec<HistoryEvent>], dropped: u64) -> Result<(), FileError> {
         let Some(connection) = &mut self.connection else { return Ok(()) };
         check_wal_size(connection, &self.path)?;
         if events.iter().all(Vec::is_empty) && dropped == 0 {

@@ -50,7 +50,7 @@ async fn survives(break_it: impl Fn(&SimulatedDisk, bool), expected_reason: &str
     assert_eq!(contents.records, ["after"]);
     assert_eq!((report.missing, report.damaged), (0, vec![]));
     let stats = journal.stats();
-    assert_eq!((stats.appended, stats.not_kept, stats.synced), (4, 2, 2));
+    assert_eq!((stats.appended, stats.discarded, stats.synced), (4, 2, 2));
 }
 
 #[tokio::test]
@@ -86,7 +86,7 @@ async fn a_sync_that_failed_once_loses_nothing() {
 async fn the_watchdog_detects_a_hung_sync() {
     let disk = SimulatedDisk::new();
     let limit = Duration::from_millis(500);
-    let (journal, ..) = open(disk.clone(), Options { commit_limit: limit, ..options() });
+    let (journal, ..) = open(disk.clone(), Options { commit_timeout: limit, ..options() });
     append_synced(&journal, "before").await;
 
     disk.hang_syncs(true);
@@ -114,7 +114,7 @@ async fn the_watchdog_covers_deferred_records() {
     let disk = SimulatedDisk::new();
     disk.hang_syncs(true);
     let limit = Duration::from_millis(50);
-    let (journal, ..) = open(disk.clone(), Options { commit_limit: limit, ..options() });
+    let (journal, ..) = open(disk.clone(), Options { commit_timeout: limit, ..options() });
     journal.append_later(b"outcome".to_vec());
     broken(&journal).await;
     disk.hang_syncs(false);
@@ -135,7 +135,7 @@ async fn a_full_buffer_discards_records_until_a_snapshot() {
     assert_eq!(soon(journal.durable(over)).await, Durability::Memory);
     assert_eq!(reason(&journal), "more than 100 bytes are waiting to be written");
     let stats = journal.stats();
-    assert_eq!((stats.not_kept, stats.queued_bytes), (2, 0));
+    assert_eq!((stats.discarded, stats.queued_bytes), (2, 0));
     disk.hang_syncs(false);
     repair(&journal, "all").await;
     assert_eq!(recovered(&disk).0.snapshot.as_deref(), Some("all"));
@@ -254,7 +254,7 @@ async fn a_hung_disk_does_not_prevent_startup() {
     soon(journal.close(state("before"))).await;
     disk.hang_syncs(true);
     let (journal, contents, _) =
-        open(disk.clone(), Options { start_limit: Duration::from_millis(10), ..options() });
+        open(disk.clone(), Options { startup_timeout: Duration::from_millis(10), ..options() });
     assert_eq!(contents, Contents::default());
     assert_eq!(reason(&journal), "memory did not respond within 10ms");
     disk.hang_syncs(false);

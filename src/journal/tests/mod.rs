@@ -27,8 +27,8 @@ struct Contents {
 /// Timeouts that a slow machine does not reach, and fast retries.
 fn options() -> Options {
     Options {
-        commit_limit: Duration::from_secs(60),
-        probe: Backoff { first: Duration::from_millis(1), longest: Duration::from_millis(2) },
+        commit_timeout: Duration::from_secs(60),
+        probe: Backoff { initial: Duration::from_millis(1), max: Duration::from_millis(2) },
         ..Options::default()
     }
 }

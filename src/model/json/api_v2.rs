@@ -206,7 +206,7 @@ impl GettableSilence {
     pub(crate) fn new(silence: &Silence, now: Timestamp) -> Self {
         Self {
             id: silence.id.to_string(),
-            status: SilenceStatus { state: silence.shown_state_at(now).as_str().to_owned() },
+            status: SilenceStatus { state: silence.api_state_at(now).as_str().to_owned() },
             updated_at: ApiTime::utc(silence.updated_at),
             annotations: silence.annotations.clone(),
             comment: silence.comment.clone(),

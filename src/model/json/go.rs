@@ -43,12 +43,12 @@ pub fn push_labels(labels: &LabelSet, json: &mut Vec<u8>) {
 }
 
 /// The maximum length of one escaped byte (`\u0000`).
-pub const LONGEST_ESCAPE: usize = 6;
+pub const MAX_ESCAPE_BYTES: usize = 6;
 
 /// Returns an upper limit for the length of `text` after JSON escaping.
 #[must_use]
 pub fn escaped_len(text: &str) -> usize {
-    text.len() + count_escaped(text.as_bytes()) * (LONGEST_ESCAPE - 1)
+    text.len() + count_escaped(text.as_bytes()) * (MAX_ESCAPE_BYTES - 1)
 }
 
 fn count_escaped(bytes: &[u8]) -> usize {

@@ -19,6 +19,6 @@ pub use api_v2::{
     ReceiverReference, SilenceStatus, VersionInfo, decode_silence,
 };
 pub use encode::{push_alert, push_alert_end, push_alerts};
-pub use go::{LONGEST_ESCAPE, escaped_len, push_json, push_labels, push_text, write_json};
+pub use go::{MAX_ESCAPE_BYTES, escaped_len, push_json, push_labels, push_text, write_json};
 pub use request::RequestError;
 pub use time::{ApiTime, Rfc3339Error};

@@ -25,7 +25,7 @@ impl Matcher {
     }
 
     /// Like [`Self::new`], for untrusted input. Compiling the regex is charged to `allowance`.
-    pub fn from_outside(
+    pub fn new_untrusted(
         kind: MatchType,
         name: &str,
         value: &str,

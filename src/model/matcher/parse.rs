@@ -61,7 +61,7 @@ impl MatcherMode {
         allowance: &mut Allowance,
     ) -> Result<Parsed<Matchers>, MatcherError> {
         let mut compile =
-            |raw: &RawMatcher| Matcher::from_outside(raw.kind, &raw.name, &raw.value, allowance);
+            |raw: &RawMatcher| Matcher::new_untrusted(raw.kind, &raw.name, &raw.value, allowance);
         self.parse_list_by(input, &mut compile)
     }
 
@@ -77,7 +77,7 @@ impl MatcherMode {
         allowance: &mut Allowance,
     ) -> Result<Matcher, MatcherError> {
         let mut compile =
-            |raw: &RawMatcher| Matcher::from_outside(raw.kind, &raw.name, &raw.value, allowance);
+            |raw: &RawMatcher| Matcher::new_untrusted(raw.kind, &raw.name, &raw.value, allowance);
         self.parse_one_by(input, &mut compile).map(|parsed| parsed.value)
     }
 
@@ -154,7 +154,7 @@ impl Matchers {
     /// Like [`Self::passes_filter`], for labels formatted by
     /// [`format_label_set`](crate::model::format_label_set).
     #[must_use]
-    pub fn passes_written(&self, labels: &str) -> bool {
+    pub fn passes_formatted(&self, labels: &str) -> bool {
         let Ok(labels) = MatcherMode::default().parse_list(labels) else { return false };
         self.passes_filter(
             &labels.value.iter().map(|label| (label.name(), label.value())).collect(),

@@ -78,7 +78,7 @@ pub fn encode_silence(silence: &Silence, expires_at: Timestamp) -> Bytes {
         return wire.clone();
     }
     let mesh = mesh_of(silence, expires_at);
-    MeshSilence { silence: mesh.silence.map(silencepb::Silence::for_the_wire), ..mesh }
+    MeshSilence { silence: mesh.silence.map(silencepb::Silence::with_legacy_matchers), ..mesh }
         .encode_to_vec()
         .into()
 }

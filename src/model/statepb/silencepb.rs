@@ -108,7 +108,7 @@ impl Silence {
 
     /// Copies the first matcher set into `matchers`, where older versions expect it.
     #[must_use]
-    pub fn for_the_wire(mut self) -> Self {
+    pub fn with_legacy_matchers(mut self) -> Self {
         if let Some(first) = self.matcher_sets.first() {
             self.matchers.clone_from(&first.matchers);
         }
@@ -136,6 +136,6 @@ mod tests {
         assert_eq!((new.created_by.as_str(), new.comment.as_str()), ("alice", "why"));
         assert_eq!(new.matcher_sets, [MatcherSet { matchers: vec![matcher.clone()] }]);
         assert!(new.matchers.is_empty() && new.comments.is_empty());
-        assert_eq!(new.for_the_wire().matchers, [matcher]);
+        assert_eq!(new.with_legacy_matchers().matchers, [matcher]);
     }
 }

@@ -5,7 +5,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crate::model::Timestamp;
 
 /// The size limit for an entry, the same as in Alertmanager 0.34.
-pub const MAX_ENTRY: usize = 4 << 20;
+pub const MAX_ENTRY_BYTES: usize = 4 << 20;
 
 /// `google.protobuf.Timestamp`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
@@ -70,7 +70,7 @@ fn split_entry(mut data: Bytes) -> Result<(Bytes, Bytes), EntriesError> {
     let Ok(len) = prost::encoding::decode_varint(&mut data) else {
         return Err(EntriesError::Truncated(total));
     };
-    if len > MAX_ENTRY as u64 {
+    if len > MAX_ENTRY_BYTES as u64 {
         return Err(EntriesError::TooLarge(len));
     }
     let len = len as usize;

@@ -130,7 +130,7 @@ impl HttpClient {
     /// The request fails or exceeds its timeout.
     pub async fn send(&self, request: Request) -> Result<Response, SendError> {
         let timeout = request.timeout;
-        let max = request.max_answer;
+        let max = request.max_response_bytes;
         let body_is_optional = request.body_is_optional;
         let exchange = async {
             let started = Instant::now();
@@ -162,11 +162,11 @@ impl HttpClient {
     /// # Errors
     ///
     /// The request fails or exceeds its timeout.
-    pub async fn stream(&self, request: Request) -> Result<Streamed, SendError> {
+    pub async fn stream(&self, request: Request) -> Result<StreamedResponse, SendError> {
         let timeout = request.timeout;
-        let max = request.max_answer;
+        let max = request.max_response_bytes;
         let response = tokio::time::timeout(timeout, self.0.follow_redirects(request)).await;
-        Ok(Streamed {
+        Ok(StreamedResponse {
             response: response.map_err(|_elapsed| SendError::Timeout(timeout))??,
             timeout,
             max,
@@ -176,13 +176,13 @@ impl HttpClient {
 
 /// A response whose body is read incrementally.
 #[derive(Debug)]
-pub struct Streamed {
+pub struct StreamedResponse {
     response: reqwest::Response,
     timeout: Duration,
     max: usize,
 }
 
-impl Streamed {
+impl StreamedResponse {
     #[must_use]
     pub fn status(&self) -> StatusCode {
         self.response.status()
@@ -202,7 +202,7 @@ impl Streamed {
     /// # Errors
     ///
     /// The read times out or the connection closes early.
-    pub async fn whole(self) -> Result<Response, SendError> {
+    pub async fn read_to_end(self) -> Result<Response, SendError> {
         let whole = tokio::time::timeout(self.timeout, read(self.response, self.max)).await;
         whole.map_err(|_elapsed| SendError::Timeout(self.timeout))?
     }
@@ -271,7 +271,7 @@ impl Inner {
         }
         let sent =
             transmit(&self.transport, &request.method, &request.url, headers, request.body.clone());
-        let response = connect_guard::run(request.opens, sent).await?;
+        let response = connect_guard::run(request.may_connect, sent).await?;
         if response.status() == StatusCode::UNAUTHORIZED
             && let (Some(tokens), Some(token)) = (&self.tokens, &token)
         {

@@ -13,7 +13,7 @@
 //! - A 301, 302 or 303 is followed only for GET and HEAD, so a POST never loses its body.
 //! - Fetching an OAuth 2 token counts toward the request's timeout.
 //!
-//! Response size is limited by [`Request::max_answer`].
+//! Response size is limited by [`Request::max_response_bytes`].
 
 mod connect_guard;
 pub(super) mod credentials;
@@ -34,7 +34,7 @@ mod transport;
 mod verify;
 
 pub use self::error::SendError;
-pub use self::http::{ClientOptions, HttpClient, Streamed};
+pub use self::http::{ClientOptions, HttpClient, StreamedResponse};
 pub use self::request::{Request, Response};
 pub(super) use self::tls::{TlsMaterial, client_config};
 pub(super) use self::tls_client::TlsClient;

@@ -26,10 +26,10 @@ pub struct Request {
     pub timeout: Duration,
     /// How many bytes of the response body are kept, 64 KiB by default. See
     /// [`Response::truncated`].
-    pub max_answer: usize,
+    pub max_response_bytes: usize,
     /// Whether the request may open a connection; true by default. If false and none is open, it
     /// fails with [`SendError::NoConnection`](super::SendError::NoConnection).
-    pub opens: bool,
+    pub may_connect: bool,
     /// Set if only the status matters. An incomplete or slow body is then returned as empty instead
     /// of failing the request.
     pub body_is_optional: bool,
@@ -45,8 +45,8 @@ impl Request {
             headers: HeaderMap::new(),
             body: Bytes::new(),
             timeout,
-            max_answer: DEFAULT_MAX_BODY_BYTES,
-            opens: true,
+            max_response_bytes: DEFAULT_MAX_BODY_BYTES,
+            may_connect: true,
             body_is_optional: false,
         }
     }
@@ -58,7 +58,7 @@ pub struct Response {
     /// The status after following redirects.
     pub status: StatusCode,
     pub headers: HeaderMap,
-    /// The body, up to [`Request::max_answer`] bytes.
+    /// The body, up to [`Request::max_response_bytes`] bytes.
     pub body: Bytes,
     /// Whether part of the body was discarded.
     pub truncated: bool,

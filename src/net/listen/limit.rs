@@ -253,14 +253,14 @@ impl Activity {
     /// Records that a request's headers have arrived. The request lasts until the returned guard is
     /// dropped.
     #[must_use]
-    pub fn request(&self) -> Arc<Exchange> {
+    pub fn request(&self) -> Arc<ActiveRequest> {
         self.shared.change(self.id, |open| open.received = Received::Request);
-        Arc::new(Exchange { activity: self.clone(), is_complete: AtomicBool::new(false) })
+        Arc::new(ActiveRequest { activity: self.clone(), is_complete: AtomicBool::new(false) })
     }
 
     /// Returns true if the connection has sent at least one request.
     #[must_use]
-    pub fn has_asked(&self) -> bool {
+    pub fn has_received_request(&self) -> bool {
         self.shared
             .lock()
             .connections
@@ -271,12 +271,12 @@ impl Activity {
     /// Returns true if over three quarters of the limit are in use, so keep-alive should be
     /// disabled.
     #[must_use]
-    pub fn is_crowded(&self) -> bool {
+    pub fn is_near_limit(&self) -> bool {
         self.shared.lock().connections.len() > self.shared.max / 4 * 3
     }
 
     /// Completes when the connection is evicted.
-    pub async fn displaced(&self) {
+    pub async fn evicted(&self) {
         loop {
             self.wake.notified().await;
             tokio::time::sleep(EVICTION_GRACE).await;
@@ -294,21 +294,21 @@ impl Activity {
 
 /// A guard for one request on a connection.
 #[derive(Debug)]
-pub struct Exchange {
+pub struct ActiveRequest {
     activity: Activity,
     is_complete: AtomicBool,
 }
 
-impl Exchange {
+impl ActiveRequest {
     /// Records that the whole request has arrived, so any further delay is the server's.
-    pub fn is_whole(&self) {
+    pub fn mark_complete(&self) {
         if !self.is_complete.swap(true, Ordering::Relaxed) {
             self.activity.shared.change(self.activity.id, |open| open.active_requests += 1);
         }
     }
 }
 
-impl Drop for Exchange {
+impl Drop for ActiveRequest {
     fn drop(&mut self) {
         let was_active = usize::from(*self.is_complete.get_mut());
         self.activity.shared.change(self.activity.id, |open| open.active_requests -= was_active);

@@ -184,7 +184,7 @@ impl Socket {
 /// # Errors
 ///
 /// A descriptor is neither a TCP nor a Unix stream socket.
-pub fn activated(limit: &ConnectionLimit) -> Result<Vec<Listener>, NetError> {
+pub fn systemd_listeners(limit: &ConnectionLimit) -> Result<Vec<Listener>, NetError> {
     let mut descriptors = ListenFd::from_env();
     (0..descriptors.len()).map(|index| take(&mut descriptors, index, limit)).collect()
 }

@@ -14,6 +14,6 @@ mod unix;
 pub use address::ListenAddress;
 pub(super) use connection::Stream;
 pub use connection::{Connection, Peer};
-pub use limit::{Activity, ConnectionLimit, Exchange};
-pub use listener::{Listener, activated};
+pub use limit::{ActiveRequest, Activity, ConnectionLimit};
+pub use listener::{Listener, systemd_listeners};
 pub use unix::SocketOptions;

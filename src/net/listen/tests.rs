@@ -179,7 +179,7 @@ fn is_activated_child() -> bool {
 
 /// The child process: writes its socket's address to the first connection.
 async fn activated_child() {
-    let mut listeners = activated(&ConnectionLimit::new(8)).unwrap();
+    let mut listeners = systemd_listeners(&ConnectionLimit::new(8)).unwrap();
     assert_eq!(listeners.len(), 1);
     let mut connection = listeners[0].accept().await;
     connection.write_all(listeners[0].address().as_bytes()).await.unwrap();

@@ -224,7 +224,7 @@ async fn a_role_is_assumed_once() {
         assert_eq!(headers["x-amz-security-token"], "tok");
         assert!(headers["authorization"].to_str().unwrap().contains("Credential=ASIA/"));
     }
-    let seen = server.seen();
+    let seen = server.requests();
     assert_eq!(seen.len(), 1);
     let form = String::from_utf8(seen[0].body.to_vec()).unwrap();
     assert!(form.contains("Action=AssumeRole&") && form.contains("ExternalId=ext"), "{form}");
@@ -269,14 +269,14 @@ async fn fetches_instance_and_container_credentials() {
         let env: HashMap<&str, &str> = env.into_iter().collect();
         let signer =
             Signer::with_env(&config(), &|name| env.get(name).map(ToString::to_string)).unwrap();
-        let before = server.seen().len();
+        let before = server.requests().len();
         for _ in 0..2 {
             let mut headers = HeaderMap::new();
             let mut url = Url::parse("https://aps/x").unwrap();
             signer.sign(&Method::POST, &mut url, &mut headers, b"[]").await.unwrap();
             assert_eq!(headers["x-amz-security-token"], "tok");
         }
-        assert_eq!(server.seen().len() - before, requests, "credentials are fetched once");
+        assert_eq!(server.requests().len() - before, requests, "credentials are fetched once");
     }
     let env = |name: &str| (name == "AWS_CONTAINER_CREDENTIALS_FULL_URI").then(|| pod.clone());
     let signer = Signer::with_env(&config(), &env).unwrap();
@@ -324,7 +324,7 @@ async fn role_credentials_are_renewed_before_expiry() {
             "the token is signed: {authorization}"
         );
     }
-    let seen = server.seen();
+    let seen = server.requests();
     assert_eq!(seen.len(), 3);
     assert!(
         seen.iter().all(|seen| seen.header("authorization").unwrap().contains("Credential=mine/"))

@@ -18,7 +18,7 @@ pub(crate) struct Behaviour {
     pub(crate) tls: Option<Arc<rustls::ServerConfig>>,
     pub(crate) implicit_tls: bool,
     /// Replies by upper-case command verb. `.` is the end of DATA and `greeting` the greeting.
-    pub(crate) answers: BTreeMap<&'static str, &'static str>,
+    pub(crate) replies: BTreeMap<&'static str, &'static str>,
     /// Base64 challenges to send before AUTH succeeds.
     pub(crate) challenges: Vec<&'static str>,
 }
@@ -52,13 +52,13 @@ impl MailServer {
     }
 
     /// All received lines without line endings. `[TLS]` marks a handshake.
-    pub(crate) fn heard(&self) -> Vec<String> {
+    pub(crate) fn received_lines(&self) -> Vec<String> {
         self.heard.lock().expect("the lock is not poisoned").clone()
     }
 
     /// The lines of each complete email, without the final dot. Sessions must not overlap.
     pub(crate) fn mails(&self) -> Vec<Vec<String>> {
-        let heard = self.heard();
+        let heard = self.received_lines();
         let begins = heard.split(|line| line == "DATA").skip(1);
         let whole = begins
             .filter_map(|lines| lines.split_at_checked(lines.iter().position(|line| line == ".")?));
@@ -94,7 +94,7 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
     encrypted: bool,
 ) -> Option<bool> {
     let configured = |word: &str, default: &str| {
-        behaviour.answers.get(word).copied().unwrap_or(default).to_owned()
+        behaviour.replies.get(word).copied().unwrap_or(default).to_owned()
     };
     if behaviour.implicit_tls || !encrypted {
         write_line(stream, &configured("greeting", "220 mock ESMTP")).await?;

@@ -60,7 +60,7 @@ async fn delivers_without_extensions() {
     let mail = MailServer::start(Behaviour::default()).await;
     assert_eq!(send(&server(&mail), Some(&credentials())).await.unwrap(), "250 taken");
     assert_eq!(
-        mail.heard(),
+        mail.received_lines(),
         [
             "EHLO us.example",
             "MAIL FROM:<us@example.org>",
@@ -80,12 +80,12 @@ async fn delivers_without_extensions() {
 
 #[tokio::test]
 async fn falls_back_to_helo() {
-    let behaviour = Behaviour { answers: [("EHLO", "502 what?")].into(), ..Behaviour::default() };
+    let behaviour = Behaviour { replies: [("EHLO", "502 what?")].into(), ..Behaviour::default() };
     let mail = MailServer::start(behaviour).await;
     let server = SmtpServer { hello: String::new(), ..server(&mail) };
     send(&server, None).await.unwrap();
     assert_eq!(
-        &mail.heard()[..3],
+        &mail.received_lines()[..3],
         ["EHLO localhost", "HELO localhost", "MAIL FROM:<us@example.org>"]
     );
 }
@@ -102,7 +102,7 @@ async fn starttls_is_used_only_if_required() {
     let required = SmtpServer { require_tls: true, tls: trust.clone(), ..server(&mail) };
     send(&required, None).await.unwrap();
     assert_eq!(
-        &mail.heard()[..5],
+        &mail.received_lines()[..5],
         [
             "EHLO us.example",
             "STARTTLS",
@@ -113,7 +113,7 @@ async fn starttls_is_used_only_if_required() {
     );
     let mail = MailServer::start(behaviour.clone()).await;
     send(&server(&mail), None).await.unwrap();
-    assert!(!mail.heard().contains(&"STARTTLS".to_owned()));
+    assert!(!mail.received_lines().contains(&"STARTTLS".to_owned()));
     // An untrusted certificate fails the handshake.
     let mail = MailServer::start(behaviour).await;
     let untrusted =
@@ -133,7 +133,7 @@ async fn require_tls_fails_without_starttls() {
         error.to_string(),
         "'require_tls' is true (default) but \"127.0.0.1\" does not advertise the STARTTLS extension"
     );
-    assert_eq!(mail.heard(), ["EHLO us.example", "QUIT"]);
+    assert_eq!(mail.received_lines(), ["EHLO us.example", "QUIT"]);
 }
 
 #[tokio::test]
@@ -143,7 +143,10 @@ async fn implicit_tls_needs_no_starttls() {
     let mail = MailServer::start(behaviour).await;
     let server = SmtpServer { implicit_tls: true, require_tls: true, tls: trust, ..server(&mail) };
     send(&server, None).await.unwrap();
-    assert_eq!(&mail.heard()[..3], ["[TLS]", "EHLO us.example", "MAIL FROM:<us@example.org>"]);
+    assert_eq!(
+        &mail.received_lines()[..3],
+        ["[TLS]", "EHLO us.example", "MAIL FROM:<us@example.org>"]
+    );
     let no_ca =
         TlsConfig { ca: Some(Source::File("/nowhere/ca.pem".into())), ..TlsConfig::default() };
     let error = send(&SmtpServer { tls: no_ca, ..server }, None).await.unwrap_err();
@@ -169,8 +172,8 @@ async fn authentication() {
             Behaviour { extensions: vec![extension], challenges, ..Behaviour::default() };
         let mail = MailServer::start(behaviour).await;
         send(&server(&mail), Some(&credentials())).await.unwrap();
-        assert_eq!(&mail.heard()[1..=lines.len()], lines, "{extension}");
-        assert_eq!(mail.heard()[1 + lines.len()], "MAIL FROM:<us@example.org>");
+        assert_eq!(&mail.received_lines()[1..=lines.len()], lines, "{extension}");
+        assert_eq!(mail.received_lines()[1 + lines.len()], "MAIL FROM:<us@example.org>");
     }
     let behaviour = Behaviour { extensions: vec!["AUTH XOAUTH2"], ..Behaviour::default() };
     let mail = MailServer::start(behaviour).await;
@@ -185,7 +188,7 @@ async fn authentication() {
     let mail = MailServer::start(behaviour).await;
     let error = send(&server(&mail), Some(&credentials())).await.unwrap_err();
     assert_eq!(error.to_string(), "LOGIN auth: unexpected server challenge");
-    assert_eq!(&mail.heard()[1..], ["AUTH LOGIN", "*", "QUIT"]);
+    assert_eq!(&mail.received_lines()[1..], ["AUTH LOGIN", "*", "QUIT"]);
 }
 
 /// A 4xx or 5xx reply at any step ends the session, and the error quotes the reply.
@@ -202,7 +205,7 @@ async fn rejections_are_reported_at_each_step() {
         for (code, reply) in [(421, "421 later"), (550, "550-never\r\n550 ever")] {
             let behaviour = Behaviour {
                 extensions: vec!["AUTH PLAIN"],
-                answers: [(step, reply)].into(),
+                replies: [(step, reply)].into(),
                 ..Behaviour::default()
             };
             let mail = MailServer::start(behaviour).await;
@@ -222,7 +225,8 @@ async fn rejections_are_reported_at_each_step() {
         if step == "EHLO" {
             answers.insert("HELO", "550 never");
         }
-        let behaviour = Behaviour { extensions: vec!["STARTTLS"], answers, ..Behaviour::default() };
+        let behaviour =
+            Behaviour { extensions: vec!["STARTTLS"], replies: answers, ..Behaviour::default() };
         let mail = MailServer::start(behaviour).await;
         let server = SmtpServer { require_tls: step == "STARTTLS", ..server(&mail) };
         let error = send(&server, None).await.unwrap_err();
@@ -230,7 +234,7 @@ async fn rejections_are_reported_at_each_step() {
         assert_eq!(error.to_string(), wanted);
     }
     // A failed QUIT does not undo the delivery.
-    let behaviour = Behaviour { answers: [("QUIT", "500 what?")].into(), ..Behaviour::default() };
+    let behaviour = Behaviour { replies: [("QUIT", "500 what?")].into(), ..Behaviour::default() };
     let mail = MailServer::start(behaviour).await;
     send(&server(&mail), None).await.unwrap();
 }

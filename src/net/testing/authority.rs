@@ -5,7 +5,7 @@ use rcgen::{
 };
 
 /// A self-signed CA certificate for `names`, like those from `openssl req -x509`.
-pub(crate) fn self_signed(names: &[&str], is_expired: bool) -> Pair {
+pub(crate) fn self_signed(names: &[&str], is_expired: bool) -> CertifiedKey {
     let mut params =
         CertificateParams::new(names.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
             .expect("parameters");
@@ -15,7 +15,10 @@ pub(crate) fn self_signed(names: &[&str], is_expired: bool) -> Pair {
         params.not_before = rcgen::date_time_ymd(2000, 1, 1);
     }
     let key = KeyPair::generate().expect("a key");
-    Pair { cert: params.self_signed(&key).expect("a certificate").pem(), key: key.serialize_pem() }
+    CertifiedKey {
+        cert: params.self_signed(&key).expect("a certificate").pem(),
+        key: key.serialize_pem(),
+    }
 }
 
 /// A throwaway certificate authority.
@@ -25,7 +28,7 @@ pub(crate) struct Authority {
 }
 
 /// A certificate and its key in PEM.
-pub(crate) struct Pair {
+pub(crate) struct CertifiedKey {
     pub(crate) cert: String,
     pub(crate) key: String,
 }
@@ -41,13 +44,13 @@ impl Authority {
     }
 
     /// A certificate for a server or client with these names.
-    pub(crate) fn issue(&self, names: &[&str]) -> Pair {
+    pub(crate) fn issue(&self, names: &[&str]) -> CertifiedKey {
         let names: Vec<_> = names.iter().map(|&name| name.to_owned()).collect();
         let mut params = CertificateParams::new(names).expect("parameters");
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let key = KeyPair::generate().expect("a key");
         let cert = params.signed_by(&key, &self.issuer).expect("a certificate").pem();
-        Pair { cert, key: key.serialize_pem() }
+        CertifiedKey { cert, key: key.serialize_pem() }
     }
 }

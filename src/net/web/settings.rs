@@ -62,7 +62,7 @@ impl WebSettings {
     /// Returns true if these settings drop authentication, TLS or client certificates that `other`
     /// has.
     #[must_use]
-    pub fn asks_for_less_than(&self, other: &Self) -> bool {
+    pub fn is_less_secure_than(&self, other: &Self) -> bool {
         (other.auth.is_required() && !self.auth.is_required())
             || (other.tls.is_some() && self.tls.is_none())
             || (other.requests_client_cert && !self.requests_client_cert)

@@ -10,7 +10,7 @@ use crate::config::{
     ClientAuth, ClientCertificate, HttpClientConfig, RateLimit, Secret, ServerTls, Source,
     TlsConfig, TlsVersion, WebConfig,
 };
-use crate::net::testing::{Authority, Pair, Server, ok, self_signed, server_tls};
+use crate::net::testing::{Authority, CertifiedKey, Server, ok, self_signed, server_tls};
 use crate::net::{ClientOptions, HttpClient, Request};
 
 async fn serve(config: &ServerTls) -> Server {
@@ -18,7 +18,7 @@ async fn serve(config: &ServerTls) -> Server {
 }
 
 /// Returns true if the server accepts a client that trusts `ca` and presents `pair`.
-async fn is_accepted(server: &Server, ca: &Authority, pair: Option<&Pair>) -> bool {
+async fn is_accepted(server: &Server, ca: &Authority, pair: Option<&CertifiedKey>) -> bool {
     let certificate = pair.map(|pair| ClientCertificate {
         cert: Source::Inline(pair.cert.clone()),
         key: Source::Inline(Secret::new(&pair.key)),
@@ -110,7 +110,7 @@ async fn a_renewed_certificate_is_used_at_once_and_a_broken_one_is_not() {
     let directory = tempfile::tempdir().unwrap();
     let cert = directory.path().join("tls.crt");
     let key = directory.path().join("tls.key");
-    let put = |pair: &Pair| {
+    let put = |pair: &CertifiedKey| {
         std::fs::write(&cert, &pair.cert).unwrap();
         std::fs::write(&key, &pair.key).unwrap();
     };

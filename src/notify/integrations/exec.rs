@@ -43,7 +43,7 @@ pub(super) struct Exec {
 impl Exec {
     pub(super) fn new(config: &ExecConfig, build: &Build<'_>) -> Result<Self, BuildError> {
         let unusable = |message: &str| BuildError::Unusable(message.to_owned());
-        if !build.context.may_execute {
+        if !build.context.allow_exec {
             return Err(unusable(
                 "exec receivers are disabled: start tocsin with --notify.allow-exec",
             ));
@@ -171,13 +171,13 @@ mod tests {
     use std::path::Path;
     use std::sync::Arc;
 
-    use crate::notify::context::Context;
+    use crate::notify::context::NotifyContext;
     use crate::notify::notifier::BuildError;
     use crate::notify::testing::{self, firing, mixed, with_long_text};
     use crate::notify::{Delivered, Failure, Integration};
 
-    fn built(yaml: &str, may_execute: bool) -> Result<Integration, BuildError> {
-        let context = Context { may_execute, ..(*testing::context()).clone() };
+    fn built(yaml: &str, allow_exec: bool) -> Result<Integration, BuildError> {
+        let context = NotifyContext { allow_exec, ..(*testing::context()).clone() };
         Integration::new("team", &testing::receiver(yaml).integrations[0], &Arc::new(context))
     }
 
@@ -199,7 +199,10 @@ mod tests {
     #[tokio::test]
     async fn is_disabled_by_default() {
         let integration = built("exec_configs: [{command: [/bin/true]}]", false).unwrap();
-        assert!(integration.broken().unwrap().contains("--notify.allow-exec"), "{integration:?}");
+        assert!(
+            integration.broken_reason().unwrap().contains("--notify.allow-exec"),
+            "{integration:?}"
+        );
         let failure = testing::attempt(&integration, firing()).await.unwrap_err();
         assert!(!failure.retry && failure.error.contains("--notify.allow-exec"), "{failure:?}");
     }
@@ -212,7 +215,7 @@ mod tests {
         let response =
             run(&script, ", max_alerts: 1, environment: {ROOM: '{{ .x }}'}", mixed()).await;
         // Arguments are not expanded, and echoed variables are redacted.
-        assert_eq!(response.unwrap().answer(), "$(id) <redacted>\n");
+        assert_eq!(response.unwrap().response_text(), "$(id) <redacted>\n");
         let sent = testing::send("webhook_configs: [{url: '$URL/', max_alerts: 1}]", mixed()).await;
         assert_eq!(std::fs::read_to_string(out).unwrap(), sent.body());
     }
@@ -248,11 +251,11 @@ mod tests {
         let response = run("head -c 1000000 /dev/zero | tr '\\0' x; echo", "", firing())
             .await
             .unwrap()
-            .answer();
+            .response_text();
         assert_eq!(response.len(), super::MAX_OUTPUT_BYTES);
         let started = tokio::time::Instant::now();
         assert_eq!(
-            run("sleep 15 & echo done", ", timeout: 14s", firing()).await.unwrap().answer(),
+            run("sleep 15 & echo done", ", timeout: 14s", firing()).await.unwrap().response_text(),
             "done\n"
         );
         assert!(started.elapsed() < std::time::Duration::from_secs(14));

@@ -117,7 +117,7 @@ impl Notifier for Telegram {
             request.headers.insert(header::USER_AGENT, agent);
             let response = self.service.exchange(attempt, request).await?;
             check(&response).map_err(|failure| Failure {
-                after: failure.after.or_else(|| response.retry_after(attempt.now())),
+                retry_after: failure.retry_after.or_else(|| response.retry_after(attempt.now())),
                 ..failure
             })?;
             Ok(response.into())
@@ -155,19 +155,19 @@ fn check(response: &Response) -> Result<(), Failure> {
     let retry = status.is_server_error() || status.as_u16() == 429 || wait.is_some();
     let reason = if wait.is_some() { FailureReason::RateLimited } else { failure_reason(status) };
     let error = format!("telegram: {} ({})", reply.description, status.as_u16());
-    Err(Failure { retry, reason, unconfirmed: false, error, after: wait })
+    Err(Failure { retry, reason, unconfirmed: false, error, retry_after: wait })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::testing::Answer;
+    use crate::net::testing::MockResponse;
     use crate::notify::testing::{self, firing, send_with_handler, with_long_text};
 
     const MINIMAL_CONFIG: &str =
         "telegram_configs: [{api_url: '$URL', bot_token: '1:hunter2', chat_id: -100123}]";
 
-    fn accepted() -> Answer {
+    fn accepted() -> MockResponse {
         (200, Vec::new(), r#"{"ok":true,"result":{}}"#.to_owned())
     }
 
@@ -302,7 +302,7 @@ mod tests {
             })
             .await;
             let error = error.to_owned();
-            let expected = Failure { retry, reason, unconfirmed: false, error, after };
+            let expected = Failure { retry, reason, unconfirmed: false, error, retry_after: after };
             assert_eq!(sent.result.unwrap_err(), expected);
         }
         testing::assert_redacts(MINIMAL_CONFIG, &["1:hunter2"]).await;

@@ -200,12 +200,12 @@ struct SendResponse {
 #[cfg(test)]
 mod tests {
     use crate::model::FailureReason;
-    use crate::net::testing::{Answer, Seen, ok};
+    use crate::net::testing::{MockResponse, RecordedRequest, ok};
     use crate::notify::testing::{self, MockService, firing, mixed};
 
     const MINIMAL_CONFIG: &str = "wechat_configs: [{api_url: '$URL/cgi-bin', api_secret: 'hunter 2', corp_id: corp, to_user: '@all'}]";
 
-    fn wechat(errcode: i64) -> impl Fn(&Seen) -> Answer + Send + Sync {
+    fn wechat(errcode: i64) -> impl Fn(&RecordedRequest) -> MockResponse + Send + Sync {
         move |seen| {
             if seen.uri.path().ends_with("/gettoken") {
                 return ok(r#"{"errcode":0,"errmsg":"ok","access_token":"t0ken"}"#);

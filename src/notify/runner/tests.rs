@@ -29,7 +29,7 @@ async fn every_attempt_ends_once() {
     let mut ended = BTreeMap::new();
     while let Some((delivery, outcome, receipt)) = runner.next().await {
         assert_eq!(outcome, DeliveryOutcome::Delivered(None));
-        assert!(receipt.answer.starts_with("200 OK"), "{receipt:?}");
+        assert!(receipt.response.starts_with("200 OK"), "{receipt:?}");
         assert_eq!(ended.insert(delivery, outcome), None);
     }
     assert_eq!((ended.len(), runner.len(), service.seen().len()), (50, 0, 50));
@@ -140,12 +140,12 @@ async fn large_notifications_wait_for_each_other_but_not_for_long() {
     let reserve = |bytes| reserve_text(Arc::clone(&text_budget), bytes);
     let all = reserve(usize::MAX).await;
     assert!(all.is_some());
-    reserve(LARGE - 1).await;
+    reserve(BLOCKING_THRESHOLD_BYTES - 1).await;
     assert_eq!(started.elapsed(), Duration::ZERO, "a small notification does not wait");
-    assert!(reserve(LARGE).await.is_none());
+    assert!(reserve(BLOCKING_THRESHOLD_BYTES).await.is_none());
     assert_eq!(started.elapsed(), TEXT_BUDGET_TIMEOUT);
     drop(all);
-    assert!(reserve(LARGE).await.is_some());
+    assert!(reserve(BLOCKING_THRESHOLD_BYTES).await.is_some());
     assert_eq!(started.elapsed(), TEXT_BUDGET_TIMEOUT);
 }
 

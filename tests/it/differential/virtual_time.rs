@@ -45,7 +45,7 @@ pub(super) async fn run(script: &Script) -> Transcript {
     let transcript = play(&mut simulation, script).await;
     for peer in &simulation.peers {
         assert!(
-            peer.engine.delivery().balance().holds(),
+            peer.engine.delivery().balance().is_balanced(),
             "{}: a change is not accounted for",
             script.name
         );

@@ -95,7 +95,7 @@ pub(crate) fn silence(id: &str, comment: &str) -> Silence {
         ..Default::default()
     }
     .upgraded()
-    .for_the_wire()
+    .with_legacy_matchers()
 }
 
 /// Encodes a silence that is retained for two hours.

@@ -11,7 +11,7 @@ use super::alertmanager::{Alertmanager, Binary, eventually};
 use super::node::{Node, mesh_silence, options, silence};
 use super::{run, scenarios};
 use crate::cluster_tls::{certificate, presented_certificate};
-use crate::harness::{Authority, LOOPBACK, Pair};
+use crate::harness::{Authority, CertifiedKey, LOOPBACK};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -20,7 +20,7 @@ async fn gossip_with_alertmanagers_over_tls() {
 }
 
 /// Writes the file for `--cluster.tls-config` and those that it refers to. Returns its path.
-fn write(directory: &Path, authority: &Authority, pair: &Pair) -> PathBuf {
+fn write(directory: &Path, authority: &Authority, pair: &CertifiedKey) -> PathBuf {
     for (name, text) in
         [("ca.pem", &authority.pem), ("cert.pem", &pair.cert), ("key.pem", &pair.key)]
     {

@@ -19,7 +19,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::AbortHandle;
 use tokio_rustls::TlsAcceptor;
 
-use super::authority::{Authority, Pair};
+use super::authority::{Authority, CertifiedKey};
 
 /// The names in the certificate of a server or client on loopback.
 pub(crate) const LOOPBACK: &[&str] = &["localhost", "127.0.0.1"];
@@ -89,7 +89,7 @@ impl MockServer {
 
     /// Serves new connections over TLS with this certificate. With `clients`, it requires a client
     /// certificate from that CA.
-    pub(crate) fn set_tls(&self, pair: &Pair, clients: Option<&Authority>) {
+    pub(crate) fn set_tls(&self, pair: &CertifiedKey, clients: Option<&Authority>) {
         *self.state.tls.lock().expect("an unpoisoned lock") =
             Some(Arc::new(server_config(pair, clients)));
     }
@@ -135,7 +135,7 @@ impl MockServer {
 
 /// A TLS server config with this certificate. With `clients`, it requires a client certificate from
 /// that CA.
-pub(crate) fn server_config(pair: &Pair, clients: Option<&Authority>) -> ServerConfig {
+pub(crate) fn server_config(pair: &CertifiedKey, clients: Option<&Authority>) -> ServerConfig {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()

@@ -26,8 +26,8 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 pub(crate) use api::Api;
-pub(crate) use api_server::{ApiServer, Trouble};
-pub(crate) use authority::{Authority, Pair, self_signed};
+pub(crate) use api_server::{ApiServer, Fault};
+pub(crate) use authority::{Authority, CertifiedKey, self_signed};
 pub(crate) use in_process::InProcess;
 pub(crate) use mail_server::{Behaviour, MailServer};
 pub(crate) use mock_server::{

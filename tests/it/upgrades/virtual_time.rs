@@ -10,7 +10,7 @@ use tocsin::daemon::{merge_set_aside, recover};
 use tocsin::engine::{
     Action, Cluster, DeliveryEvent, Engine, EntryDefinition, Event, Loader, Plan, StoreLimits,
 };
-use tocsin::journal::{Disk, Options, Stretch, unreadable_files};
+use tocsin::journal::{Disk, Epoch, Options, unreadable_files};
 use tocsin::model::{
     Alert, DeliveryOutcome, Destination, ForwardOutcome, LabelSet, NameValidation, Outcome,
     Timestamp,
@@ -127,7 +127,10 @@ impl Running {
                 self.handle(Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
             }
         }
-        assert!(self.engine.ledger().balance().holds() && self.engine.delivery().balance().holds());
+        assert!(
+            self.engine.ledger().balance().is_balanced()
+                && self.engine.delivery().balance().is_balanced()
+        );
         sorted(sent)
     }
 }
@@ -222,7 +225,7 @@ fn an_outage_that_outlasts_the_upgrade_opens_new_incidents_and_resolves_all() {
 fn contents(fixture: Fixture) -> (Vec<u8>, Vec<Vec<u8>>) {
     let directory = tempfile::tempdir().expect("a directory");
     let files = Disk::in_storage(&fixture.unpack(directory.path()));
-    let stretch = Stretch::newest(&files).expect("a journal");
+    let stretch = Epoch::newest(&files).expect("a journal");
     let (mut snapshot, mut records) = (Vec::new(), Vec::new());
     stretch
         .snapshot()

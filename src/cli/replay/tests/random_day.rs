@@ -8,10 +8,10 @@ use std::sync::Arc;
 use super::*;
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Options, Plan, PlanDefinition,
+    Action, Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, ReportLevel,
     StoreLimits,
 };
-use crate::history::{Fact, History, Settings};
+use crate::history::{History, HistoryEvent, Settings};
 use crate::journal::{self, Disk, Journal};
 use crate::model::{Alert, DeliveryOutcome, FailureReason, LogEntry, MatcherMode, NotifiedBy};
 
@@ -27,7 +27,10 @@ async fn the_journal_reproduces_the_history_and_rebuilds_a_damaged_one() {
         instance.journal.all_durable().await;
         instance.history.stop();
         let read = || {
-            Recording::open(None, storage).unwrap().last(Duration::from_hours(25), WARM_UP).unwrap()
+            HistoryReader::open(None, storage)
+                .unwrap()
+                .last(Duration::from_hours(25), WARM_UP)
+                .unwrap()
         };
         let mut recorded = read();
         let found = check(&recorded, storage).unwrap();
@@ -59,8 +62,13 @@ async fn the_journal_reproduces_the_history_and_rebuilds_a_damaged_one() {
 fn history(storage: &Path) -> History {
     let directory = storage.to_owned();
     let time = Duration::from_hours(24 * 365 * 100);
-    let settings =
-        Settings { directory, time, bytes: 1 << 30, memory: usize::MAX, clock: || at(48 * 60) };
+    let settings = Settings {
+        directory,
+        retention_time: time,
+        retention_bytes: 1 << 30,
+        rebuild_memory_bytes: usize::MAX,
+        clock: || at(48 * 60),
+    };
     History::start(&settings, Rules::default(), false).unwrap()
 }
 
@@ -123,7 +131,7 @@ impl Instance {
         for record in &self.durable.1 {
             self.engine.replay(record).unwrap();
         }
-        self.engine.report(Detail::Changes);
+        self.engine.set_report_level(ReportLevel::Changes);
         self.scheduled.clear();
         let cluster = Cluster { position: 1, ..Cluster::default() };
         let stopped_at = self.engine.ran_until();
@@ -262,7 +270,8 @@ impl Instance {
 
     fn act(&mut self, record: Option<Vec<u8>>) {
         let reports = self.engine.take_reports().into_iter();
-        self.history.record(reports.map(|(at, report)| Fact::new(at, report, &Rules::default())));
+        self.history
+            .record(reports.map(|(at, report)| HistoryEvent::new(at, report, &Rules::default())));
         for record in record.into_iter().chain(self.engine.record_requests()) {
             self.journal.append_later(record.clone());
             self.durable.1.push(record);

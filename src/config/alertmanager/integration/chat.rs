@@ -45,7 +45,7 @@ fn chat_id(key: Key<'_, '_>) -> Option<Source<i64>> {
         fields
             .error_at_value("chat_id", "at most one of chat_id & chat_id_file must be configured");
     } else if !is_written && file.is_none() {
-        fields.value().fault("missing chat_id or chat_id_file on telegram_config");
+        fields.value().error("missing chat_id or chat_id_file on telegram_config");
     }
     Some(file.map_or(Source::Inline(number), Source::File))
 }
@@ -72,7 +72,7 @@ settings! {
         #[serde(serialize_with = "always")]
         room_id: String => |key| {
             if !(context.has_local_http && context.is_authorized()) {
-                key.fields.value().fault("missing webex_configs.http_config.authorization");
+                key.fields.value().error("missing webex_configs.http_config.authorization");
             }
             key.text("missing room_id on webex_config")
         },

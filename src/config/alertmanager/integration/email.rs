@@ -99,8 +99,8 @@ impl Serialize for ThreadByDate {
 /// Decodes `headers` under their canonical names, which must be unique.
 fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
     let not_found = |key: &str| format!("field {key} not found");
-    fields.refuse(&["subject"], &not_found("subject"), "write `headers: {Subject: …}`");
-    fields.refuse(&["body"], &not_found("body"), "write `text: …` or `html: …`");
+    fields.reject(&["subject"], &not_found("subject"), "write `headers: {Subject: …}`");
+    fields.reject(&["body"], &not_found("body"), "write `text: …` or `html: …`");
     let entries = fields.value_of("headers").map(|value| value.entries()).unwrap_or_default();
     let mut headers = BTreeMap::new();
     for (name, value) in entries {
@@ -111,7 +111,7 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
             crate::config::yaml::Decode::decode(&value)
         };
         if headers.insert(name.clone(), text.unwrap_or_default()).is_some() {
-            value.key_fault(format!("duplicate header {name:?} in email config"));
+            value.key_error(format!("duplicate header {name:?} in email config"));
         }
     }
     headers

@@ -38,7 +38,7 @@ fn command(key: Key<'_, '_>) -> Option<Vec<String>> {
     let mut command: Vec<String> = key.fields.get_or_default(key.name);
     match (items.first(), command.first_mut()) {
         (Some(item), Some(program)) if program.contains('/') => *program = resolve_program(item)?,
-        (Some(item), Some(program)) if program.is_empty() => item.fault("the program name is empty"),
+        (Some(item), Some(program)) if program.is_empty() => item.error("the program name is empty"),
         (Some(_), Some(_)) => {}
         _ => key.fields.value().error_with_help(
             "missing command in exec config",

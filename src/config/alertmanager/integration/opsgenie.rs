@@ -45,7 +45,7 @@ settings! {
         username: String => |key| {
             if key.fields.present(&["id", "name", "username"]).is_empty() {
                 let message = "a responder has to have at least one of id, username or name specified";
-                key.fields.value().fault(message);
+                key.fields.value().error(message);
             }
             Some(key.or_default())
         },

@@ -65,7 +65,7 @@ impl PagerdutyKey {
             Key::new(key.fields, "routing_key", "routing_key_file").source().map(Self::RoutingKey);
         let found = service.or(routing);
         if found.is_none() {
-            key.fields.value().fault("missing service or routing key in PagerDuty config");
+            key.fields.value().error("missing service or routing key in PagerDuty config");
         }
         found
     }

@@ -101,12 +101,12 @@ impl SlackTarget {
             if api_url.is_none() && fields.present(&written).is_empty() {
                 fields
                     .value()
-                    .fault("no Slack API URL nor App token set either inline or in a file");
+                    .error("no Slack API URL nor App token set either inline or in a file");
             }
             return Some(Self { api_url: api_url?, app_token: None, app_url: app_url? });
         };
         if context.is_authorized() {
-            fields.value().fault("http authorization can't be set when using Slack App tokens");
+            fields.value().error("http authorization can't be set when using Slack App tokens");
         }
         context.http.authentication = Some(Authentication::Authorization(Authorization {
             scheme: "Bearer".to_owned(),
@@ -142,7 +142,7 @@ settings! {
         name: String => |key| {
             let name: String = key.fields.get_or_default(key.name);
             if !is_link(&url) && name.is_empty() {
-                key.fields.value().fault("missing name or url in Slack action configuration");
+                key.fields.value().error("missing name or url in Slack action configuration");
             }
             Some(if is_link(&url) { String::new() } else { name })
         },

@@ -25,7 +25,7 @@ settings! {
             // Alertmanager combines the three with XOR, so it accepts one or all three.
             if key.fields.present(&["topic_arn", "phone_number", "target_arn"]).len() % 2 == 0 {
                 let message = "must provide either a Target ARN, Topic ARN, or Phone Number for SNS config";
-                key.fields.value().fault(message);
+                key.fields.value().error(message);
             }
             Some(key.or_default())
         },

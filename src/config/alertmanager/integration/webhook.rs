@@ -147,7 +147,7 @@ impl Decode for TemplateUrl {
         let text = secret.expose();
         let is_url = !text.contains("{{") && text != "<secret>";
         if let Some(Err(error)) = is_url.then(|| ServiceUrl::new(text)) {
-            value.secret_fault(error.to_string());
+            value.secret_error(error.to_string());
             return None;
         }
         Some(Self(secret))
@@ -226,7 +226,7 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, Secret> {
                 value.key_error_with_help(format!("header {name:?} cannot be set here"), *help);
             }
             None if !is_token(name) => {
-                value.key_fault(format!("{name:?} is not a valid header name"))
+                value.key_error(format!("{name:?} is not a valid header name"))
             }
             None => {}
         }

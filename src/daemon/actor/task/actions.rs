@@ -2,8 +2,8 @@
 
 use super::EngineTask;
 use crate::daemon::telemetry::{debug_log, notices};
-use crate::engine::{Action, Notifying, Report};
-use crate::history::Fact;
+use crate::engine::{Action, DeliveryRole, Report};
+use crate::history::HistoryEvent;
 
 impl EngineTask {
     /// Carries out the engine's pending actions.
@@ -46,11 +46,11 @@ impl EngineTask {
             let silent: Vec<_> = self.deps.engine.silent_rule_engines().collect();
             std::mem::replace(known, silent) != *known
         });
-        let notifying = self.deps.engine.delivery().notifying();
+        let notifying = self.deps.engine.delivery().role();
         self.notifying.send_if_modified(|known| std::mem::replace(known, notifying) != notifying);
         // The wait after a clock gap pauses the fallback without ending it.
         let stranded = self.deps.engine.delivery().stranded();
-        let is_fallback = notifying == Notifying::Fallback || (self.is_fallback && stranded > 0);
+        let is_fallback = notifying == DeliveryRole::Fallback || (self.is_fallback && stranded > 0);
         if std::mem::replace(&mut self.is_fallback, is_fallback) != is_fallback {
             notices::log_fallback(is_fallback, self.deps.engine.delivery());
         }
@@ -70,13 +70,13 @@ impl EngineTask {
         }
         let facts = reports.into_iter().map(|(at, report)| {
             let receipt =
-                receipts.extract_if(.., |(delivery, _)| report.is_answer_to(*delivery)).next();
+                receipts.extract_if(.., |(delivery, _)| report.is_response_to(*delivery)).next();
             let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
             debug_log::decided(at, &report, receipt.as_deref());
             let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();
-            Fact { receipt, push, ..Fact::new(at, report, &self.rule_positions) }
+            HistoryEvent { receipt, push, ..HistoryEvent::new(at, report, &self.rule_positions) }
         });
-        let facts: Vec<Fact> = facts.collect();
+        let facts: Vec<HistoryEvent> = facts.collect();
         if let Some(history) = &self.deps.history {
             history.record(facts);
         }
@@ -85,9 +85,11 @@ impl EngineTask {
     /// Records the decisions that the history missed because the last run was killed.
     pub(super) fn report_recovered(&mut self) {
         let reports = self.deps.engine.take_reports();
-        let rules = self.deps.prepared.borrow().rules.under(self.deps.engine.delivery().plan());
+        let rules = self.deps.prepared.borrow().rules.for_plan(self.deps.engine.delivery().plan());
         if let Some(history) = &self.deps.history {
-            history.record(reports.into_iter().map(|(at, report)| Fact::new(at, report, &rules)));
+            history.record(
+                reports.into_iter().map(|(at, report)| HistoryEvent::new(at, report, &rules)),
+            );
         }
     }
 }

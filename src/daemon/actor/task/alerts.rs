@@ -8,7 +8,7 @@ use super::EngineTask;
 use crate::daemon::actor::mailbox::PushResult;
 use crate::daemon::telemetry::debug_log;
 use crate::engine::Event;
-use crate::history::Push;
+use crate::history::PushOrigin;
 use crate::model::{Alert, Timestamp};
 
 impl EngineTask {
@@ -17,7 +17,7 @@ impl EngineTask {
         now: Timestamp,
         alerts: Vec<Alert>,
         path: Option<Arc<str>>,
-        push: &Push,
+        push: &PushOrigin,
     ) -> PushResult {
         let began = Instant::now();
         let handled = self.deps.engine.handle(now, Event::Alerts { alerts, path });
@@ -33,10 +33,10 @@ impl EngineTask {
         let position = records.map(|record| self.deps.journal.append(record)).max();
         self.deps.manager.send(handled.accepted.iter().map(|state| state.id).collect());
         let changed = handled.accepted.iter().filter(|state| state.change.is_some());
-        self.push = Some(Arc::new(push.of(changed.map(|state| &*state.alert))));
+        self.push = Some(Arc::new(push.restricted_to(changed.map(|state| &*state.alert))));
         self.report();
-        self.counters.refused += handled.refused as u64;
-        PushResult { position, refused: handled.refused, is_stale: false }
+        self.counters.refused += handled.rejected as u64;
+        PushResult { position, refused: handled.rejected, is_stale: false }
     }
 
     /// Accepts an alert that tocsin raised itself. It is relabelled like a pushed alert.
@@ -45,7 +45,7 @@ impl EngineTask {
         if self.deps.rules.borrow().relabel(&mut alert.labels).is_none()
             && let Some(alert) = self.deps.engine.raised(now, alert)
         {
-            self.push(now, vec![alert], None, &Push::by("tocsin itself"));
+            self.push(now, vec![alert], None, &PushOrigin::from_sender("tocsin itself"));
         }
     }
 

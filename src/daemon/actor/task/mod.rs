@@ -23,14 +23,15 @@ use crate::daemon::telemetry::debug_log;
 use crate::daemon::telemetry::stats::TaskCounters;
 use crate::daemon::upstream::Upstream;
 use crate::engine::{
-    Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report, SilentRuleEngine,
+    Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, Report, ReportLevel,
+    SilentRuleEngine,
 };
 use crate::events::Recorder;
 use crate::forward::Manager;
-use crate::history::{History, Push, Rules};
+use crate::history::{History, PushOrigin, Rules};
 use crate::journal::{Durability, Journal, WriteSnapshot};
 use crate::model::{DeliveryId, Receipt, Timestamp};
-use crate::notify::{Ended, Runner};
+use crate::notify::{AttemptResult, Runner};
 
 /// The most finished notification attempts that are handled in one turn of the loop.
 const MAX_FINISHED_PER_TURN: usize = 64;
@@ -82,8 +83,8 @@ pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
         changes: mailbox.changes,
     };
     let is_recorded = task.deps.history.is_some() || task.deps.events.is_some();
-    let recorded = if is_recorded { Detail::Changes } else { Detail::Nothing };
-    task.deps.engine.report(recorded.max(debug_log::detail()));
+    let recorded = if is_recorded { ReportLevel::Changes } else { ReportLevel::Nothing };
+    task.deps.engine.set_report_level(recorded.max(debug_log::detail()));
     if task.deps.events.is_some() {
         task.deps.engine.report_events();
     }
@@ -101,13 +102,13 @@ struct EngineTask {
     /// During shutdown, signalled once no notification is in flight.
     drained: Option<oneshot::Sender<()>>,
     silent: watch::Sender<Vec<SilentRuleEngine>>,
-    notifying: watch::Sender<Notifying>,
+    notifying: watch::Sender<DeliveryRole>,
     /// Whether the start of the fallback has been logged.
     is_fallback: bool,
     /// The receivers' latest responses, until they are attached to the engine's reports.
     receipts: Vec<(DeliveryId, Receipt)>,
     /// The origin of the latest push, until it is attached to the engine's reports.
-    push: Option<Arc<Push>>,
+    push: Option<Arc<PushOrigin>>,
     /// The file positions of the rules that the engine currently applies.
     rule_positions: Rules,
     /// The engine's revision, which invalidates readers' caches.
@@ -119,7 +120,7 @@ impl EngineTask {
         self.handle_startup();
         loop {
             self.run_actions();
-            if self.deps.engine.is_snapshot_due() {
+            if self.deps.engine.take_snapshot_request() {
                 self.snapshot();
             }
             if self.deps.runner.is_empty()
@@ -174,7 +175,7 @@ impl EngineTask {
 
     /// Handles a finished attempt, together with any others that have finished, so that a storm
     /// takes fewer turns of the loop.
-    fn finish(&mut self, first: Ended) {
+    fn finish(&mut self, first: AttemptResult) {
         let others = std::iter::from_fn(|| self.deps.runner.try_next()).take(MAX_FINISHED_PER_TURN);
         let all: Vec<_> = std::iter::once(first).chain(others).collect();
         let now = self.now();
@@ -210,7 +211,7 @@ impl EngineTask {
         }
         // Sending a reply fails only if the client has gone.
         match command {
-            Command::Push { alerts, path, push, reply } => {
+            Command::PushOrigin { alerts, path, push, reply } => {
                 let now = self.now();
                 let result = if self.clock.is_stale() {
                     PushResult { position: None, refused: 0, is_stale: true }
@@ -228,9 +229,9 @@ impl EngineTask {
                 let now = self.now();
                 let _gone = reply.send(self.expire_silence(now, id));
             }
-            Command::Owed { destination, works_since, has_restarted, limit, reply } => {
+            Command::Backlog { destination, works_since, has_restarted, limit, reply } => {
                 let now = self.now();
-                let _gone = reply.send(self.deps.engine.owed(
+                let _gone = reply.send(self.deps.engine.backlog(
                     now,
                     &destination,
                     works_since,
@@ -268,7 +269,7 @@ impl EngineTask {
 
     /// Call this before replying: the caller may read the changed state at once.
     fn publish_changes(&self) {
-        self.changes.store(self.deps.engine.changes(), Ordering::Release);
+        self.changes.store(self.deps.engine.revision(), Ordering::Release);
     }
 
     fn snapshot(&mut self) {

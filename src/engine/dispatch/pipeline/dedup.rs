@@ -30,7 +30,7 @@ pub(super) fn dedup(
             && let Some(counts) = context.counts.integrations.get_mut(&run.integration)
         {
             // The notification that failed is not retried, so no success would ever clear this.
-            counts.trouble = None;
+            counts.failure_streak = None;
         }
         return;
     }

@@ -7,7 +7,7 @@ use crate::engine::counts::PipelineCounts;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::marker::AlertState;
-use crate::engine::report::{Detail, MutedAlert, MutedBy, Report};
+use crate::engine::report::{MutedAlert, MutedBy, Report, ReportLevel};
 use crate::model::{Outcome, Suppression};
 
 /// Drops each remaining alert for which `muted_by` returns a cause, except for unmutable resolves.
@@ -58,7 +58,7 @@ pub(super) fn record_muted(batch: &mut FlushBatch, context: &mut FlushContext<'_
 /// Emits one report per reason.
 fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
     let detail = context.outbox.reports.detail;
-    if detail == Detail::Nothing {
+    if detail == ReportLevel::Nothing {
         return;
     }
     let mut muted: Vec<(Suppression, Vec<MutedAlert>)> = Vec::new();
@@ -72,7 +72,7 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
         let Some(member) = context.group.member_mut(alert.id) else { continue };
         let is_new = std::mem::replace(&mut member.muted_by, key) != key;
         let (Some(reason), Some(by)) = (alert.muted, by.cloned()) else { continue };
-        if !is_new && detail < Detail::Everything {
+        if !is_new && detail < ReportLevel::Everything {
             continue;
         }
         let dropped = MutedAlert { alert: Arc::clone(&alert.alert), by, is_new };

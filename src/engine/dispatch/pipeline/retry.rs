@@ -10,7 +10,7 @@ use super::set_notifies::set_notifies;
 use crate::engine::action::{Action, Notice};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, Phase, RunState, flush_timeout};
-use crate::engine::report::{NotifyAnswer, NotifyRequest, Report};
+use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
     Alert, DeliveryId, DeliveryOutcome, FailureReason, Notification, NotifiedBy, ReceiverData,
     Timestamp,
@@ -58,7 +58,7 @@ fn withhold(run: &mut IntegrationRun, batch: &mut FlushBatch, context: &mut Flus
         context.counts_of(&run.integration).withheld += 1;
         run.delivery = context.outbox.withhold();
         run.attempts = 1;
-        report(run, NotifyAnswer::Withheld, batch, context);
+        report(run, RequestStatus::Withheld, batch, context);
     }
     set_notifies(run, NotifiedBy::Nobody, None, batch, context);
 }
@@ -106,7 +106,7 @@ pub(super) fn attempt(
         fallback: is_fallback(batch, context),
     };
     context.outbox.send(notification, context.slot, index);
-    report(run, NotifyAnswer::Awaited, batch, context);
+    report(run, RequestStatus::InFlight, batch, context);
 }
 
 /// Finishes the run or schedules its next attempt.
@@ -135,7 +135,7 @@ pub(super) fn attempt_ended(
         && run.attempts >= MAX_UNCONFIRMED_RESOLVES
         && batch.firing(run.bit).next().is_none();
     let retry_after = retry_after.filter(|_| may_retry && !is_abandoned);
-    let status = NotifyAnswer::Failed {
+    let status = RequestStatus::Failed {
         error: error.clone(),
         is_retried: retry_after.is_some(),
         unconfirmed: run.unconfirmed,
@@ -159,7 +159,7 @@ fn succeed(
     batch: &mut FlushBatch,
     context: &mut FlushContext<'_>,
 ) {
-    report(run, NotifyAnswer::Accepted, batch, context);
+    report(run, RequestStatus::Accepted, batch, context);
     let receiver_data = receiver_data.or_else(|| run.receiver_data.clone());
     set_notifies(run, NotifiedBy::Us, receiver_data, batch, context);
     if run.attempts > 1 {
@@ -194,7 +194,7 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
             run.unconfirmed = true;
             let error = "no response in time".to_owned();
             context.counts_of(&run.integration).add_request(Some(&error), now);
-            let status = NotifyAnswer::Failed { error, is_retried: false, unconfirmed: true };
+            let status = RequestStatus::Failed { error, is_retried: false, unconfirmed: true };
             report(run, status, &flush.batch, context);
         }
         keep_queue_position(run, context);
@@ -280,7 +280,7 @@ fn mix(number: u64) -> u64 {
 
 fn report(
     run: &IntegrationRun,
-    answer: NotifyAnswer,
+    answer: RequestStatus,
     batch: &FlushBatch,
     context: &mut FlushContext<'_>,
 ) {

@@ -7,7 +7,7 @@ use super::Ledger;
 use super::state::{CHANGE_ACCEPTED, LOST_IN_RESTART, PENDING, STATE_UNSENT};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Accepted, AlertId, Change, Destination, Owed, Sequence, Timestamp};
+use crate::model::{Accepted, AlertId, Change, Destination, PendingAlerts, Sequence, Timestamp};
 
 /// How long rule engines keep resending a resolved alert.
 const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
@@ -130,8 +130,8 @@ impl Ledger {
         grace: RestartGrace,
         limit: usize,
         alerts: &Alerts,
-    ) -> Owed {
-        let Some(index) = self.index_of(to.destination) else { return Owed::default() };
+    ) -> PendingAlerts {
+        let Some(index) = self.index_of(to.destination) else { return PendingAlerts::default() };
         if has_restarted {
             self.refill(now, index, grace, alerts);
         }
@@ -149,7 +149,11 @@ impl Ledger {
             due.truncate(limit);
         }
         due.sort_unstable();
-        Owed { ids: due.into_iter().map(|(_, _, id)| id).collect(), more, ask_again }
+        PendingAlerts {
+            ids: due.into_iter().map(|(_, _, id)| id).collect(),
+            more,
+            retry_after: ask_again,
+        }
     }
 
     /// The latest states of those of `ids` that are still due, in the order received.

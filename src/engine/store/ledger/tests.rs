@@ -52,12 +52,12 @@ impl Fixture {
     }
 
     fn due(&mut self, now: i64, to: &Destination) -> Vec<Accepted> {
-        let backlog = self.0.owed(at(now), to, at(0), false, 100);
+        let backlog = self.0.backlog(at(now), to, at(0), false, 100);
         self.0.batch(at(now), to, &backlog.ids, at(0))
     }
 
     fn names(&mut self, now: i64, to: &Destination) -> Vec<String> {
-        let backlog = self.0.owed(at(now), to, at(0), false, 100);
+        let backlog = self.0.backlog(at(now), to, at(0), false, 100);
         let name = |id: &AlertId| {
             self.0.alerts().get_by_id(*id).expect("the alert is stored").alert.name().to_owned()
         };
@@ -79,7 +79,7 @@ impl Fixture {
                 notifies: true,
             },
         );
-        assert!(self.balance().holds());
+        assert!(self.balance().is_balanced());
     }
 
     fn is_accepted(&self, id: AlertId) -> bool {
@@ -179,7 +179,7 @@ fn firing_alerts_are_sent_first_and_timeouts_never() {
     }
     assert_eq!(fixture.names(10, &am), ["stays", "times out", "over"]);
     assert_eq!(fixture.names(31, &am), ["stays", "over"]);
-    let backlog = fixture.0.owed(at(31), &am, at(0), false, 1);
+    let backlog = fixture.0.backlog(at(31), &am, at(0), false, 1);
     assert_eq!((backlog.ids.len(), backlog.more), (1, true));
 }
 
@@ -192,15 +192,15 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     }
     let all = fixture.due(0, &am);
     fixture.report(0, &am, &all, Outcome::Delivered);
-    assert!(fixture.0.owed(at(5), &am, at(0), false, 10).ids.is_empty());
-    assert_eq!(fixture.0.owed(at(5), &am, at(0), true, 10).ids.len(), 2);
+    assert!(fixture.0.backlog(at(5), &am, at(0), false, 10).ids.is_empty());
+    assert_eq!(fixture.0.backlog(at(5), &am, at(0), true, 10).ids.len(), 2);
     fixture.report(5, &am, &all, Outcome::Delivered);
     // A resolve that the Alertmanager may not have notified is resent after the firing alerts.
     fixture.push(6, alert("a", 0, 6));
     let resolved = fixture.due(6, &am);
     fixture.report(6, &am, &resolved, Outcome::Delivered);
-    let first = fixture.0.owed(at(7), &am, at(0), true, 10);
-    assert_eq!((first.ids.len(), first.more, first.ask_again.is_some()), (1, false, true));
+    let first = fixture.0.backlog(at(7), &am, at(0), true, 10);
+    assert_eq!((first.ids.len(), first.more, first.retry_after.is_some()), (1, false, true));
     assert_eq!(fixture.names(7, &am), ["b"]);
     fixture.report(7, &am, &all[1..], Outcome::Delivered);
     assert!(fixture.names(7, &am).is_empty(), "resolves wait for GROUPING_DELAY");
@@ -209,7 +209,7 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     let cluster = Cluster::default();
     let stopped_at = at(60);
     fixture.0.handle(at(60), Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
-    assert!(fixture.0.owed(at(61), &am, at(0), true, 10).ids.is_empty());
+    assert!(fixture.0.backlog(at(61), &am, at(0), true, 10).ids.is_empty());
     fixture.push(62, alert("b", 0, 700));
     assert_eq!(fixture.names(63, &am), ["b"]);
 }
@@ -220,7 +220,7 @@ fn resends_of_alerts_that_a_restarted_alertmanager_has_accepted_do_not_hold_reso
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, alert("firing", 0, 600));
     fixture.push(0, alert("resolved", 0, 0));
-    fixture.0.owed(at(1), &am, at(0), true, 10);
+    fixture.0.backlog(at(1), &am, at(0), true, 10);
     let refill = fixture.due(1, &am);
     fixture.report(1, &am, &refill, Outcome::Delivered);
     fixture.push(2, alert("firing", 0, 700));
@@ -333,7 +333,7 @@ fn an_alertmanager_is_found_again_under_whatever_entry_it_is_discovered() {
         assert_eq!(fixture.names(22, &seconds), ["fires", "x"]);
         assert_eq!(fixture.names(22, &others), ["fires"]);
         assert_eq!(fixture.0.ledger().destinations().len(), 3);
-        assert!(fixture.balance().holds());
+        assert!(fixture.balance().is_balanced());
     }
 }
 
@@ -352,7 +352,7 @@ fn relabelling_that_drops_an_alert_is_an_outcome_of_both_changes() {
 #[test]
 fn a_full_store_evicts_resolved_alerts_even_if_pending() {
     let dead = to(1, "dead");
-    let limits = StoreLimits { alerts_max: 1000, ..StoreLimits::default() };
+    let limits = StoreLimits { max_alerts: 1000, ..StoreLimits::default() };
     let mut engine = Engine::new(limits.clone());
     let mut records = vec![engine.handle(at(0), Event::Destinations(vec![dead])).record];
     let snapshot = engine.snapshot().into_bytes();
@@ -360,11 +360,11 @@ fn a_full_store_evicts_resolved_alerts_even_if_pending() {
         for ends in [7000, number] {
             let alerts = vec![alert(&format!("alert{number}"), 0, ends)];
             let handled = engine.handle(at(number), Event::Alerts { alerts, path: None });
-            assert_eq!(handled.refused, 0, "{number}");
+            assert_eq!(handled.rejected, 0, "{number}");
             records.push(handled.record);
         }
     }
-    assert!(engine.ledger().balance().holds());
+    assert!(engine.ledger().balance().is_balanced());
     assert!(engine.ledger().balance().count(Outcome::Expired(Expiry::StoreFull)) >= 4000);
     assert!(engine.alerts().get(&alert("alert4999", 0, 0).labels).is_some());
     let mut recovered = Engine::restore(limits, &snapshot[..]).expect("the data is valid");
@@ -374,7 +374,10 @@ fn a_full_store_evicts_resolved_alerts_even_if_pending() {
     assert_eq!(recovered.snapshot().into_bytes(), engine.snapshot().into_bytes());
     // A firing alert is rejected only when every stored alert is firing.
     let firing = (0..2000).map(|number| alert(&format!("firing{number}"), 0, 9000)).collect();
-    assert_eq!(engine.handle(at(5001), Event::Alerts { alerts: firing, path: None }).refused, 1000);
+    assert_eq!(
+        engine.handle(at(5001), Event::Alerts { alerts: firing, path: None }).rejected,
+        1000
+    );
 }
 
 /// A step in a simulation of rule engines, tocsin and one Alertmanager.
@@ -433,7 +436,7 @@ impl Simulation {
     fn handle(&mut self, event: Event) {
         let handled = self.engine.handle(at(self.now), event);
         self.records.extend(handled.record);
-        assert!(self.engine.ledger().balance().holds());
+        assert!(self.engine.ledger().balance().is_balanced());
     }
 
     fn discover(&mut self) {
@@ -464,7 +467,7 @@ impl Simulation {
             return 0;
         }
         let backlog =
-            self.engine.owed(at(self.now), &self.destination, at(0), self.has_restarted, limit);
+            self.engine.backlog(at(self.now), &self.destination, at(0), self.has_restarted, limit);
         let states = self.engine.batch(at(self.now), &self.destination, &backlog.ids, at(0));
         assert_eq!(states.len(), backlog.ids.len());
         self.has_restarted &= !arrives;

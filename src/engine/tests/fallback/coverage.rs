@@ -1,7 +1,7 @@
 //! When Alertmanagers count as down and alerts as stranded.
 
 use super::*;
-use crate::engine::Notifying;
+use crate::engine::DeliveryRole;
 
 #[test]
 fn time_adds_up_across_restarts_and_does_not_count_between_them() {
@@ -66,9 +66,9 @@ fn an_entry_without_alertmanagers_is_down_after_the_same_time() {
     link.destination.url = "".into();
     let mut site = Site::new(fallback_plan("eu"), vec![link]);
     site.run(MINUTE);
-    assert_eq!(site.sim.engine.delivery().notifying(), Notifying::Nobody);
+    assert_eq!(site.sim.engine.delivery().role(), DeliveryRole::Inactive);
     site.run(2 * MINUTE);
-    assert_eq!(site.sim.engine.delivery().notifying(), Notifying::Fallback);
+    assert_eq!(site.sim.engine.delivery().role(), DeliveryRole::Fallback);
     site.fire("a");
     site.run(5 * MINUTE);
     assert_eq!(site.sent(), ["2:30 +a"]);

@@ -1,7 +1,7 @@
 //! What fallback notifications contain, and how their incidents end.
 
 use super::*;
-use crate::engine::Standing;
+use crate::engine::NotifyStatus;
 use crate::engine::tests::sim::{Answer, labels};
 
 /// tocsin has paged for `a` at 2:00, and it is 3:00.
@@ -68,7 +68,7 @@ fn retries_stop_when_an_alertmanager_accepts_the_alert() {
             .counts()
             .integrations
             .values()
-            .all(|counts| counts.trouble.is_none())
+            .all(|counts| counts.failure_streak.is_none())
     );
 }
 
@@ -176,11 +176,11 @@ fn the_live_view_tells_stranded_alerts_from_covered_ones() {
     site.run(3 * MINUTE);
     let live = site.sim.engine.live(site.sim.now);
     let group = &live.groups[0];
-    let standings = live.members(group).flat_map(|(alert, member)| group.standings(alert, member));
+    let standings = live.members(group).flat_map(|(alert, member)| group.statuses(alert, member));
     let reminder =
-        Standing::Notified { at: Some(START + secs(120)), next: Some(START + secs(720)) };
+        NotifyStatus::Notified { at: Some(START + secs(120)), next: Some(START + secs(720)) };
     assert_eq!(
         standings.map(|(_, standing)| standing).collect::<Vec<_>>(),
-        [reminder, Standing::Forwarded]
+        [reminder, NotifyStatus::Forwarded]
     );
 }

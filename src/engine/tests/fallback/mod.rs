@@ -107,7 +107,7 @@ impl Site {
         for link in self.links.iter().filter(|link| !link.destination.url.is_empty()) {
             let (destination, now) = (&link.destination, self.sim.now);
             let ids =
-                self.sim.engine.owed(now, destination, Timestamp::ZERO, false, usize::MAX).ids;
+                self.sim.engine.backlog(now, destination, Timestamp::ZERO, false, usize::MAX).ids;
             let mut outcomes = Vec::new();
             for state in self.sim.engine.batch(now, destination, &ids, Timestamp::ZERO) {
                 let name = state.alert.labels.get("name").unwrap();

@@ -16,7 +16,7 @@ use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{Event, probe_interval};
 use crate::forward::{BoxFuture, Manager, Metrics, Options, Post, Prepared, SetConfig, Store};
 use crate::model::{
-    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, Owed, Timestamp,
+    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, PendingAlerts, Timestamp,
 };
 
 /// The virtual time in which the forwarders run.
@@ -100,14 +100,14 @@ impl Store for Process {
         self.handle(Event::Destinations(active))
     }
 
-    fn owed(
+    fn backlog(
         &self,
         to: Destination,
         since: Timestamp,
         restarted: bool,
         limit: usize,
-    ) -> BoxFuture<Owed> {
-        self.call(move |sim| sim.engine.owed(sim.now, &to, since, restarted, limit))
+    ) -> BoxFuture<PendingAlerts> {
+        self.call(move |sim| sim.engine.backlog(sim.now, &to, since, restarted, limit))
     }
 
     fn batch(

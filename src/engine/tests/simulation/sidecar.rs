@@ -95,14 +95,14 @@ struct Client {
 }
 
 impl Post for Client {
-    fn post(&self, request: PostRequest) -> BoxFuture<Result<forward::Answer, PostError>> {
+    fn post(&self, request: PostRequest) -> BoxFuture<Result<forward::PostResponse, PostError>> {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
             let (status, is_there) = {
                 let mut behind = this.behind.lock().unwrap();
                 let is_there = behind.away.is_none_or(|(how, _)| how == Absence::Frozen);
-                if !request.opens && !behind.connected.contains(&this.number) {
+                if !request.may_connect && !behind.connected.contains(&this.number) {
                     return Err(PostError::NoConnection);
                 }
                 let now = this.process.now();
@@ -114,7 +114,7 @@ impl Post for Client {
                 (behind.push(now, alerts.collect()), is_there)
             };
             if let Some(status) = status {
-                return Ok(forward::Answer {
+                return Ok(forward::PostResponse {
                     status,
                     status_text: status.to_string(),
                     ..Default::default()

@@ -17,13 +17,13 @@ use serde_json::Value;
 use super::*;
 use crate::discovery::TargetGroup;
 use crate::engine::{Engine, Event, StoreLimits};
-use crate::forward::chain::Tocsin;
+use crate::forward::chain::PeerInfo;
 use crate::forward::config::SetConfig;
 use crate::forward::post::{BoxFuture, Post};
 use crate::forward::store::Clock;
 use crate::model::{
-    Alert, Destination, LabelSet, NameValidation, Owed, RelabelAction, RelabelConfig, RelabelRule,
-    Timestamp,
+    Alert, Destination, LabelSet, NameValidation, PendingAlerts, RelabelAction, RelabelConfig,
+    RelabelRule, Timestamp,
 };
 
 /// How a mock Alertmanager responds.
@@ -125,18 +125,18 @@ impl Network {
     }
 }
 
-fn status(code: u16) -> Answer {
-    Answer { status: code, status_text: code.to_string(), ..Answer::default() }
+fn status(code: u16) -> PostResponse {
+    PostResponse { status: code, status_text: code.to_string(), ..PostResponse::default() }
 }
 
 struct Client(Arc<Network>);
 
 impl Post for Client {
-    fn post(&self, request: PostRequest) -> BoxFuture<Result<Answer, PostError>> {
+    fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>> {
         let network = Arc::clone(&self.0);
         Box::pin(async move {
             let failed = |reason: &str| PostError::Failed(reason.to_owned());
-            if !request.opens
+            if !request.may_connect
                 && !network.open.lock().expect("lock is not poisoned").contains(&*request.url)
             {
                 return Err(PostError::NoConnection);
@@ -160,7 +160,7 @@ impl Post for Client {
                 }
                 Behavior::Status(code) => return Ok(status(code)),
                 Behavior::LoginPage => {
-                    return Ok(Answer {
+                    return Ok(PostResponse {
                         body: "\n<!DOCTYPE html><title>Sign in".to_owned(),
                         ..status(200)
                     });
@@ -181,18 +181,18 @@ impl Post for Client {
                     panic!("injected panic");
                 }
                 Behavior::Rejects(name) if has(name) => {
-                    return Ok(Answer { body: format!("\"bad {name}\"\n"), ..status(400) });
+                    return Ok(PostResponse { body: format!("\"bad {name}\"\n"), ..status(400) });
                 }
                 Behavior::FailsOn(name, 0) if has(name) => return Err(failed("connection lost")),
                 Behavior::FailsOn(name, code) if has(name) => return Ok(status(code)),
                 Behavior::Rejects(_) | Behavior::FailsOn(..) => {}
                 Behavior::RetryAfter(pause) => {
-                    return Ok(Answer { retry_after: Some(pause), ..status(429) });
+                    return Ok(PostResponse { retry_after: Some(pause), ..status(429) });
                 }
                 Behavior::Tocsin(id) => {
-                    response.tocsin = Some(Tocsin { id: Arc::from(id), path: Arc::from(id) });
+                    response.tocsin = Some(PeerInfo { id: Arc::from(id), path: Arc::from(id) });
                     if request.path.split(',').any(|through| through == id) {
-                        return Ok(Answer { tocsin: response.tocsin, ..status(508) });
+                        return Ok(PostResponse { tocsin: response.tocsin, ..status(508) });
                     }
                 }
             }
@@ -254,15 +254,15 @@ impl Store for EngineStore {
         self.handle(Event::Destinations(active))
     }
 
-    fn owed(
+    fn backlog(
         &self,
         to: Destination,
         healthy_since: Timestamp,
         has_restarted: bool,
         limit: usize,
-    ) -> BoxFuture<Owed> {
+    ) -> BoxFuture<PendingAlerts> {
         let mut engine = self.engine.lock().expect("lock is not poisoned");
-        Box::pin(std::future::ready(engine.owed(
+        Box::pin(std::future::ready(engine.backlog(
             (self.clock)(),
             &to,
             healthy_since,
@@ -437,7 +437,7 @@ impl Rig {
         self.manager.stop();
         self.task.await.expect("the manager stops cleanly");
         let balance = self.store.engine.lock().expect("lock is not poisoned").ledger().balance();
-        assert!(balance.holds());
+        assert!(balance.is_balanced());
         (self.network, balance)
     }
 }

@@ -12,7 +12,7 @@ use url::Url;
 async fn post(client: &HttpClient, url: &Url) -> Result<Response, SendError> {
     let mut request = Request::new(Method::POST, url.clone(), TIMEOUT);
     request.body = Bytes::from_static(b"[]");
-    request.opens = false;
+    request.may_connect = false;
     client.send(request).await
 }
 
@@ -20,7 +20,7 @@ async fn assert_reuses_connection(server: &Server, client: &HttpClient, url: &Ur
     for _ in 0..2 {
         assert!(matches!(post(client, url).await, Err(SendError::NoConnection)));
     }
-    assert!(server.seen().is_empty());
+    assert!(server.requests().is_empty());
     client
         .send(Request::new(Method::GET, url.clone(), TIMEOUT))
         .await
@@ -28,7 +28,7 @@ async fn assert_reuses_connection(server: &Server, client: &HttpClient, url: &Ur
     for _ in 0..50 {
         post(client, url).await.expect("the connection is open");
     }
-    assert_eq!(server.seen().len(), 51);
+    assert_eq!(server.requests().len(), 51);
 }
 
 #[tokio::test]
@@ -70,5 +70,5 @@ async fn fails_after_the_server_closes_the_connection() {
     let client = client(&HttpClientConfig::default());
     client.send(Request::new(Method::GET, server.url("/"), TIMEOUT)).await.unwrap();
     assert!(matches!(post(&client, &server.url("/")).await, Err(SendError::NoConnection)));
-    assert_eq!(server.seen().len(), 1);
+    assert_eq!(server.requests().len(), 1);
 }

@@ -11,7 +11,7 @@ use crate::config::{
     Source,
 };
 use crate::model::Timestamp;
-use crate::net::testing::{Nobody, Server, ok};
+use crate::net::testing::{ClosedPort, Server, ok};
 
 mod connect_guard;
 mod oauth2;
@@ -56,7 +56,7 @@ async fn post_headers_match_prometheus() {
     assert_eq!(response.status_text(), "503 Service Unavailable");
     assert_eq!((&response.body[..], response.truncated), (&b"busy"[..], false));
     assert_eq!(response.retry_after(Timestamp::UNIX_EPOCH), Some(Duration::from_secs(7)));
-    let seen = &server.seen()[0];
+    let seen = &server.requests()[0];
     assert_eq!(
         (&seen.method, seen.uri.path(), &seen.body[..]),
         (&Method::POST, "/api/v2/alerts", &b"[]"[..])
@@ -100,8 +100,11 @@ async fn passwords_are_read_for_each_request() {
         std::fs::write(&path, password).unwrap();
         post(&client, &server.url("/")).await.unwrap();
     }
-    let sent: Vec<_> =
-        server.seen().iter().map(|seen| seen.header("authorization").unwrap().to_owned()).collect();
+    let sent: Vec<_> = server
+        .requests()
+        .iter()
+        .map(|seen| seen.header("authorization").unwrap().to_owned())
+        .collect();
     assert_eq!(sent, ["Basic bWU6b25l", "Basic bWU6dHdv"]);
 }
 
@@ -129,7 +132,7 @@ async fn authorization_and_headers() {
     };
     let server = Server::start(|_| ok("")).await;
     post(&client(&config), &server.url("/")).await.unwrap();
-    let seen = &server.seen()[0];
+    let seen = &server.requests()[0];
     assert_eq!(seen.header("authorization"), Some("Bearer t0ken"));
     let values: Vec<_> = seen.headers.get_all("x-scope-orgid").iter().collect();
     assert_eq!(values, ["plain", "secret", "from file"]);
@@ -152,7 +155,7 @@ async fn a_redirected_post_never_becomes_a_get() {
     for status in ["307", "308"] {
         let response = post(&client, &server.url(&format!("/{status}"))).await.unwrap();
         assert_eq!(response.body, "landed");
-        let last = server.seen().pop().unwrap();
+        let last = server.requests().pop().unwrap();
         assert_eq!((last.method, &last.body[..]), (Method::POST, &b"[]"[..]));
     }
     let config = HttpClientConfig { follow_redirects: false, ..HttpClientConfig::default() };
@@ -167,7 +170,7 @@ async fn redirect_loops_and_non_http_targets_fail() {
         Server::start(|_| (307, vec![("location", "/again".to_owned())], String::new())).await;
     let error = post(&client(&HttpClientConfig::default()), &server.url("/")).await.unwrap_err();
     assert!(matches!(error, SendError::TooManyRedirects), "{error}");
-    assert_eq!(server.seen().len(), 10);
+    assert_eq!(server.requests().len(), 10);
     let server =
         Server::start(|_| (307, vec![("location", "file:///etc".to_owned())], String::new())).await;
     let error = post(&client(&HttpClientConfig::default()), &server.url("/")).await.unwrap_err();
@@ -193,9 +196,9 @@ async fn credentials_are_dropped_after_a_cross_host_redirect() {
         HttpHeader { name: "X-Key".to_owned(), values: key },
     ];
     assert_eq!(post(&client(&config), &first.url("/")).await.unwrap().body, "home");
-    assert!(first.seen()[0].header("authorization").is_some());
-    assert_eq!(first.seen()[0].header("x-key"), Some("key"));
-    for seen in [&elsewhere.seen()[0], &home.seen()[0]] {
+    assert!(first.requests()[0].header("authorization").is_some());
+    assert_eq!(first.requests()[0].header("x-key"), Some("key"));
+    for seen in [&elsewhere.requests()[0], &home.requests()[0]] {
         assert_eq!(["authorization", "cookie", "x-key"].map(|name| seen.header(name)), [None; 3]);
         assert_eq!(seen.header("x-other"), Some("stays"));
     }
@@ -204,7 +207,7 @@ async fn credentials_are_dropped_after_a_cross_host_redirect() {
     let first =
         Server::start(move |_| (308, vec![("location", port.clone())], String::new())).await;
     post(&client(&config), &first.url("/")).await.unwrap();
-    assert!(home.seen().pop().unwrap().header("authorization").is_some());
+    assert!(home.requests().pop().unwrap().header("authorization").is_some());
 }
 
 #[tokio::test]
@@ -212,7 +215,7 @@ async fn long_responses_are_truncated() {
     let server = Server::start(|_| ok(&"x".repeat(100_000))).await;
     let client = client(&HttpClientConfig::default());
     let mut request = Request::new(Method::GET, server.url("/"), TIMEOUT);
-    request.max_answer = 10;
+    request.max_response_bytes = 10;
     let response = client.send(request).await.unwrap();
     assert_eq!((&response.body[..], response.truncated), (&b"xxxxxxxxxx"[..], true));
 }
@@ -225,7 +228,7 @@ async fn send_errors_are_classified() {
     let request = Request::new(Method::GET, url, Duration::from_millis(100));
     let error = client.send(request).await.unwrap_err();
     assert_eq!(error.to_string(), "no response within 100ms");
-    let closed_port = Nobody::new();
+    let closed_port = ClosedPort::new();
     let error = get(&client, &Url::parse(&closed_port.url()).unwrap()).await.unwrap_err();
     assert!(matches!(error, SendError::Refused), "{error:?}");
     assert!(error.to_string().starts_with("connection refused"), "{error}");
@@ -255,6 +258,6 @@ async fn sends_over_a_unix_socket() {
     let response =
         post(&client, &Url::parse("http://localhost/api/v2/alerts").unwrap()).await.unwrap();
     assert_eq!(response.body, "over the socket");
-    assert_eq!(server.seen()[0].uri.path(), "/api/v2/alerts");
+    assert_eq!(server.requests()[0].uri.path(), "/api/v2/alerts");
     drop(server);
 }

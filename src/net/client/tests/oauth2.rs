@@ -14,7 +14,7 @@ use crate::config::{
     SignatureAlgorithm, Source, TlsConfig, Url,
 };
 use crate::net::SendError;
-use crate::net::testing::{Answer, Seen, Server, ok};
+use crate::net::testing::{MockResponse, RecordedRequest, Server, ok};
 
 fn config(tokens: &Server, grant: Grant) -> HttpClientConfig {
     let oauth2 = OAuth2 {
@@ -41,18 +41,18 @@ fn inline() -> Grant {
     Grant::ClientCredentials { client_secret: Source::Inline(Secret::new("s+t")) }
 }
 
-fn json(text: &str) -> Answer {
+fn json(text: &str) -> MockResponse {
     (200, vec![("content-type", "application/json".to_owned())], text.to_owned())
 }
 
-fn form(seen: &Seen) -> String {
+fn form(seen: &RecordedRequest) -> String {
     String::from_utf8(seen.body.to_vec()).unwrap()
 }
 
 /// A token server that issues `token-0`, `token-1`, … unless `reject` returns true.
 async fn token_server(
     lifetime: u64,
-    reject: impl Fn(&Seen) -> bool + Send + Sync + 'static,
+    reject: impl Fn(&RecordedRequest) -> bool + Send + Sync + 'static,
 ) -> Server {
     let count = AtomicUsize::new(0);
     Server::start(move |seen| {
@@ -75,20 +75,20 @@ async fn a_token_is_fetched_once_and_again_for_a_new_secret() {
     let tokens = token_server(3600, |_| false).await;
     let server = Server::start(|_| ok("")).await;
     let client = client(&config(&tokens, secret(&path)));
-    assert!(tokens.seen().is_empty(), "fetched before it is needed");
+    assert!(tokens.requests().is_empty(), "fetched before it is needed");
     let one = server.url("/");
     let two = server.url("/");
     let (one, two) = tokio::join!(post(&client, &one), post(&client, &two));
     one.and(two).unwrap();
-    assert_eq!(tokens.seen().len(), 1, "two requests at once fetch one token");
-    let request = &tokens.seen()[0];
+    assert_eq!(tokens.requests().len(), 1, "two requests at once fetch one token");
+    let request = &tokens.requests()[0];
     // Both parts are escaped before they are joined (RFC 6749 2.3.1).
     assert_eq!(request.header("authorization"), Some("Basic aWQlMkYxOnMlMkJ0"));
     assert_eq!(form(request), "grant_type=client_credentials&resource=alerts&scope=a+b");
-    assert_eq!(server.seen()[0].header("authorization"), Some("Bearer token-0"));
+    assert_eq!(server.requests()[0].header("authorization"), Some("Bearer token-0"));
     std::fs::write(&path, "changed").unwrap();
     post(&client, &server.url("/")).await.unwrap();
-    assert_eq!(server.seen().pop().unwrap().header("authorization"), Some("Bearer token-1"));
+    assert_eq!(server.requests().pop().unwrap().header("authorization"), Some("Bearer token-1"));
 }
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn tokens_expire_early() {
         post(&client, &server.url("/")).await.unwrap();
     }
     // A 10s lifetime is within the expiry margin, so each token is used once.
-    assert_eq!(tokens.seen().len(), 2);
+    assert_eq!(tokens.requests().len(), 2);
 }
 
 #[tokio::test]
@@ -126,9 +126,9 @@ async fn falls_back_to_credentials_in_the_form() {
     let config = config(&tokens, inline());
     let client = client(&config);
     post(&client, &server.url("/")).await.unwrap();
-    assert_eq!(tokens.seen().len(), 2);
+    assert_eq!(tokens.requests().len(), 2);
     assert_eq!(
-        form(&tokens.seen()[1]),
+        form(&tokens.requests()[1]),
         "client_id=id%2F1&client_secret=s%2Bt&grant_type=client_credentials&resource=alerts&scope=a+b"
     );
 }
@@ -140,7 +140,7 @@ async fn token_errors_include_the_response() {
     let error = post(&client(&config(&tokens, inline())), &server.url("/")).await.unwrap_err();
     let text = "oauth2: cannot fetch token: 401 Unauthorized: {\"error\":\"invalid_client\"}";
     assert_eq!(error.to_string(), text);
-    assert!(server.seen().is_empty());
+    assert!(server.requests().is_empty());
     let tokens = Server::start(|_| json("{}")).await;
     let error = post(&client(&config(&tokens, inline())), &server.url("/")).await.unwrap_err();
     assert_eq!(
@@ -179,9 +179,9 @@ async fn jwt_bearer_grant_sends_a_signed_assertion() {
     let tokens = token_server(3600, |_| false).await;
     let server = Server::start(|_| ok("")).await;
     post(&client(&config(&tokens, grant)), &server.url("/")).await.unwrap();
-    assert_eq!(server.seen()[0].header("authorization"), Some("Bearer token-0"));
+    assert_eq!(server.requests()[0].header("authorization"), Some("Bearer token-0"));
     let fields: BTreeMap<String, String> =
-        url::form_urlencoded::parse(&tokens.seen()[0].body).into_owned().collect();
+        url::form_urlencoded::parse(&tokens.requests()[0].body).into_owned().collect();
     assert_eq!(fields["grant_type"], "urn:ietf:params:oauth:grant-type:jwt-bearer");
     assert_eq!(fields["scope"], "a b");
     let (signed, signature) = fields["assertion"].rsplit_once('.').unwrap();

@@ -27,7 +27,7 @@ async fn http_requests_use_the_absolute_form() {
     let config = through(&format!("http://me:pass@{}", proxy.address), "");
     let url = url::Url::parse("http://am.invalid:9093/api/v2/alerts").unwrap();
     assert_eq!(post(&client(&config), &url).await.unwrap().body, "from the proxy");
-    let seen = &proxy.seen()[0];
+    let seen = &proxy.requests()[0];
     assert_eq!(seen.uri.to_string(), "http://am.invalid:9093/api/v2/alerts");
     assert_eq!(seen.header("proxy-authorization"), Some("Basic bWU6cGFzcw=="));
     assert_eq!(seen.header("x-tunnel"), None, "sent only with CONNECT");
@@ -83,7 +83,7 @@ async fn tls_goes_through_a_tunnel() {
             && head.contains("x-tunnel: yes\r\n"),
         "{head}"
     );
-    assert_eq!(server.seen()[0].header("proxy-authorization"), None);
+    assert_eq!(server.requests()[0].header("proxy-authorization"), None);
     // The tunnel also works when `server_name` differs from the URL's host.
     let mut renamed = config.clone();
     renamed.tls_config.server_name = Some("am.invalid".to_owned());

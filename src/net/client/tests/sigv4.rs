@@ -4,7 +4,7 @@ use super::{TIMEOUT, post};
 use crate::config::{AwsKeys, HttpClientConfig, Position, Secret, SigV4Config};
 use crate::model::Timestamp;
 use crate::net::sigv4::testing::{Credentials, authorization};
-use crate::net::testing::{Seen, Server};
+use crate::net::testing::{RecordedRequest, Server};
 use crate::net::{ClientOptions, HttpClient, NetError};
 
 fn config(keys: Option<AwsKeys>) -> SigV4Config {
@@ -21,7 +21,7 @@ fn config(keys: Option<AwsKeys>) -> SigV4Config {
 }
 
 /// Returns true if the signature matches the received request.
-fn verifies(seen: &Seen) -> bool {
+fn verifies(seen: &RecordedRequest) -> bool {
     let given = seen.header("authorization").unwrap().to_owned();
     let names = given.split("SignedHeaders=").nth(1).unwrap().split(',').next().unwrap();
     let signed: HeaderMap = names
@@ -61,7 +61,7 @@ async fn the_signature_matches_the_received_request() {
         let response = post(&client, &server.url(path)).await.unwrap();
         assert_eq!(response.status.as_u16(), 200, "{path} within {TIMEOUT:?}");
     }
-    assert_eq!(server.seen()[1].uri.path(), "/a/b", "the path is cleaned");
+    assert_eq!(server.requests()[1].uri.path(), "/a/b", "the path is cleaned");
 }
 
 #[test]

@@ -4,11 +4,11 @@ use super::{TIMEOUT, client, get, post};
 use crate::config::{
     ClientAuth, ClientCertificate, HttpClientConfig, Secret, Source, TlsConfig, TlsVersion,
 };
-use crate::net::testing::{Authority, Pair, Server, ok, self_signed, server_tls};
+use crate::net::testing::{Authority, CertifiedKey, Server, ok, self_signed, server_tls};
 use crate::net::web::TlsServer;
 use crate::net::{ClientOptions, HttpClient, NetError, SendError};
 
-async fn server(pair: &Pair) -> Server {
+async fn server(pair: &CertifiedKey) -> Server {
     Server::start_tls(TlsServer::new(&server_tls(pair), true).unwrap(), |_| ok("secure")).await
 }
 
@@ -21,7 +21,7 @@ fn url(server: &Server, host: &str) -> url::Url {
     url::Url::parse(&format!("https://{host}:{}/", server.address.port())).unwrap()
 }
 
-fn write(path: &Path, pair: &Pair) {
+fn write(path: &Path, pair: &CertifiedKey) {
     std::fs::write(path.with_extension("crt"), &pair.cert).unwrap();
     std::fs::write(path.with_extension("key"), &pair.key).unwrap();
 }
@@ -33,7 +33,7 @@ async fn only_the_configured_ca_is_trusted() {
     let ours = client(&trusting(&ca));
     assert_eq!(post(&ours, &url(&server, "localhost")).await.unwrap().body, "secure");
     assert_eq!(post(&ours, &url(&server, "127.0.0.1")).await.unwrap().body, "secure");
-    assert_eq!(server.seen()[0].version, ::http::Version::HTTP_2);
+    assert_eq!(server.requests()[0].version, ::http::Version::HTTP_2);
     let error = post(&client(&trusting(&Authority::new("theirs"))), &url(&server, "localhost"))
         .await
         .unwrap_err();
@@ -54,7 +54,7 @@ async fn a_configured_self_signed_certificate_is_trusted() {
     {
         let pair = self_signed(names, is_expired);
         let server = server(&pair).await;
-        let trusting = |pair: &Pair| {
+        let trusting = |pair: &CertifiedKey| {
             let tls_config =
                 TlsConfig { ca: Some(Source::Inline(pair.cert.clone())), ..TlsConfig::default() };
             client(&HttpClientConfig { tls_config, ..HttpClientConfig::default() })
@@ -73,7 +73,7 @@ async fn http2_can_be_turned_off() {
     let server = server(&ca.issue(&["localhost"])).await;
     let config = HttpClientConfig { enable_http2: false, ..trusting(&ca) };
     post(&client(&config), &url(&server, "localhost")).await.unwrap();
-    assert_eq!(server.seen()[0].version, ::http::Version::HTTP_11);
+    assert_eq!(server.requests()[0].version, ::http::Version::HTTP_11);
 }
 
 #[tokio::test]
@@ -89,7 +89,7 @@ async fn server_name_is_verified_and_sent() {
         for host in ["localhost", "127.0.0.1"] {
             let url = url(&server, host);
             assert_eq!(get(&client, &url).await.unwrap().body, "secure");
-            let seen = server.seen().pop().unwrap();
+            let seen = server.requests().pop().unwrap();
             assert_eq!(
                 seen.header("host"),
                 Some(format!("{host}:{}", server.address.port()).as_str())

@@ -33,8 +33,8 @@ threading: {enabled: true, thread_by_date: daily}
 async fn full_email_matches_alertmanager() {
     let mail = MailServer::start(Behaviour::default()).await;
     let delivered = attempt(&integration(&yaml(mail.address, EVERYTHING)), firing()).await.unwrap();
-    assert_eq!(delivered.answer(), "250 taken");
-    let heard = mail.heard();
+    assert_eq!(delivered.response_text(), "250 taken");
+    let heard = mail.received_lines();
     assert_eq!(
         &heard[..5],
         [
@@ -136,8 +136,12 @@ async fn smtp_rejections_are_retried() {
                 answers.insert("HELO", response);
             }
             let extensions = vec!["AUTH PLAIN", "STARTTLS"];
-            let mail =
-                MailServer::start(Behaviour { extensions, answers, ..Behaviour::default() }).await;
+            let mail = MailServer::start(Behaviour {
+                extensions,
+                replies: answers,
+                ..Behaviour::default()
+            })
+            .await;
             let config = yaml(mail.address, login);
             let config = match step {
                 "STARTTLS" => config.replace("require_tls: false", "require_tls: true"),
@@ -145,13 +149,13 @@ async fn smtp_rejections_are_retried() {
             };
             let attempted = attempt(&integration(&config), firing()).await;
             if step == "QUIT" {
-                assert_eq!(attempted.unwrap().answer(), "250 taken");
+                assert_eq!(attempted.unwrap().response_text(), "250 taken");
                 continue;
             }
             let failure = attempted.unwrap_err();
             assert_eq!((failure.retry, failure.reason), (true, FailureReason::Other), "{step}");
             assert!(failure.error.ends_with(response), "{step}: {failure:?}");
-            assert_eq!(mail.heard().iter().any(|line| line == "."), step == ".", "{step}");
+            assert_eq!(mail.received_lines().iter().any(|line| line == "."), step == ".", "{step}");
         }
     }
     let failure = attempt(&integration(&yaml("127.0.0.1:1", "to: a@example.org")), firing())
@@ -197,7 +201,7 @@ async fn echoed_secrets_are_redacted() {
         let answers = BTreeMap::from([("AUTH", reply)]);
         let mail = MailServer::start(Behaviour {
             extensions: vec![mechanism],
-            answers,
+            replies: answers,
             ..Behaviour::default()
         })
         .await;

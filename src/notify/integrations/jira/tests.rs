@@ -1,7 +1,7 @@
 //! The requests for each stage of an issue's life cycle.
 
 use crate::model::{FailureReason, Notification};
-use crate::net::testing::{Answer, Seen, ok};
+use crate::net::testing::{MockResponse, RecordedRequest, ok};
 use crate::notify::testing::{self, Sent, firing, resolved, with_long_text};
 
 const MINIMAL_CONFIG: &str = "jira_configs: [{api_url: '$URL/rest/api/2', project: OPS, issue_type: Bug, description: 'on fire'}]";
@@ -9,7 +9,7 @@ const MINIMAL_CONFIG: &str = "jira_configs: [{api_url: '$URL/rest/api/2', projec
 const HASH: &str = "HASH";
 
 /// A mock Jira with one issue in this status category, or with no issue.
-fn jira(category: Option<&'static str>) -> impl Fn(&Seen) -> Answer + Send + Sync {
+fn jira(category: Option<&'static str>) -> impl Fn(&RecordedRequest) -> MockResponse + Send + Sync {
     move |seen| match (seen.method.as_str(), seen.uri.path().rsplit('/').next()) {
         ("POST", Some("search" | "jql")) => {
             let issue = category.map(|category| {
@@ -34,7 +34,7 @@ async fn sent(yaml: &str, notification: Notification, category: Option<&'static 
 /// The requests, one line each: method, path and body.
 fn lines(sent: &Sent) -> Vec<String> {
     let hash = hash_of_the_group();
-    let line = |seen: &Seen| {
+    let line = |seen: &RecordedRequest| {
         assert_eq!(seen.header("content-type"), Some("application/json"));
         assert_eq!(seen.header("accept-language"), Some("en"));
         let body = String::from_utf8(seen.body.to_vec()).unwrap();
@@ -62,7 +62,7 @@ async fn a_firing_group_creates_an_issue() {
         r#"POST /rest/api/2/issue {{"fields":{{"description":"on fire","issuetype":{{"name":"Bug"}},"labels":["ALERT{{{HASH}}}"],"priority":{{"name":"High"}},"project":{{"key":"OPS"}},"summary":"[FIRING:1] HighCPU (\u003ceu\u003e critical)"}}}}"#
     );
     assert_eq!(lines(&sent), [search(OPEN), issue]);
-    assert_eq!(sent.result.unwrap().answer(), r#"created: {"key":"OPS-7"}"#);
+    assert_eq!(sent.result.unwrap().response_text(), r#"created: {"key":"OPS-7"}"#);
 }
 
 #[tokio::test]
@@ -228,7 +228,7 @@ async fn classifies_statuses_and_redacts_secrets() {
     );
     testing::assert_redacts(&yaml, &["hunter2", "dTpodW50ZXIy"]).await;
     // The search succeeds and the next request fails.
-    let response = |seen: &Seen| match seen.uri.path() {
+    let response = |seen: &RecordedRequest| match seen.uri.path() {
         "/rest/api/2/search" => ok(r#"{"issues":[]}"#),
         _ => (429, Vec::new(), "slow down".to_owned()),
     };

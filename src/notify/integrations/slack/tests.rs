@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::*;
 use crate::config::alertmanager::Integration as Settings;
 use crate::model::Notification;
-use crate::net::testing::Answer;
+use crate::net::testing::MockResponse;
 use crate::notify::Integration;
 use crate::notify::testing::{
     self, MockService, firing, resolved, send, send_with_handler, with_long_text,
@@ -88,13 +88,13 @@ async fn a_template_that_fails_still_notifies() {
     assert!(text.contains("The template of color failed"), "{text}");
 }
 
-fn json(body: &str) -> Answer {
+fn json(body: &str) -> MockResponse {
     (200, vec![("content-type", "application/json; charset=utf-8".to_owned())], body.to_owned())
 }
 
 #[tokio::test]
 async fn replies_are_classified() {
-    let failure = async |response: Answer| {
+    let failure = async |response: MockResponse| {
         let sent = send_with_handler(MINIMAL_CONFIG, firing(), move |_| response.clone()).await;
         sent.result.map_err(|failure| (failure.retry, failure.reason, failure.error))
     };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::model::FailureReason;
-use crate::net::testing::Seen;
+use crate::net::testing::RecordedRequest;
 use crate::notify::testing::{self, MockService, alert, firing, mixed, notification};
 
 const MINIMAL_CONFIG: &str = "webhook_configs: [{url: '$URL/hook'}]";
@@ -25,7 +25,7 @@ async fn posts_alertmanagers_json() {
                 + r#""externalURL":"http://am.example","version":"4","groupKey":"{}:{alertname=\"HighCPU\"}","#
                 + "\"truncatedAlerts\":0}\n"
         );
-    assert_eq!(sent.result.unwrap().answer(), "200 OK: ok");
+    assert_eq!(sent.result.unwrap().response_text(), "200 OK: ok");
 }
 
 #[tokio::test]
@@ -163,8 +163,9 @@ async fn http_config_secrets_are_redacted() {
 #[tokio::test]
 async fn truncation_leaves_no_partial_secret() {
     for before in 970..1000 {
-        let response =
-            move |_: &Seen| (400, Vec::new(), format!("{}hunter2-of-three", "x".repeat(before)));
+        let response = move |_: &RecordedRequest| {
+            (400, Vec::new(), format!("{}hunter2-of-three", "x".repeat(before)))
+        };
         let service = MockService::with_handler(response).await;
         let yaml = "http_headers: {X-A: {secrets: [hunter2]}, X-B: {secrets: [hunter2-of-three]}}";
         let yaml =
@@ -211,7 +212,7 @@ async fn only_the_body_of_a_response_is_redacted() {
     ] {
         let service =
             MockService::with_handler(move |_| (status, Vec::new(), body.to_owned())).await;
-        assert_eq!(service.send(yaml, firing()).await.unwrap().answer(), shown);
+        assert_eq!(service.send(yaml, firing()).await.unwrap().response_text(), shown);
     }
 }
 

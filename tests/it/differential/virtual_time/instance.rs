@@ -11,10 +11,10 @@ use tocsin::api::http::route::{Route, route};
 use tocsin::api::v1::operations;
 use tocsin::api::v2::{alerts, groups, intake, receivers, silences};
 use tocsin::config::AlertmanagerFile;
-use tocsin::daemon::{Options, Pushed, load_templates};
+use tocsin::daemon::{Options, PushOutcome, load_templates};
 use tocsin::engine::{Cluster, DeliveryEvent, Engine, Event, Plan, PlanDefinition};
 use tocsin::model::{Timestamp, decode_alerts, decode_silence};
-use tocsin::notify::{Context, Metrics, Runner, build_receiver_integrations};
+use tocsin::notify::{Metrics, NotifyContext, Runner, build_receiver_integrations};
 use tocsin::template::Zone;
 
 use super::START;
@@ -90,13 +90,13 @@ impl Instance {
             self.engine.handle(now, Event::PlanApplied(plan));
         }
         self.engine.handle(now, Event::Delivery(DeliveryEvent::ReceiversReloaded));
-        let context = Arc::new(Context {
+        let context = Arc::new(NotifyContext {
             templates: load_templates(&self.file.templates).expect("the templates"),
             external_url: EXTERNAL_URL.into(),
             zone: Zone::Utc,
             // An attempt gets too much time from this clock. The engine cancels it at its deadline.
             clock: || START,
-            may_execute: false,
+            allow_exec: false,
         });
         let built = self
             .file
@@ -168,9 +168,9 @@ impl Instance {
                 Err(error) => invalid.push(error.to_string()),
             }
         }
-        let refused = self.engine.handle(now, Event::Alerts { alerts, path: None }).refused;
-        intake::answer_push(
-            if refused > 0 { Pushed::Full(refused) } else { Pushed::Accepted },
+        let refused = self.engine.handle(now, Event::Alerts { alerts, path: None }).rejected;
+        intake::push_response(
+            if refused > 0 { PushOutcome::Full(refused) } else { PushOutcome::Accepted },
             &invalid,
         )
     }
@@ -187,6 +187,6 @@ impl Instance {
             .handle(now, Event::SilenceSet { silence, new_id })
             .silence
             .expect("a result");
-        silences::answer_set(result.map(|change| change.id).map_err(Into::into))
+        silences::set_response(result.map(|change| change.id).map_err(Into::into))
     }
 }

@@ -11,7 +11,7 @@ use super::super::notifier::{Absence, Notifier};
 use super::super::process::Process;
 use super::{ALERTS, Fact, Push};
 use crate::engine::tests::sim::{START, secs};
-use crate::forward::{Answer, BoxFuture, Post, PostError, PostRequest};
+use crate::forward::{BoxFuture, Post, PostError, PostRequest, PostResponse};
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, decode_alerts};
 
 /// What is wrong with a link.
@@ -122,7 +122,7 @@ impl Client {
         let (index, now) = (index_of(&request.url), self.process.now());
         let (condition, started_at) = self.look_up(index);
         let connection = self.connections.lock().unwrap()[index].take();
-        if !request.opens && (connection.is_none() || connection != started_at) {
+        if !request.may_connect && (connection.is_none() || connection != started_at) {
             return Err(PostError::NoConnection);
         }
         let alerts = decode_alerts(&request.body).unwrap().into_iter();
@@ -153,9 +153,11 @@ impl Client {
 }
 
 impl Post for Client {
-    fn post(&self, request: PostRequest) -> BoxFuture<Result<Answer, PostError>> {
+    fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>> {
         let status = self.clone().send(request);
-        Box::pin(async move { status.await.map(|status| Answer { status, ..Answer::default() }) })
+        Box::pin(async move {
+            status.await.map(|status| PostResponse { status, ..PostResponse::default() })
+        })
     }
 
     fn started_at(

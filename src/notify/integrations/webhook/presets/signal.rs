@@ -48,7 +48,10 @@ mod tests {
         let receiver = testing::receiver(yaml);
         let built =
             Integration::new("team", &receiver.integrations[0], &testing::context()).unwrap();
-        assert_eq!(built.broken(), Some("the preset requires number and recipients in payload"));
+        assert_eq!(
+            built.broken_reason(),
+            Some("the preset requires number and recipients in payload")
+        );
     }
 
     #[tokio::test]

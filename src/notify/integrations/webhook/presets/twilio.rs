@@ -83,7 +83,7 @@ mod tests {
         );
         let built =
             Integration::new("team", &receiver.integrations[0], &testing::context()).unwrap();
-        assert_eq!(built.broken(), Some("the preset requires To in form"));
+        assert_eq!(built.broken_reason(), Some("the preset requires To in form"));
     }
 
     #[tokio::test]

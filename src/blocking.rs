@@ -7,10 +7,10 @@ use std::pin::pin;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// The input size from which work counts as CPU-heavy.
-pub const LARGE: usize = 256 << 10;
+pub const BLOCKING_THRESHOLD_BYTES: usize = 256 << 10;
 
 /// Runs `compute` with `block_in_place`, or directly on a current-thread runtime.
-pub fn in_place<T>(compute: impl FnOnce() -> T) -> T {
+pub fn run_blocking<T>(compute: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::MultiThread => tokio::task::block_in_place(compute),
         _ => compute(),
@@ -18,10 +18,10 @@ pub fn in_place<T>(compute: impl FnOnce() -> T) -> T {
 }
 
 /// Polls `future` with `block_in_place` if its input of `bytes` is large.
-pub async fn in_place_if_large<F: Future>(bytes: usize, future: F) -> F::Output {
-    if bytes < LARGE {
+pub async fn run_blocking_if_large<F: Future>(bytes: usize, future: F) -> F::Output {
+    if bytes < BLOCKING_THRESHOLD_BYTES {
         return future.await;
     }
     let mut future = pin!(future);
-    poll_fn(|context| in_place(|| future.as_mut().poll(context))).await
+    poll_fn(|context| run_blocking(|| future.as_mut().poll(context))).await
 }
