@@ -35,7 +35,7 @@ use super::v2::intake::Intake;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
 use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
-use crate::net::{Activity, Connection, Listener};
+use crate::net::{Activity, Connection, Listener, UserSource};
 
 /// How long a client may take to send the headers of its first request. Also the HTTP/2 ping
 /// interval.
@@ -55,6 +55,8 @@ pub struct ApiConfig {
     pub origins: Origins,
     /// The web UI's static files.
     pub page: UiFiles,
+    /// `--web.user-from`
+    pub user_source: Option<UserSource>,
     pub get_limit: GetLimit,
     /// `--web.timeout`; zero means no timeout.
     pub timeout: Duration,
@@ -172,6 +174,28 @@ impl Api {
         }
     }
 
+    /// The user that `--web.user-from` identifies.
+    fn user(&self, headers: &HeaderMap) -> Option<String> {
+        self.config.user_source.as_ref()?.user(headers)
+    }
+
+    /// The words that `settings.js` reads. URL encoding makes the user's name safe in HTML.
+    fn ui_settings(&self, headers: &HeaderMap) -> String {
+        let daemon = &self.config.daemon;
+        let user = self.user(headers).map(|user| {
+            format!(
+                "user={}",
+                url::form_urlencoded::byte_serialize(user.as_bytes()).collect::<String>()
+            )
+        });
+        let words = [
+            daemon.alertmanager_config().is_none().then_some("forwards-only"),
+            daemon.history().is_some().then_some("history"),
+            user.as_deref(),
+        ];
+        words.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    }
+
     async fn dispatch<B>(&self, route: Route, request: Request<B>) -> Response
     where
         B: Body<Data = Bytes> + Unpin + Send,
@@ -194,16 +218,8 @@ impl Api {
         let mode = self.config.intake.mode();
         match route {
             Route::Root if accepts_html(request.headers()) => {
-                let has = [
-                    (daemon.alertmanager_config().is_none(), "forwards-only"),
-                    (daemon.history().is_some(), "history"),
-                ];
-                let settings: Vec<&str> =
-                    has.into_iter().filter(|(enabled, _)| *enabled).map(|(_, word)| word).collect();
-                self.config
-                    .page
-                    .page(request.uri().path(), request.headers(), &settings.join(" "))
-                    .await
+                let settings = self.ui_settings(request.headers());
+                self.config.page.page(request.uri().path(), request.headers(), &settings).await
             }
             Route::Root => operations::root(),
             Route::UiFile => self.config.page.file(request.uri().path(), request.headers()).await,
@@ -246,6 +262,11 @@ impl Api {
                 )
                 .await
             }
+            Route::Acknowledgements => {
+                let query = request.uri().query();
+                v1::acknowledgements::list(daemon, &self.tables, query, request.headers(), mode)
+                    .await
+            }
             Route::Silenced => {
                 v1::silences::silenced(daemon, &self.tables, request.headers()).await
             }
@@ -276,7 +297,10 @@ impl Api {
                 self.lists.get_or_build(daemon, request.uri(), accepts_gzip(&request), list).await
             }
             Route::GetSilences => silences::list(daemon, request.uri().query(), mode).await,
-            Route::PostSilences => silences::post(daemon, &self.config.limits, request).await,
+            Route::PostSilences => {
+                let user = self.user(request.headers());
+                silences::post(daemon, &self.config.limits, request, user).await
+            }
             Route::GetSilence => silences::get(daemon, silence_id(request.uri().path())).await,
             Route::DeleteSilence => {
                 silences::delete(daemon, silence_id(request.uri().path())).await

@@ -26,7 +26,8 @@ pub(super) struct Ack {
     /// Alerts to acknowledge: a name, label matchers, or both as in PromQL.
     #[arg(value_name = "ALERT", required = true)]
     matchers: Vec<String>,
-    /// Who is handling the alerts. Default: the current user.
+    /// Who is handling the alerts. Default: the current user. The server's --web.user-from takes
+    /// precedence.
     #[arg(short, long, value_name = "NAME")]
     author: Option<String>,
     /// A note for other responders.
@@ -66,13 +67,12 @@ impl Ack {
         if count == 0 {
             bail!("no firing alert matches {}", self.matchers.join(" "));
         }
-        let author = self.author.unwrap_or_else(user);
         let acknowledgement = PostableSilence {
             annotations: Some(
                 [(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into_iter().collect(),
             ),
             comment: Some(self.comment),
-            created_by: Some(author.clone()),
+            created_by: Some(self.author.unwrap_or_else(user)),
             ends_at: Some(ends_at),
             matchers: Some(matchers),
             starts_at: Some(starts_at),
@@ -82,13 +82,17 @@ impl Ack {
         let Some(id) = created["silenceID"].as_str() else {
             bail!("{} returned {status}: {created}", self.connection.display_url());
         };
+        // With --web.user-from, the server chooses the author.
+        let (_, stored) = self.connection.get(&format!("/api/v2/silence/{id}"), &[])?;
+        let author = stored["createdBy"].as_str().filter(|author| !author.is_empty());
+        let by = author.map(|author| format!(" by {author}")).unwrap_or_default();
         let (alerts, they) =
             if count == 1 { ("alert", "it resolves") } else { ("alerts", "they resolve") };
         let latest = format_local(&ends_at.at.to_rfc3339_millis());
         let text = format!(
-            "{count} {alerts} acknowledged by {author} until {they}, {latest} at the latest.\n\
-             Groups with no other firing alerts send no repeats until then. To undo:\n  \
-             tocsin silence expire --alertmanager.url={} {id}",
+            "{count} {alerts} acknowledged{by} until {they}, {latest} at the latest.\n\
+             Groups with no other firing alerts send no repeats until then. To undo, use \
+             tocsin unack, or:\n  tocsin silence expire --alertmanager.url={} {id}",
             self.connection.display_url()
         );
         println!("{}", printable(&text));

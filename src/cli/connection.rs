@@ -54,6 +54,18 @@ impl Connection {
         self.send(Method::POST, path, query, Some(serde_json::to_vec(body)?))
     }
 
+    /// Sends a DELETE request, and fails unless the response is a success.
+    pub(super) fn delete(&self, path: &str) -> anyhow::Result<()> {
+        let runtime = runtime()?;
+        let (client, request) = self.request(&runtime, Method::DELETE, path, &[])?;
+        let response =
+            runtime.block_on(client.send(request)).with_context(|| self.no_response())?;
+        if !response.status.is_success() {
+            bail!("{} returned {} for DELETE {path}", self.display_url(), response.status_text());
+        }
+        Ok(())
+    }
+
     fn send(
         &self,
         method: Method,

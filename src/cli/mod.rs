@@ -31,6 +31,7 @@ mod silence;
 mod template_render;
 mod test;
 mod time;
+mod unack;
 mod virtual_run;
 
 use std::ffi::OsString;
@@ -88,6 +89,7 @@ enum Command {
     #[command(subcommand)]
     Alert(alert::Alert),
     Ack(ack::Ack),
+    Unack(unack::Unack),
     /// List, add, update and expire silences (amtool-compatible).
     #[command(subcommand)]
     Silence(silence::Silence),
@@ -148,6 +150,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::CheckConfig(command)) => command.run(),
         Some(Command::Alert(command)) => command.run(),
         Some(Command::Ack(command)) => command.run(),
+        Some(Command::Unack(command)) => command.run(),
         Some(Command::Silence(command)) => command.run(),
         Some(Command::Config(command)) => command.run(),
         Some(Command::Cluster(command)) => command.run(),

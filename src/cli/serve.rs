@@ -146,6 +146,7 @@ fn api(
             options.ui_mode,
         ),
         page: UiFiles::new(options.ui_mode, options.ui_folder.clone()),
+        user_source: options.user_source.clone(),
         get_limit: GetLimit::new(options.get_concurrency),
         timeout: options.request_timeout,
         route_prefix: route_prefix(options)?,

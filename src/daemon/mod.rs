@@ -28,6 +28,6 @@ pub use start::Daemon;
 pub use telemetry::log::{LogLevel, start as start_logging};
 pub use telemetry::metrics::ALERTMANAGER_VERSION;
 pub use ui_folder::read_ui_folder;
-pub use upstream::UpstreamStatus;
+pub use upstream::{UpstreamSilences, UpstreamStatus};
 #[cfg(feature = "internals")]
 pub use {storage::recovery::recover, storage::set_aside::merge_set_aside};

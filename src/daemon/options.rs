@@ -18,7 +18,7 @@ use crate::model::{
     MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
     parse_positive_duration as parse_positive, parse_selector,
 };
-use crate::net::ListenAddress;
+use crate::net::{ListenAddress, UserSource};
 use crate::{history, journal};
 
 /// The default listen address, unless tocsin replaces an Alertmanager.
@@ -115,6 +115,11 @@ pub struct Options {
     /// Web UI mode: full or read-only.
     #[arg(long = "web.page", help_heading = WEB, value_name = "MODE", default_value = "full")]
     pub ui_mode: UiMode,
+
+    /// Record the authenticated user as the author of silences and acknowledgements: basic-auth, or
+    /// header:NAME for a header that a proxy sets. Default: the author that the client sends.
+    #[arg(long = "web.user-from", help_heading = WEB, value_name = "SOURCE")]
+    pub user_source: Option<UserSource>,
 
     /// Serve the web UI from this directory, for development.
     #[arg(long = "web.page-folder", help_heading = WEB, value_name = "DIR", hide = true)]

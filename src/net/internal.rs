@@ -19,4 +19,4 @@ pub use super::smtp::deliver_over;
 pub use super::smtp::{Credentials, Envelope, SmtpError, SmtpServer, deliver};
 #[cfg(feature = "internals")]
 pub use super::web::alternative_names;
-pub use super::web::{WebError, WebSettings};
+pub use super::web::{UserSource, WebError, WebSettings};

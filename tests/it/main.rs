@@ -8,6 +8,7 @@
 //! what it needs is missing. A long one also has a name or module that starts with `long_`: CI runs
 //! every other ignored test.
 
+mod acknowledgements;
 mod alertmanager_metrics;
 mod amtool;
 mod api_v2;
@@ -49,6 +50,7 @@ mod surface;
 mod template;
 mod template_render;
 mod transport;
+mod ui_data;
 mod upgrades;
 mod upstream;
 mod web;

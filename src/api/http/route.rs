@@ -34,6 +34,8 @@ pub enum Route {
     Explain,
     /// `GET /api/v1/groups`: firing alerts for the web UI
     UiGroups,
+    /// `GET /api/v1/acknowledgements`
+    Acknowledgements,
     /// `GET /api/v1/silenced`
     Silenced,
     /// `GET /api/v1/preview/silence`
@@ -100,6 +102,7 @@ impl Route {
             Self::HistoryNotification => "/api/v1/history/{id}",
             Self::Explain => "/api/v1/explain",
             Self::UiGroups => "/api/v1/groups",
+            Self::Acknowledgements => "/api/v1/acknowledgements",
             Self::Silenced => "/api/v1/silenced",
             Self::PreviewSilence => "/api/v1/preview/silence",
             Self::PreviewConfig => "/api/v1/preview/config",
@@ -144,6 +147,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/api/v1/history/copy" => read(Route::HistoryCopy),
         "/api/v1/explain" => read(Route::Explain),
         "/api/v1/groups" => read(Route::UiGroups),
+        "/api/v1/acknowledgements" => read(Route::Acknowledgements),
         "/api/v1/silenced" => read(Route::Silenced),
         "/api/v1/preview/silence" => read(Route::PreviewSilence),
         "/api/v1/preview/config" if *method == Method::POST => Ok(Route::PreviewConfig),

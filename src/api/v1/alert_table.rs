@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::facets::Facets;
 use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
+use crate::daemon::{Handle, UpstreamSilences};
 use crate::engine::{
     LiveAlert, LiveGroup, LiveMember, MuteReason, StatusView, Target, muted_in_all,
 };
@@ -21,14 +22,32 @@ use crate::model::{Alert, AlertId, LabelSet, Silence, Timestamp};
 pub(crate) struct AlertTableCache(Mutex<Option<Arc<AlertTable>>>);
 
 impl AlertTableCache {
-    /// Returns the table for `live`, building it once for all requests. Building is slow, so call
-    /// this on a worker thread.
-    pub(super) fn of(&self, live: &Arc<StatusView>) -> Arc<AlertTable> {
+    /// Takes the current state, and returns the function that builds its table once for all
+    /// requests. Building is slow, so call that on a worker thread. `None` during shutdown.
+    pub(super) async fn loader(
+        self: &Arc<Self>,
+        daemon: &Handle,
+    ) -> Option<impl FnOnce() -> Arc<AlertTable> + use<>> {
+        let upstream = daemon.upstream_silences().await;
+        let live = daemon.live().await?;
+        let cache = Arc::clone(self);
+        Some(move || cache.of(live, upstream))
+    }
+
+    fn of(
+        &self,
+        live: Arc<StatusView>,
+        upstream: Option<Arc<UpstreamSilences>>,
+    ) -> Arc<AlertTable> {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_current = |table: &AlertTable| {
+            Arc::ptr_eq(&table.live, &live)
+                && table.upstream.as_ref().map(Arc::as_ptr) == upstream.as_ref().map(Arc::as_ptr)
+        };
         match &*newest {
-            Some(table) if Arc::ptr_eq(&table.live, live) => Arc::clone(table),
+            Some(table) if is_current(table) => Arc::clone(table),
             _ => {
-                let table = AlertTable::new(Arc::clone(live), newest.as_deref());
+                let table = AlertTable::new(live, upstream, newest.as_deref());
                 Arc::clone(newest.insert(Arc::new(table)))
             }
         }
@@ -139,6 +158,8 @@ impl Row {
 #[derive(Debug)]
 pub(super) struct AlertTable {
     pub(super) live: Arc<StatusView>,
+    /// Set if tocsin only forwards alerts.
+    pub(super) upstream: Option<Arc<UpstreamSilences>>,
     /// Parallel to [`StatusView::alerts`].
     pub(super) entries: Vec<Entry>,
     pub(super) rows: Vec<Row>,
@@ -152,7 +173,11 @@ pub(super) struct AlertTable {
 
 impl AlertTable {
     /// Builds the table, reusing from `before` what depends only on an alert's labels.
-    fn new(live: Arc<StatusView>, before: Option<&Self>) -> Self {
+    fn new(
+        live: Arc<StatusView>,
+        upstream: Option<Arc<UpstreamSilences>>,
+        before: Option<&Self>,
+    ) -> Self {
         let muted = muted(&live);
         let known = indexes_in(before.map_or(&[], |before| &before.live.alerts), &live.alerts);
         let memberships = memberships(&live);
@@ -170,7 +195,10 @@ impl AlertTable {
             let groups = || memberships[begin..end].iter().map(|(_, group, _)| *group as usize);
             let targets =
                 live.targets(alert, before.map(|(before, entry)| (&*before.live, &entry.targets)));
-            let held = live.mute_reason_with_targets(alert, &targets);
+            let held = live.mute_reason_with_targets(alert, &targets).or_else(|| {
+                let silences = upstream.as_ref()?.muting(&alert.alert).iter();
+                silences.max_by_key(|silence| silence.ends_at).cloned().map(MuteReason::Silenced)
+            });
             let acknowledgement = live.acknowledgement(alert).cloned();
             let is_muted = !alert.is_covered
                 && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
@@ -202,6 +230,7 @@ impl AlertTable {
             memberships,
             responses: ResponseCache::default(),
             live,
+            upstream,
         }
     }
 
@@ -225,6 +254,23 @@ impl AlertTable {
             let (group, muted) = (&self.live.groups[*group as usize], &self.muted[*group as usize]);
             (group, group.members[*index as usize], muted.as_deref())
         })
+    }
+
+    /// Returns the labels that all the alerts at `indexes` share.
+    pub(super) fn common_labels<'a>(
+        &self,
+        indexes: impl IntoIterator<Item = &'a usize>,
+    ) -> LabelSet {
+        let mut all = indexes.into_iter().map(|index| &self.live.alerts[*index].alert.labels);
+        let mut common: Vec<_> = all.next().into_iter().flatten().collect();
+        for labels in all {
+            let mut rest = labels.iter().peekable();
+            common.retain(|label| {
+                while rest.next_if(|other| other.0 < label.0).is_some() {}
+                rest.next_if_eq(label).is_some()
+            });
+        }
+        common.into_iter().collect()
     }
 
     /// Returns the cached response body for `key`, or builds and caches it.

@@ -14,6 +14,7 @@ use super::error::{error_response, shutting_down};
 use super::facets::Facet;
 use super::notifications::{DISCOVERY_NAME, Notification, notifications};
 use super::selection::Selection;
+use super::silences::{Unreadable, unreadable};
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
@@ -47,6 +48,8 @@ struct GroupsJson<'a> {
     stranded: Option<usize>,
     problems: Vec<Problem>,
     durable: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unreadable: Vec<Unreadable<'a>>,
 }
 
 #[derive(Serialize)]
@@ -85,17 +88,16 @@ pub(crate) async fn list(
     headers: &HeaderMap,
     mode: MatcherMode,
 ) -> Response {
-    let Some(live) = daemon.live().await else { return *shutting_down() };
+    let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
     let failing = ForwardingFailures {
         alertmanagers: daemon.failing_alertmanagers().await,
         discovery: daemon.lacks_alertmanagers(),
     };
-    let tables = std::sync::Arc::clone(tables);
     let durable = daemon.is_durable();
     let key = format!("{durable} {failing:?} {}", query.unwrap_or_default());
     let query = Query::new(query);
     let result = run_query(move || {
-        let table = tables.of(&live);
+        let table = table();
         let selection = Selection::read(&query, mode)?;
         let options = ListOptions::read(&query)?;
         table.cached(&key, || {
@@ -194,14 +196,16 @@ fn render(
         stranded: table.live.stranded(),
         problems: problems(table, failing),
         durable,
+        unreadable: unreadable(table),
     };
     let mut json = Vec::new();
     push_json(&shown, &mut json);
     json.into()
 }
 
-/// The sort key of an alert. The most urgent alert has the lowest key.
-type Rank = (AlertState, Severity, Reverse<Timestamp>, usize);
+/// The sort key of an alert. The most urgent alert has the lowest key. An acknowledged alert
+/// still needs attention, so it sorts among the firing ones of its severity.
+type Rank = (AlertState, Severity, AlertState, Reverse<Timestamp>, usize);
 
 /// The listed alerts, grouped into rows.
 struct Rows {
@@ -252,7 +256,13 @@ impl Rows {
     ) -> (Vec<(LabelSet, Vec<usize>)>, usize) {
         let rank = |index: usize| {
             let entry = &table.entries[index];
-            (entry.state, entry.severity, Reverse(entry.starts_at), index)
+            (
+                entry.state.max(AlertState::Acknowledged),
+                entry.severity,
+                entry.state,
+                Reverse(entry.starts_at),
+                index,
+            )
         };
         let mut first: Vec<Option<Rank>> = vec![None; self.labels.len()];
         for (row, index) in self.of.iter().zip(listed) {
@@ -278,7 +288,6 @@ impl Rows {
 }
 
 fn row_json<'a>(table: &'a AlertTable, labels: LabelSet, indexes: &[usize]) -> RowJson<'a> {
-    let labels_of = |index: &usize| &table.live.alerts[*index].alert.labels;
     let first = indexes.first().copied().unwrap_or_default();
     let since = indexes
         .iter()
@@ -290,7 +299,7 @@ fn row_json<'a>(table: &'a AlertTable, labels: LabelSet, indexes: &[usize]) -> R
         .take(MAX_ALERTS_PER_ROW)
         .chain(indexes.iter().step_by(indexes.len() / SAMPLE_SIZE + 1));
     let common_labels =
-        if indexes.len() > 1 { common_labels(sample.map(labels_of)) } else { Vec::new() };
+        if indexes.len() > 1 { table.common_labels(sample) } else { LabelSet::default() };
     RowJson {
         key: serde_json::to_string(&labels).unwrap_or_default(),
         labels,
@@ -307,24 +316,7 @@ fn row_json<'a>(table: &'a AlertTable, labels: LabelSet, indexes: &[usize]) -> R
     }
 }
 
-/// Returns the labels that all sets have in common.
-fn common_labels<'a>(mut all: impl Iterator<Item = &'a LabelSet>) -> Vec<(&'a str, &'a str)> {
-    let mut common_labels: Vec<_> = all.next().into_iter().flatten().collect();
-    for labels in all {
-        let mut rest = labels.iter().peekable();
-        common_labels.retain(|label| {
-            while rest.next_if(|other| other.0 < label.0).is_some() {}
-            rest.next_if_eq(label).is_some()
-        });
-    }
-    common_labels
-}
-
-fn alert_json<'a>(
-    table: &'a AlertTable,
-    index: usize,
-    common_labels: &[(&str, &str)],
-) -> AlertJson<'a> {
+fn alert_json<'a>(table: &'a AlertTable, index: usize, common_labels: &LabelSet) -> AlertJson<'a> {
     let alert: &Alert = &table.live.alerts[index].alert;
     AlertJson {
         fingerprint: alert.fingerprint(),
@@ -334,7 +326,7 @@ fn alert_json<'a>(
         labels: alert
             .labels
             .iter()
-            .filter(|label| common_labels.binary_search(label).is_err())
+            .filter(|(name, value)| common_labels.get(name) != Some(*value))
             .collect(),
     }
 }

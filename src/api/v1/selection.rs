@@ -1,5 +1,7 @@
 //! Selects alerts by the `filter`, `text` and `receiver` parameters.
 
+use std::collections::BTreeSet;
+
 use http::StatusCode;
 use tokio::time::Instant;
 
@@ -8,10 +10,12 @@ use super::error::error_response;
 use super::params::filter;
 use crate::api::http::query::{MATCH_TIMEOUT, Query};
 use crate::api::http::response::Response;
-use crate::model::{Alert, MatcherMode, Matchers};
+use crate::model::{Alert, LabelSet, MatcherMode, Matchers};
 
 /// How many alerts are matched between two checks of the timeout.
 const TIMEOUT_CHECK_EVERY: usize = 256;
+/// The group label that tocsin adds to its own notifications. Alerts do not have it.
+const GROUP_MARK: &str = "tocsin";
 
 pub(super) struct Selection {
     pub(super) matchers: Matchers,
@@ -48,14 +52,41 @@ impl Selection {
         Ok(found)
     }
 
+    /// Like [`Self::find`], where the matchers are the group labels of a notification to the
+    /// receiver. If that group is gone, as after a change of `group_by`, they select by label.
+    pub(super) fn find_notified_group(
+        &self,
+        table: &AlertTable,
+    ) -> Result<Vec<usize>, Box<Response>> {
+        let labels: LabelSet =
+            self.matchers.iter().map(|matcher| (matcher.name(), matcher.value())).collect();
+        let groups = table.live.groups.iter().filter(|group| {
+            self.receiver.as_deref() == Some(&*group.options.receiver)
+                && group.options.notified_labels(&group.labels) == labels
+        });
+        let members = groups.flat_map(|group| &group.members);
+        let found: BTreeSet<usize> =
+            members.filter_map(|member| table.live.index(member.id)).collect();
+        if !found.is_empty() {
+            return Ok(found.into_iter().collect());
+        }
+        let own = self.matchers.iter().filter(|matcher| matcher.name() != GROUP_MARK);
+        // Without an `alertmanager.yml` there are no receivers.
+        let receiver = self.receiver.clone().filter(|_| table.live.delivery.is_some());
+        Self { matchers: own.cloned().collect(), text: self.text.clone(), receiver }.find(table)
+    }
+
     fn has_receiver(&self, table: &AlertTable, entry: &Entry) -> bool {
         let Some(receiver) = &self.receiver else { return true };
         table.groups(entry).any(|(group, ..)| *group.options.receiver == **receiver)
     }
 }
 
-/// Returns true if a label value or the summary contains `text`, which must be lowercase.
+/// Returns true if the value of a label or an annotation contains `text`, which must be lowercase.
 fn has_text(alert: &Alert, text: &str) -> bool {
-    let values = alert.labels.iter().map(|(_, value)| value);
-    values.chain([alert.summary()]).any(|value| value.to_lowercase().contains(text))
+    alert
+        .labels
+        .iter()
+        .chain(&alert.annotations)
+        .any(|(_, value)| value.to_lowercase().contains(text))
 }

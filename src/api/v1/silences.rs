@@ -5,47 +5,74 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use http::HeaderMap;
-use serde_json::json;
+use serde::Serialize;
+use serde_json::{Value, json};
 
-use super::alert_table::{AlertState, AlertTableCache};
+use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
 use super::error::shutting_down;
 use super::selection::Selection;
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
-use crate::daemon::Handle;
-use crate::explain::ui_url;
-use crate::model::{MatcherMode, truncate_for_display};
+use crate::daemon::{Handle, clock};
+use crate::explain::{host, ui_url};
+use crate::model::{GettableSilence, MatcherMode, Silence, truncate_for_display};
 
 /// How many alerts a preview lists.
 const MAX_PREVIEW_ALERTS: usize = 20;
 
-/// Counts the silenced alerts by silence ID. Silences that match no alert are omitted.
+/// Counts the silenced alerts by silence ID. Silences that match no alert are omitted. If tocsin
+/// only forwards, the response also lists the Alertmanagers' silences.
 pub(crate) async fn silenced(
     daemon: &Handle,
     tables: &Arc<AlertTableCache>,
     headers: &HeaderMap,
 ) -> Response {
-    let Some(live) = daemon.live().await else { return *shutting_down() };
-    let tables = Arc::clone(tables);
+    let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
     let result = run_query(move || {
-        let table = tables.of(&live);
+        let table = table();
         table.cached("silenced", || {
             let mut alerts: BTreeMap<&str, usize> = BTreeMap::new();
             for (_, alert, _) in
                 table.alerts().filter(|(.., entry)| entry.state == AlertState::Silenced)
             {
-                for silence in live.silences(alert) {
+                let upstream =
+                    table.upstream.iter().flat_map(|upstream| upstream.muting(&alert.alert));
+                for silence in table.live.silences(alert).into_iter().chain(upstream) {
                     *alerts.entry(&silence.id).or_default() += 1;
                 }
             }
-            Ok(json!({ "alerts": alerts }).to_string().into())
+            let mut body = json!({ "alerts": alerts });
+            if let Some(upstream) = &table.upstream {
+                body["upstream"] = upstream.silences.iter().map(upstream_silence).collect();
+                body["unreadable"] = json!(unreadable(&table));
+            }
+            Ok(body.to_string().into())
         })
     });
     match result.await {
         Ok(body) => json_with_etag(headers, body),
         Err(rejection) => *rejection,
     }
+}
+
+/// A silence as in API v2, with the URL of its Alertmanager's UI.
+fn upstream_silence((url, silence): &(Arc<str>, Arc<Silence>)) -> Value {
+    let mut json = json!(GettableSilence::new(silence, clock::now()));
+    json["url"] = json!(ui_url(url));
+    json
+}
+
+/// An Alertmanager whose silences cannot be read.
+#[derive(Serialize)]
+pub(super) struct Unreadable<'a> {
+    alertmanager: &'a str,
+    error: &'a str,
+}
+
+pub(super) fn unreadable(table: &AlertTable) -> Vec<Unreadable<'_>> {
+    let errors = table.upstream.iter().flat_map(|upstream| &upstream.errors);
+    errors.map(|(url, error)| Unreadable { alertmanager: host(url), error }).collect()
 }
 
 /// Lists the alerts that a silence with the matchers in `filter` would mute. An empty filter
@@ -57,11 +84,10 @@ pub(crate) async fn preview(
     headers: &HeaderMap,
     mode: MatcherMode,
 ) -> Response {
-    let Some(live) = daemon.live().await else { return *shutting_down() };
-    let tables = Arc::clone(tables);
+    let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
     let query = Query::new(query);
     let result = run_query(move || {
-        let table = tables.of(&live);
+        let table = table();
         let selection = Selection::read(&query, mode)?;
         let found =
             if selection.matchers.is_empty() { Vec::new() } else { selection.find(&table)? };
@@ -75,7 +101,8 @@ pub(crate) async fn preview(
             })
         });
         // While the Alertmanagers notify, the silence belongs there.
-        let elsewhere = table.live.alertmanagers.iter().filter(|_| table.live.is_idle);
+        let is_upstream = matches!(who_notifies(&table.live), "alertmanagers" | "fallback");
+        let elsewhere = table.live.alertmanagers.iter().filter(|_| is_upstream);
         let elsewhere: Vec<&str> = elsewhere.map(|url| ui_url(url)).collect();
         let sample = sample.collect::<Vec<_>>();
         Ok(json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere }).to_string())

@@ -72,7 +72,13 @@ const MAX_BODY_BYTES: usize = 8 << 20;
 
 /// Creates a silence, or updates the one with the given ID, and responds once that is durable. An
 /// update that would change what the silence muted in the past expires it and creates a new one.
-pub(crate) async fn post<B>(daemon: &Handle, limits: &BodyLimits, request: Request<B>) -> Response
+/// `user` replaces the author in the body.
+pub(crate) async fn post<B>(
+    daemon: &Handle,
+    limits: &BodyLimits,
+    request: Request<B>,
+    user: Option<String>,
+) -> Response
 where
     B: Body<Data = Bytes> + Unpin + Send,
     B::Error: std::fmt::Display,
@@ -92,13 +98,16 @@ where
     if daemon.alertmanager_config().is_none() {
         return response::no_alertmanager_config();
     }
-    let silence =
+    let mut silence =
         match run_blocking_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) })
             .await
         {
             Ok(silence) => silence,
             Err(error) => return response::undecodable(&error),
         };
+    if let Some(user) = user {
+        silence.created_by = user;
+    }
     set_response(daemon.set_silence(silence).await)
 }
 

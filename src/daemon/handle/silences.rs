@@ -8,6 +8,7 @@ use tokio::sync::Semaphore;
 use super::Handle;
 use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::clock;
+use crate::daemon::upstream::UpstreamSilences;
 use crate::engine::{DeliveryRole, SilenceError};
 use crate::model::{Silence, SilenceState};
 
@@ -53,6 +54,12 @@ impl Handle {
             return Err(SilenceError::FallbackIdle.into());
         }
         self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
+    }
+
+    /// What the Alertmanagers have silenced. `None` with an `alertmanager.yml`, where the engine has
+    /// the silences, and until the Alertmanagers have been read.
+    pub async fn upstream_silences(&self) -> Option<Arc<UpstreamSilences>> {
+        if self.alertmanager_config().is_some() { None } else { self.upstream.silenced().await }
     }
 
     /// Waits until a silence change is durable, and returns its result.

@@ -124,6 +124,13 @@ impl Client {
         Ok(alerts.into_iter().find(has_labels))
     }
 
+    /// The alerts that are silenced, inhibited or muted.
+    pub(super) async fn suppressed_alerts(&self) -> Result<Vec<GettableAlert>, String> {
+        let mut url = self.endpoint(&["alerts"])?;
+        url.set_query(Some("active=false"));
+        Ok(self.get(url).await?.0)
+    }
+
     /// Creates a copy of a silence. The Alertmanager chooses its ID.
     pub(super) async fn create_silence(
         &self,

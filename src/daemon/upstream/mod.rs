@@ -7,6 +7,7 @@ mod edit_log;
 mod handover;
 mod plan;
 mod poll;
+mod silenced;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,6 +18,8 @@ pub use self::alert_status::UpstreamStatus;
 use self::client::{Client, Clients};
 use self::edit_log::EditLog;
 pub(crate) use self::plan::{new_silence_id, superseded};
+use self::silenced::SilencedCache;
+pub use self::silenced::UpstreamSilences;
 use super::Options;
 use super::actor::mailbox::EngineHandle;
 use crate::config::Coordinator;
@@ -32,6 +35,7 @@ pub(crate) struct Upstream {
     pub(crate) edits: EditLog,
     /// Why the last poll of an Alertmanager failed, by push URL.
     poll_errors: Mutex<BTreeMap<Arc<str>, String>>,
+    silenced: SilencedCache,
 }
 
 impl Upstream {
@@ -44,7 +48,14 @@ impl Upstream {
     ) -> Self {
         let clients = client::subscribe(coordinator);
         let edits = EditLog::new(&options.storage_path);
-        Self { engine, clients, id, edits, poll_errors: Mutex::default() }
+        Self {
+            engine,
+            clients,
+            id,
+            edits,
+            poll_errors: Mutex::default(),
+            silenced: SilencedCache::default(),
+        }
     }
 
     /// Returns `None` if a reload has just removed the Alertmanager's entry.

@@ -196,9 +196,13 @@ impl StatusView {
 
     #[must_use]
     pub fn acknowledgement(&self, alert: &LiveAlert) -> Option<&Arc<Silence>> {
+        self.acknowledgements(alert).into_iter().next()
+    }
+
+    /// Every acknowledgement that covers an alert.
+    #[must_use]
+    pub fn acknowledgements(&self, alert: &LiveAlert) -> Vec<&Arc<Silence>> {
         self.matching(alert, |stored| stored.acknowledges(alert.starts_at, self.at))
-            .into_iter()
-            .next()
     }
 
     /// The active silences that match an alert.

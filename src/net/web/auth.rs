@@ -149,7 +149,7 @@ impl Inner {
 }
 
 /// User and password of an `Authorization: Basic` header (RFC 7617).
-fn credentials(header: &HeaderValue) -> Option<(String, Secret)> {
+pub(super) fn credentials(header: &HeaderValue) -> Option<(String, Secret)> {
     let (scheme, encoded) = header.to_str().ok()?.split_once(' ')?;
     if !scheme.eq_ignore_ascii_case("basic") {
         return None;

@@ -10,8 +10,10 @@ mod settings;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod user;
 
 #[cfg(feature = "internals")]
 pub use certificate::alternative_names;
 pub use settings::{WebError, WebSettings};
 pub use tls::TlsServer;
+pub use user::UserSource;

@@ -1,0 +1,130 @@
+//! `GET /api/v1/acknowledgements`: who has acknowledged the selected alerts, and what it takes to
+//! acknowledge the rest. Acknowledgements themselves are created and removed as API v2 silences.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use http::HeaderMap;
+use serde_json::{Value, json};
+
+use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
+use super::error::shutting_down;
+use super::notifications::notifications;
+use super::selection::Selection;
+use crate::api::http::etag::json_with_etag;
+use crate::api::http::query::{Query, run_filter_query};
+use crate::api::http::response::Response;
+use crate::daemon::Handle;
+use crate::model::{LabelSet, MatcherMode, Silence, truncate_for_display};
+
+/// How many alerts a response lists.
+const MAX_LISTED_ALERTS: usize = 20;
+/// Each label set becomes a silence. A client that has used them all asks again for the rest.
+const MAX_LABEL_SETS: usize = 200;
+
+pub(crate) async fn list(
+    daemon: &Handle,
+    tables: &Arc<AlertTableCache>,
+    query: Option<&str>,
+    headers: &HeaderMap,
+    mode: MatcherMode,
+) -> Response {
+    let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
+    let key = format!("acknowledgements {}", query.unwrap_or_default());
+    let result = run_filter_query(Query::new(query), move |query| {
+        let table = table();
+        let selection = Selection::read(&query, mode)?;
+        table.cached(&key, || {
+            let mut found = if query.boolean("notified-group", false) {
+                selection.find_notified_group(&table)?
+            } else {
+                selection.find(&table)?
+            };
+            if let Some(wanted) = query.last("fingerprint") {
+                let wanted = wanted.parse().ok();
+                found.retain(|index| Some(table.live.alerts[*index].alert.fingerprint()) == wanted);
+            }
+            Ok(render(&table, &found).to_string().into())
+        })
+    });
+    match result.await {
+        Ok(body) => json_with_etag(headers, body),
+        Err(rejection) => *rejection,
+    }
+}
+
+/// `found` is ascending.
+fn render(table: &AlertTable, found: &[usize]) -> Value {
+    // A muted alert was in no notification, so acknowledging one must not cover it.
+    let is_open = |index: &usize| table.entries[*index].state == AlertState::Firing;
+    let open: Vec<usize> = found.iter().copied().filter(is_open).collect();
+    let mut listed = found.to_vec();
+    listed.sort_by_key(|index| (table.entries[*index].state, table.entries[*index].severity));
+    listed.truncate(MAX_LISTED_ALERTS);
+    json!({
+        "notifies": who_notifies(&table.live),
+        "count": found.len(),
+        "labels": table.common_labels(found),
+        "alerts": listed.iter().map(|index| alert_json(table, *index)).collect::<Vec<_>>(),
+        "notifications": notifications(table, found),
+        "acknowledgements": acknowledgements(table, found),
+        "unacknowledged": open.len(),
+        "labelSets": label_sets(table, &open),
+    })
+}
+
+fn alert_json(table: &AlertTable, index: usize) -> Value {
+    let (alert, entry) = (&table.live.alerts[index].alert, &table.entries[index]);
+    json!({
+        "fingerprint": alert.fingerprint(),
+        "labels": alert.labels,
+        "summary": truncate_for_display(alert.summary()),
+        "severity": entry.severity.as_str(),
+        "state": entry.state.as_str(),
+        "since": entry.starts_at.to_rfc3339_millis(),
+    })
+}
+
+/// Lists the acknowledgements of the selected alerts, oldest first. Each says how many selected
+/// alerts it covers, and how many others.
+fn acknowledgements(table: &AlertTable, found: &[usize]) -> Vec<Value> {
+    let mut covered: BTreeMap<_, (&Silence, [usize; 2])> = BTreeMap::new();
+    for (index, alert, _) in table.alerts().filter(|(.., entry)| entry.acknowledgement.is_some()) {
+        let is_other = found.binary_search(&index).is_err();
+        for silence in table.live.acknowledgements(alert) {
+            let (_, counts) =
+                covered.entry((silence.starts_at, &silence.id)).or_insert((silence, [0; 2]));
+            counts[usize::from(is_other)] += 1;
+        }
+    }
+    let selected = covered.into_values().filter(|(_, [alerts, _])| *alerts > 0);
+    selected
+        .map(|(silence, [alerts, others])| {
+            json!({
+                "id": silence.id.as_str(),
+                "by": silence.created_by,
+                "comment": silence.comment,
+                "at": silence.starts_at.to_rfc3339_millis(),
+                "until": silence.ends_at.to_rfc3339_millis(),
+                "alerts": alerts,
+                "others": others,
+            })
+        })
+        .collect()
+}
+
+/// Returns the labels to acknowledge so that the alerts in `open` are covered: their common labels
+/// if no other unacknowledged alert has those, and otherwise each alert's own.
+fn label_sets(table: &AlertTable, open: &[usize]) -> Vec<LabelSet> {
+    let common = table.common_labels(open);
+    let is_too_wide = table.alerts().any(|(index, alert, entry)| {
+        entry.acknowledgement.is_none()
+            && open.binary_search(&index).is_err()
+            && common.iter().all(|(name, value)| alert.alert.labels.get(name) == Some(value))
+    });
+    if !common.is_empty() && !is_too_wide {
+        return vec![common];
+    }
+    let own = open.iter().map(|index| table.live.alerts[*index].alert.labels.clone());
+    own.take(MAX_LABEL_SETS).collect()
+}
