@@ -36,11 +36,14 @@ macro_rules! embedded {
 }
 
 /// Every file in `src/api/ui`. A test checks that the list is complete.
-const EMBEDDED: [(&str, &[u8]); 31] = embedded!(
-    "actions.js" "address.js" "alert.js" "alert_list.js" "alerts.css" "alerts.js" "app.js" "base.css" "delivery.js" "feed.js"
-    "filters.css" "history.js" "html.js" "icon.svg" "icons.js" "index.html" "layout.css" "matchers.js" "panel.css" "parts.js"
-    "routes.js" "screen.js" "search.js" "settings.js" "silence_form.js" "silence_preview.js" "silences.css" "silences.js" "time.js"
-    "trial.js" "views.css"
+const EMBEDDED: [(&str, &[u8]); 42] = embedded!(
+    "ack.css" "ack.js" "acknowledgements.js" "actions.js" "address.js" "alert.js" "alert_list.js"
+    "alerts.css" "alerts.js" "app.js" "author.js" "base.css" "delivery.js" "feed.js" "filters.css"
+    "history.js" "history_entries.js" "history_range.js" "html.js" "icon.svg" "icons.js"
+    "index.html" "layout.css" "links.js" "matchers.js" "panel.css" "parts.js" "routes.js"
+    "row_labels.js" "screen.js" "search.js" "settings.js" "silence_form.js" "silence_preview.js"
+    "silences.css" "silences.js" "time.js" "time_field.js" "trial.js" "upstream.js" "verdict.js"
+    "views.css"
 );
 
 /// The web UI's static files.
@@ -94,8 +97,9 @@ impl UiFiles {
         let mode = if self.mode == UiMode::ReadOnly { " read-only" } else { "" };
         let page = String::from_utf8_lossy(page)
             .replace("/VERSION/", &format!("/{}/", version.hash))
-            .replace("SETTINGS", &format!("{settings}{mode}"))
-            .replace("PRELOAD", &modules.map(preload).collect::<Vec<_>>().join("\n"));
+            .replace("PRELOAD", &modules.map(preload).collect::<Vec<_>>().join("\n"))
+            // Last, because the settings contain a user name.
+            .replace("SETTINGS", &format!("{settings}{mode}"));
         let response = with_etag(headers, "text/html; charset=utf-8", page.into());
         let mut response = with_headers(with_headers(response, &COMMON_HEADERS), &PAGE_HEADERS);
         response.headers_mut().append(VARY, HeaderValue::from_static("Accept"));

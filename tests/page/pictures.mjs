@@ -7,6 +7,7 @@ const VIEWS = {
   alerts: '#/alerts',
   'alerts-all': '#/alerts?state=firing,acknowledged,silenced,inhibited,muted',
   alert: '#/alerts?alert=FIRST',
+  ack: '#/ack?receiver=slack-platform&label.alertname=DiskWillFillIn4Hours&label.cluster=eu-west-1',
   silences: '#/silences',
   'silence-new': '#/silences/new?filter=%7Bteam%3D%22payments%22%2Cseverity%3D%22critical%22%7D&comment=Failover',
   history: '#/history',
@@ -42,12 +43,12 @@ export async function takePictures(browser, url, looks, folder, label, report) {
   }
 }
 
-async function layoutFaults(page) {
+export async function layoutFaults(page) {
   const excess = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
   return excess > 0 ? [`${excess} px wider than the screen`] : [];
 }
 
-async function axeFaults(page) {
+export async function axeFaults(page) {
   await page.evaluate(packageFile('axe-core/axe.min.js'));
   const { violations } = await page.evaluate(runOnly => window.axe.run({ runOnly }), RULES);
   return violations.map(({ id, nodes }) => {

@@ -1,6 +1,6 @@
 // Tests the web page in a real browser against the real program, and says what passed.
 //
-//   cargo build && npm ci && node run.mjs [html] [stories] [pictures] [--save FOLDER]
+//   cargo build && npm ci && node run.mjs [html] [stories] [features] [pictures] [--save FOLDER]
 //
 // TOCSIN names the program (target/debug/tocsin), CHROMIUM the browser (/usr/bin/chromium), TOCSIN_PAGE a folder with the
 // page, which is tested without a build then.
@@ -8,6 +8,7 @@
 import { mkdirSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { launch } from './browser.mjs';
+import { testFeatures } from './features.mjs';
 import { testHtml } from './html.mjs';
 import { alertmanagerYml, alerts, silences } from './night.mjs';
 import { ALL, takePictures } from './pictures.mjs';
@@ -71,6 +72,7 @@ if (isWanted('html') || isWanted('pictures')) {
   }
 }
 if (isWanted('stories')) await tellStories(browser, startNight, receivers, flags.save, report);
+if (isWanted('features')) await testFeatures(browser, flags.save, report);
 for (const tocsin of running) await tocsin.remove();
 await browser.close();
 receivers.stop();

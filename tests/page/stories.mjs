@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { newPage } from './browser.mjs';
+import { giveName } from './features.mjs';
 import { alerts } from './night.mjs';
 import { startTocsin } from './tocsin.mjs';
 
@@ -85,7 +86,7 @@ const stories = {
     await page.getByRole('button', { name: 'Silenced' }).click();
     await page.locator('.log a', { hasText: 'NodeDown' }).first().click();
     await page.locator('.verdict', { hasText: 'has silenced this alert' }).waitFor();
-    await page.getByRole('link', { name: 'Show the silence' }).click();
+    await page.getByRole('link', { name: 'View silence' }).click();
     await page.getByText('OPS-4412').waitFor();
   },
 
@@ -94,7 +95,8 @@ const stories = {
     const checkout = row(page, 'CheckoutErrorRateHigh');
     await checkout.hover();
     await checkout.getByRole('button', { name: 'Acknowledge' }).click();
-    await checkout.getByText('Acknowledged by somebody').waitFor();
+    await giveName(page, 'ana');
+    await checkout.getByText('Acknowledged by ana').waitFor();
     await checkout.locator('.notified', { hasText: 'pagerduty-sre' }).waitFor();
     await toast(page).getByRole('button', { name: 'Undo' }).click();
     await checkout.getByText('Acknowledged by').waitFor({ state: 'detached' });
@@ -104,9 +106,10 @@ const stories = {
     await page.goto(url);
     await page.getByRole('link', { name: 'PostgresReplicationLag', exact: true }).click();
     await page.locator('.panel').getByRole('button', { name: 'Acknowledge' }).click();
+    await giveName(page, 'ana');
     await page.locator('.timeline').getByText('Acknowledged by').waitFor();
     await toast(page).getByRole('button', { name: 'Undo' }).click();
-    await toast(page).getByText('No longer acknowledged').waitFor();
+    await toast(page).getByText('Acknowledgement removed').waitFor();
     await toast(page).getByRole('button', { name: 'Dismiss' }).click();
     await toast(page).locator('p').waitFor({ state: 'detached' });
   },
@@ -124,12 +127,12 @@ const stories = {
   'a form does not bring back what has expired, nor forget a label': async ({ page, url, tocsin }) => {
     const { silenceID } = await tocsin.silence(aSilence('Outdated', 'Replacing a fan'));
     await page.goto(`${url}#/silences/${silenceID}/edit`);
-    await page.getByLabel('Add a label').fill('rack=12');
+    await page.getByLabel('Add a matcher').fill('rack=12');
     await page.getByRole('button', { name: 'Save' }).click();
     await page.getByRole('button', { name: 'rack="12"' }).waitFor();
     await fetch(`${url}api/v2/silence/${silenceID}`, { method: 'DELETE' });
     await page.getByRole('button', { name: 'Save' }).click();
-    await toast(page).getByText('has expired meanwhile').waitFor();
+    await toast(page).getByText('expired while you were editing').waitFor();
     await page.getByRole('heading', { name: 'New silence' }).waitFor();
   },
 
@@ -165,11 +168,11 @@ const stories = {
     await page.goto(url);
     await hasRows(page, ROWS);
     await page.context().setOffline(true);
-    await page.getByText('tocsin does not answer').waitFor();
+    await page.getByText('Cannot reach tocsin').waitFor();
     await hasRows(page, ROWS);
     await page.context().setOffline(false);
-    await page.getByRole('button', { name: 'Try again' }).click();
-    await page.getByText('tocsin does not answer').waitFor({ state: 'detached' });
+    await page.getByRole('button', { name: 'Retry' }).click();
+    await page.getByText('Cannot reach tocsin').waitFor({ state: 'detached' });
   },
 
   'a server that hangs is not live': async ({ page, url }) => {
@@ -184,7 +187,7 @@ const stories = {
     await page.goto(url);
     await page.getByLabel('Loading').waitFor();
     await (await held).abort();
-    await page.getByRole('heading', { name: 'tocsin does not answer' }).waitFor();
+    await page.getByRole('heading', { name: 'Cannot reach tocsin' }).waitFor();
   },
 
   'an old answer never replaces a newer one': async ({ page, url }) => {
@@ -201,7 +204,7 @@ const stories = {
 
   'dark stays dark at the next visit': async ({ page, url }) => {
     await page.goto(url);
-    await page.getByLabel('Light or dark').click();
+    await page.getByLabel('Switch theme').click();
     await page.reload();
     await page.locator('html[data-theme=dark]').waitFor();
   },
@@ -224,11 +227,11 @@ const stories = {
     await page.goto(url);
     await hasRows(page, ROWS);
     await tocsin.stop();
-    await page.getByText('tocsin does not answer').waitFor();
+    await page.getByText('Cannot reach tocsin').waitFor();
     await hasRows(page, ROWS);
     await picture('stale');
     await tocsin.start();
-    await page.getByText('tocsin does not answer').waitFor({ state: 'detached' });
+    await page.getByText('Cannot reach tocsin').waitFor({ state: 'detached' });
     await hasRows(page, ROWS);
   },
 
@@ -262,16 +265,15 @@ const stories = {
     await row(page, 'DiskWillFillIn4Hours').focus();
     await page.keyboard.press('s');
     await page.getByRole('button', { name: 'Silence 6 alerts' }).waitFor();
-    await page.getByText('Write a comment first.').waitFor();
-    await page.getByText('people were notified 1 time that such alerts fire').waitFor();
+    await page.getByText('1 notification for matching alerts').waitFor();
     await page.locator('.preview ol').getByText('slack-platform').waitFor();
     await page.getByRole('button', { name: 'alertname="DiskWillFillIn4Hours"' }).click();
-    await page.getByText('These labels also match').waitFor();
+    await page.getByText('These matchers also match').waitFor();
     await page.getByRole('button', { name: 'alertname="DiskWillFillIn4Hours"' }).click();
     await page.getByLabel('Comment', { exact: true }).fill('New disks are ordered');
     await page.getByLabel('Your name').fill('oncall@example.com');
     await page.getByRole('button', { name: 'Silence 6 alerts' }).click();
-    await toast(page).getByText('6 alerts silenced for 2 h').waitFor();
+    await toast(page).getByText('6 alerts silenced for 2h').waitFor();
     await row(page, 'DiskWillFillIn4Hours').waitFor({ state: 'detached' });
     await toast(page).getByText('Undo').click();
     await row(page, 'DiskWillFillIn4Hours').waitFor();
@@ -327,33 +329,33 @@ const stories = {
     await page.goto(`${url}#/silences?text=extended`);
     const silence = page.locator('.silence.active');
     const expiry = text => silence.locator('.expiry', { hasText: text }).waitFor();
-    await expiry(/^(1\sh|59\sm) left/);
-    await silence.getByRole('button', { name: 'an hour longer' }).click();
+    await expiry(/^(1h|59m) left/);
+    await silence.getByRole('button', { name: 'Extend by 1h' }).click();
     await toast(page).getByText('Silenced until').waitFor();
-    await expiry(/^(2\sh|1\sh 59\sm) left/);
+    await expiry(/^(2h|1h\s59m) left/);
     await toast(page).getByText('Undo').click();
-    await expiry(/^(1\sh|59\sm) left/);
+    await expiry(/^(1h|59m) left/);
   },
 
   'change the end, the comment and the labels of a silence': async ({ page, url, tocsin, picture }) => {
     const { silenceID } = await tocsin.silence(aSilence('Changed', 'Replacing a disk'));
     // As Alertmanager's own page has it.
     await page.goto(`${url}#/silences/${silenceID}/edit`);
-    await page.getByRole('heading', { name: 'Change a silence' }).waitFor();
+    await page.getByRole('heading', { name: 'Edit silence' }).waitFor();
     assert.equal(await page.getByLabel('Your name').inputValue(), 'ana@example.com');
     await page.getByLabel('Comment', { exact: true }).fill('Replacing two disks');
     await page.getByLabel('Expires at').fill('2020-01-01T00:00');
-    await page.getByText('Choose an end that is still to come.').waitFor();
-    await page.getByRole('button', { name: '8 h' }).click();
+    await page.getByText('The end must be in the future.').waitFor();
+    await page.getByRole('button', { name: '8h' }).click();
     await picture('silence-change');
     await page.getByRole('button', { name: 'Save' }).click();
     const silence = page.locator('.silence', { hasText: 'Changed' });
     await silence.getByText('Replacing two disks').waitFor();
-    await silence.getByText(/^(8\sh|7\sh 59\sm) left/).waitFor();
+    await silence.getByText(/^(8h|7h\s59m) left/).waitFor();
     // The same silence still: what it has held is unchanged.
     await page.goto(`${url}#/silences?id=${silenceID}`);
-    await silence.getByRole('link', { name: 'Change…' }).click();
-    await page.getByLabel('Add a label').fill('cluster="eu-west-1"');
+    await silence.getByRole('link', { name: 'Edit…' }).click();
+    await page.getByLabel('Add a matcher').fill('cluster="eu-west-1"');
     await page.getByRole('button', { name: 'Add' }).click();
     await page.getByRole('button', { name: 'Save' }).click();
     await page.locator('.silence.active', { hasText: 'Changed' }).getByText('cluster="eu-west-1"').waitFor();
@@ -366,7 +368,7 @@ const stories = {
     const hours = page.locator('.hours a');
     assert.equal(await hours.count(), 24);
     await hours.first().click();
-    await page.getByText('No notification matches').waitFor();
+    await page.getByText('No matching notifications').waitFor();
     await page.locator('.hours a[aria-current]').click();
     await page.locator('.log a').first().waitFor();
     assert.doesNotMatch(page.url(), /since/);
@@ -374,15 +376,15 @@ const stories = {
 
   'what another configuration would change': async ({ page, url, picture }) => {
     await page.goto(`${url}#/routes`);
-    await page.getByRole('button', { name: 'Start from the current one' }).click();
+    await page.getByRole('button', { name: 'Load the running configuration' }).click();
     const text = page.getByLabel('alertmanager.yml');
     await page.waitForFunction(() => document.querySelector('textarea').value.includes('receiver: email-data'));
     await page.getByRole('button', { name: 'Compare' }).click();
-    await page.getByText('Nothing changes').waitFor();
+    await page.getByText('No changes').waitFor();
     const config = await text.inputValue();
     await text.fill(config.replace('receiver: email-data', 'receiver: nobody'));
     await page.getByRole('button', { name: 'Compare' }).click();
-    await page.locator('.changes li', { hasText: 'KafkaConsumerLag' }).getByText('nobody').waitFor();
+    await page.locator('.changes li', { hasText: 'KafkaConsumerLag' }).getByText('no receiver').waitFor();
     await picture('trial');
     await text.fill(config.replace('receiver: email-data', 'receiver: somebody'));
     await page.getByRole('button', { name: 'Compare' }).click();
@@ -414,9 +416,9 @@ const stories = {
 
   'an address that does not exist': async ({ page, url }) => {
     await page.goto(`${url}#/constructor`);
-    await page.getByText('There is no such page').waitFor();
+    await page.getByText('Page not found').waitFor();
     assert.equal(await page.locator('.connection').count(), 0);
-    await page.getByRole('link', { name: 'Show the alerts' }).click();
+    await page.getByRole('link', { name: 'Go to Alerts' }).click();
     await hasRows(page, ROWS);
   },
 
@@ -424,13 +426,13 @@ const stories = {
     const [startsAt, endsAt] = [1.5, 2].map(hours => new Date(Date.now() + hours * 3_600_000));
     await tocsin.push([{ ...firing({ alertname: 'Planned', severity: 'info' }), startsAt, endsAt }]);
     await page.goto(url);
-    await row(page, 'Planned').getByText('in 1 h').waitFor();
+    await row(page, 'Planned').getByText('in 1h').waitFor();
   },
 
   'a browser whose clock is wrong': async ({ page, url }) => {
     await page.clock.install({ time: Date.now() - 3_600_000 });
     await page.goto(url);
-    await row(page, 'CertificateExpiresSoon').getByText('1 d 1 h').waitFor();
+    await row(page, 'CertificateExpiresSoon').getByText('1d 1h').waitFor();
   },
 
   'filters on a phone': async ({ page, url, picture }) => {
@@ -495,7 +497,8 @@ const settings = {
     await page.goto(`${tocsin.url}#/alerts?filter=instance!%3D%22a%22`);
     await row(page, 'NodeDown').hover();
     await row(page, 'NodeDown').getByRole('button', { name: 'Acknowledge' }).click();
-    await page.getByText('Acknowledged by somebody').waitFor();
+    await giveName(page, 'ana');
+    await page.getByText('Acknowledged by ana').waitFor();
     const { counts } = await (await fetch(`${tocsin.url}api/v1/groups`)).json();
     assert.deepEqual([counts.firing, counts.acknowledged], [1, 7]);
     await page.goto(`${tocsin.url}#/alerts?state=silenced`);
@@ -514,7 +517,7 @@ const settings = {
     await page.goto(`${tocsin.url}#/silences/new?filter=alertname%3D%22NodeDown%22&comment=x`);
     const link = await page.getByRole('link', { name: target }).getAttribute('href');
     assert.equal(link, `http://${target}/200/#/silences/new?filter=${encodeURIComponent('{alertname="NodeDown"}')}`);
-    assert.ok(await page.getByRole('button', { name: 'Create silence' }).isDisabled());
+    assert.equal(await page.getByRole('button', { name: 'Create silence' }).count(), 0);
     assert.deepEqual(errors, []);
     await context.close();
     await tocsin.remove();
@@ -547,11 +550,11 @@ const settings = {
     await tocsin.push(alerts());
     const { page, context, errors } = await newPage(browser);
     await page.goto(tocsin.url);
-    await page.getByText('Alerts are only forwarded here').waitFor();
-    await row(page, 'NodeDown').getByText(`${target} has it`).waitFor();
-    assert.equal(await page.getByRole('link', { name: 'Silences' }).count(), 0);
-    await page.goto(`${tocsin.url}#/silences/new?filter=x`);
-    await page.getByText('silence them in Alertmanager').waitFor();
+    await page.getByText('tocsin only forwards alerts').waitFor();
+    await row(page, 'NodeDown').getByText(`${target} accepted`).waitFor();
+    assert.equal(await page.getByRole('link', { name: 'Routes' }).count(), 0);
+    await page.goto(`${tocsin.url}#/silences/new?filter=x%3Dy`);
+    await page.getByRole('link', { name: `Continue in ${target}` }).waitFor();
     assert.deepEqual(errors, []);
     await context.close();
     await tocsin.remove();

@@ -1,6 +1,7 @@
 // What can be done with alerts, from wherever they are shown.
 
 import { openLink } from './address.js';
+import { askForAuthor, knownAuthor } from './author.js';
 import { send } from './feed.js';
 import { matchersFor, printMatchers, toApi } from './matchers.js';
 import { plural } from './parts.js';
@@ -11,22 +12,25 @@ import { now } from './time.js';
 const LONGEST = 8 * 3_600_000;
 
 /** Says who works on the alerts, as far as they pass a filter: they are not notified again until they resolve. */
-export function acknowledge(labelSets, feed, filter = []) {
-  const { notifies } = feed.get('groups').data ?? {};
-  if (notifies === 'shadow') return showToast('Nobody is notified from here. Acknowledge it where people are.');
+export async function acknowledge(labelSets, feed, filter = []) {
+  const { notifies } = feed.get('groups').data ?? feed.get('acknowledgements').data ?? {};
+  if (notifies === 'shadow') return showToast('This tocsin is in shadow mode and sends no notifications.');
   if (notifies === 'fallback')
-    return showToast('The Alertmanagers notify, and know no acknowledgements. Silence it there.');
+    return showToast('The Alertmanagers send the notifications and do not support acknowledgements. Use a silence.');
   // One for each: one for all would also match alerts that were not chosen.
   const narrowed = labels => [...matchersFor([labels]), ...filter.filter(({ name }) => !(name in labels))];
   const chosen = labelSets.map(labels => toApi(narrowed(labels))).filter(matchers => matchers.length);
   if (!chosen.length) return;
+  const createdBy = knownAuthor() || (await askForAuthor());
+  if (!createdBy) return;
   const names = new Set(labelSets.map(labels => labels.alertname ?? Object.values(labels).join(' ')));
   const what = names.size === 1 ? [...names][0] : plural(names.size, 'alert');
   const acknowledgement = {
     annotations: { acknowledgement: 'true' },
     comment: 'Working on it',
-    createdBy: localStorage.getItem('author') ?? 'somebody',
-    startsAt: new Date(now()),
+    createdBy,
+    // The server moves a past start to its own present, whatever the browser's clock says.
+    startsAt: new Date(now() - LONGEST),
     endsAt: new Date(now() + LONGEST),
   };
   const make = matchers => send('POST', 'api/v2/silences', { ...acknowledgement, matchers });
@@ -34,10 +38,10 @@ export function acknowledge(labelSets, feed, filter = []) {
   attempt(async () => {
     const made = await Promise.all(chosen.map(make));
     await feed.refresh();
-    showToast(`Acknowledged ${what}. No repeats until it resolves.`, async () => {
+    showToast(`Acknowledged ${what}. Repeat notifications stop until it resolves.`, async () => {
       await Promise.all(made.map(end));
       await feed.refresh();
-      showToast('No longer acknowledged.');
+      showToast('Acknowledgement removed.');
     });
   });
 }
@@ -51,9 +55,9 @@ export function openSilenceForm(labelSets, expected) {
 
 export function copyLink() {
   // Browsers have no clipboard for pages without TLS.
-  if (!navigator.clipboard) return showToast('Copy the address of this page: it opens exactly this view.');
+  if (!navigator.clipboard) return showToast('Copy the URL from the address bar to share this view.');
   attempt(async () => {
     await navigator.clipboard.writeText(location.href);
-    showToast('Link copied. It opens exactly this view.');
+    showToast('Link copied.');
   });
 }

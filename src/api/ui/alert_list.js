@@ -1,13 +1,15 @@
 // The rows of the alerts: a row for each group, which can be opened, selected, acknowledged and silenced.
 
 import { html, keyed } from './html.js';
+import { unacknowledge } from './acknowledgements.js';
 import { acknowledge, openSilenceForm } from './actions.js';
 import { linkTo, openLink, readAddress } from './address.js';
 import { icon } from './icons.js';
 import { matchersFor, parseMatchers, printMatchers } from './matchers.js';
 import { age, labelList, notificationList, number, plural } from './parts.js';
+import { differingLabel, identifyingFirst, ownLabels } from './row_labels.js';
 import { draw } from './screen.js';
-import { canSilence } from './settings.js';
+import { canAcknowledge, canSilence } from './settings.js';
 
 const opened = new Set();
 const selected = new Set();
@@ -48,6 +50,7 @@ function groupRow(group, { view, params }, feed) {
   const { alertname, ...labels } = group.labels;
   const name = nameOf(group.labels);
   const isSingle = group.count === 1;
+  const shownLabels = isSingle ? ownLabels(group.alerts[0].labels) : alertname ? identifyingFirst(labels) : [];
   const isOpen = opened.has(group.key);
   const link = linkTo(view, params, { alert: group.alerts[0].fingerprint });
   const open = () => (isSingle ? openLink(link) : toggle(opened, group.key));
@@ -67,16 +70,15 @@ function groupRow(group, { view, params }, feed) {
           ${isSingle && html`<a href=${link}>${name}</a>`}
           ${!isSingle && html`<button aria-expanded=${isOpen} @click=${open}>${name}</button>`}
           ${!isSingle && html`<span class="count">${number(group.count)}</span>`}
-          ${alertname && labelList(labels, { view, params })}
+          ${labelList(Object.fromEntries(shownLabels), { view, params })}
         </h2>
         <p>
-          <bdi>${group.summary}</bdi>
-          ${!isSingle && html`<span class="faint">and ${number(group.count - 1)} more</span>`}
+          ${!isSingle && differingLabel(group)}<bdi>${group.summary}</bdi>
         </p>
         ${canSilence && quickButtons(group, name, feed)}
       </div>
       <span class="age">${age(group.since)}</span>
-      ${group.isGone && html`<span class="notifications">No longer in this list</span>`}
+      ${group.isGone && html`<span class="notifications">Resolved or filtered out</span>`}
       ${!group.isGone && notificationList(group.notifications)}
       ${isOpen && memberList(group, { view, params })}
     </li>
@@ -91,12 +93,16 @@ function checkbox(group, name) {
 }
 
 function quickButtons(group, name, feed) {
-  const acknowledgeGroup = () => acknowledgeGroups([group], feed);
+  const isUndo = isAcknowledged(group);
+  const [action, key, change] = isUndo ? ['Unacknowledge', 'u', unacknowledgeGroups] : ['Acknowledge', 'a', acknowledgeGroups];
+  const acknowledgeButton = html`
+    <button aria-label="${action} ${name}" title="${action} (${key})" @click=${() => change([group], feed)}>
+      ${icon(isUndo ? 'unacknowledge' : 'acknowledged')}
+    </button>
+  `;
   return html`
     <div class="quick">
-      <button aria-label="Acknowledge ${name}" title="Acknowledge (a)" @click=${acknowledgeGroup}>
-        ${icon('acknowledged')}
-      </button>
+      ${canAcknowledge && acknowledgeButton}
       <button aria-label="Silence ${name}" title="Silence (s)" @click=${() => silenceGroups([group])}>
         ${icon('silenced')}
       </button>
@@ -122,7 +128,7 @@ function memberRow({ fingerprint, summary, labels, since }, { view, params }) {
       <a data-row href=${linkTo(view, params, { alert: fingerprint })} aria-current=${isCurrent ? 'true' : null}>
         <bdi>${summary || 'No summary'}</bdi>
       </a>
-      ${labelList(labels, { view, params })}
+      ${labelList(Object.fromEntries(identifyingFirst(labels)), { view, params })}
       <span class="age">${age(since)}</span>
     </li>
   `;
@@ -136,12 +142,15 @@ export function selectionBar(groups, feed) {
     selected.clear();
     draw();
   };
+  const acknowledgeButton = chosen.every(isAcknowledged)
+    ? html`<button @click=${() => unacknowledgeGroups(chosen, feed)}>Unacknowledge <kbd>u</kbd></button>`
+    : html`<button class="main" @click=${() => acknowledgeGroups(chosen, feed)}>Acknowledge <kbd>a</kbd></button>`;
   return html`
     <div class="selection" role="toolbar" aria-label="Selection">
       <b>${plural(countAlerts(chosen), 'alert')} in ${plural(chosen.length, 'group')}</b>
-      <button class="main" @click=${() => acknowledgeGroups(chosen, feed)}>Acknowledge <kbd>a</kbd></button>
+      ${canAcknowledge && acknowledgeButton}
       <button @click=${() => silenceGroups(chosen)}>Silence… <kbd>s</kbd></button>
-      <button class="quiet" aria-label="Clear the selection" @click=${clear}>${icon('close')}</button>
+      <button class="quiet" aria-label="Clear selection" @click=${clear}>${icon('close')}</button>
     </div>
   `;
 }
@@ -152,6 +161,10 @@ export function toggleSelected(key) {
 
 export function acknowledgeChosen(key, feed) {
   acknowledgeGroups(chosenGroups(key, feed), feed);
+}
+
+export function unacknowledgeChosen(key, feed) {
+  unacknowledgeGroups(chosenGroups(key, feed), feed);
 }
 
 export function silenceChosen(key, feed) {
@@ -168,6 +181,22 @@ function chosenGroups(key, feed) {
 function acknowledgeGroups(groups, feed) {
   selected.clear();
   acknowledge(groups.flatMap(chosenLabels), feed, parseMatchers(readAddress().params.get('filter') ?? ''));
+}
+
+function isAcknowledged({ count, notifications }) {
+  const lines = notifications.filter(({ state }) => state === 'acknowledged');
+  return lines.reduce((sum, line) => sum + (line.count ?? count), 0) === count;
+}
+
+function unacknowledgeGroups(groups, feed) {
+  selected.clear();
+  const { params } = readAddress();
+  const query = ({ labels }) => ({
+    filter: printMatchers([...matchersFor([labels]), ...parseMatchers(params.get('filter') ?? '')]),
+    text: params.get('text') ?? '',
+    receiver: params.get('receiver') ?? '',
+  });
+  if (groups.length) unacknowledge(groups.map(query), feed);
 }
 
 /** What the alerts have that are chosen with a group. No matcher says what words have found: those that are listed count. */

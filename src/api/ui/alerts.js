@@ -3,13 +3,22 @@
 import { html } from './html.js';
 import { copyLink } from './actions.js';
 import { linkTo, openLink } from './address.js';
-import { acknowledgeChosen, alertList, selectionBar, silenceChosen, toggleSelected, unfreeze } from './alert_list.js';
+import {
+  acknowledgeChosen,
+  alertList,
+  selectionBar,
+  silenceChosen,
+  toggleSelected,
+  unacknowledgeChosen,
+  unfreeze,
+} from './alert_list.js';
 import { icon } from './icons.js';
 import { parseMatchers, printMatchers } from './matchers.js';
 import { filterButton, message, nameList, number, plural, waitingFor } from './parts.js';
 import { draw } from './screen.js';
 import { searchField } from './search.js';
-import { canSilence } from './settings.js';
+import { canAcknowledge, canSilence } from './settings.js';
+import { unreadableWarnings } from './upstream.js';
 
 const PAGE_SIZE = 50;
 const STATES = {
@@ -21,9 +30,9 @@ const STATES = {
 };
 const DEFAULT_STATES = 'firing,acknowledged';
 const WHO_NOTIFIES = {
-  alertmanagers: 'Alerts are only forwarded here: the Alertmanagers notify, and know the silences.',
-  shadow: 'Nobody is notified from here (--delivery.local=shadow). You see who would have been.',
-  fallback: 'The Alertmanagers notify. tocsin notifies the alerts that none of them takes.',
+  alertmanagers: 'tocsin only forwards alerts. The Alertmanagers send the notifications and hold the silences.',
+  shadow: 'Shadow mode (--delivery.local=shadow): tocsin shows the notifications that it would send, but sends none.',
+  fallback: 'The Alertmanagers send the notifications. tocsin notifies only for alerts that none of them accepts.',
 };
 const PROBLEMS_SHOWN = 2;
 
@@ -57,7 +66,8 @@ export const alerts = {
 
   keys: {
     x: key => toggleSelected(key),
-    a: (key, feed) => canSilence && acknowledgeChosen(key, feed),
+    a: (key, feed) => canAcknowledge && acknowledgeChosen(key, feed),
+    u: (key, feed) => canAcknowledge && unacknowledgeChosen(key, feed),
     s: (key, feed) => canSilence && silenceChosen(key, feed),
     c: copyLink,
   },
@@ -72,6 +82,7 @@ function content({ data, isWaiting }, address, feed) {
   return html`
     ${'stranded' in data && fallbackBar(data)}
     ${data.problems.length > 0 && problemBar(data)}
+    ${unreadableWarnings(data.unreadable)}
     ${data.notifies in WHO_NOTIFIES && html`<p class="faint note">${WHO_NOTIFIES[data.notifies]}</p>`}
     <div class="columns ${isWaiting ? 'waiting' : ''}">
       <aside class="facets ${areFacetsOpen ? 'open' : ''}" aria-label="Filters">
@@ -99,7 +110,7 @@ function fallbackBar({ stranded }) {
       ${icon('warning')}
       <span>
         <b>Fallback is active: ${plural(stranded, 'alert')} stranded.</b>
-        tocsin notifies stranded alerts in place of the Alertmanagers.
+        tocsin sends their notifications in place of the Alertmanagers.
       </span>
       ${icon('open')}
     </a>
@@ -135,7 +146,8 @@ function stateBar({ counts, facets, notifies }, { params }) {
   const button = ([state, name]) => filterButton(name, counts[state], shown.includes(state), () => toggle(state));
   const option = name => html`<option value=${name}>${name}</option>`;
   const names = new Set([...facets.map(facet => facet.name), 'instance', params.get('group') ?? 'instance']);
-  const states = Object.entries(STATES).filter(([state]) => notifies !== 'alertmanagers' || state === 'firing');
+  const isKnown = state => notifies !== 'alertmanagers' || state === 'firing' || state === 'silenced';
+  const states = Object.entries(STATES).filter(([state]) => isKnown(state));
   const regroup = event => openLink(linkTo('alerts', params, { group: event.target.value }));
   return html`
     <div class="filters">
@@ -143,7 +155,7 @@ function stateBar({ counts, facets, notifies }, { params }) {
       <label class="grouping">
         Group by
         <select .value=${params.get('group') ?? ''} @change=${regroup}>
-          <option value="">notification</option>
+          <option value="">route</option>
           ${[...names].filter(Boolean).map(option)}
         </select>
       </label>
@@ -188,6 +200,6 @@ function emptyList({ counts }, { params }) {
     return message('No alerts in this state', html`<a href=${link}>Show ${names}</a>`);
   }
   if (params.get('filter') || params.get('text') || params.get('receiver'))
-    return message('No alert matches', html`<a href="#/alerts">Remove all filters</a>`);
+    return message('No matching alerts', html`<a href="#/alerts">Clear filters</a>`);
   return message('No alerts', 'Nothing is firing.');
 }

@@ -4,9 +4,12 @@
 // A view says which answers it needs (`requests`) and draws them (`show`). `keys` are shortcuts of its own.
 
 import { html, render } from './html.js';
+import { ack } from './ack.js';
+import { acknowledgementsUrl } from './acknowledgements.js';
 import { linkTo, readAddress } from './address.js';
 import { alertPanel } from './alert.js';
 import { alerts } from './alerts.js';
+import { authorDialog } from './author.js';
 import { delivery } from './delivery.js';
 import { Feed } from './feed.js';
 import { history } from './history.js';
@@ -14,19 +17,22 @@ import { icon } from './icons.js';
 import { message } from './parts.js';
 import { routes } from './routes.js';
 import { attempt, draw, setPage, showToast, toast } from './screen.js';
-import { canSilence, forwardsOnly, hasHistory } from './settings.js';
+import { canAcknowledge, canSilence, forwardsOnly, hasHistory } from './settings.js';
 import { silenceForm } from './silence_form.js';
 import { silences } from './silences.js';
 import { clock, duration, now, zone } from './time.js';
 
 const ICON = new URL('icon.svg', import.meta.url).href;
-/** Where alerts are only forwarded, there are neither silences nor routes. */
+/** Where alerts are only forwarded, there are no routes. */
 const VIEWS = {
   alerts,
+  ack,
+  silences,
   ...(hasHistory && { history }),
   delivery,
-  ...(!forwardsOnly && { silences, routes }),
-  ...(canSilence && { 'silences/new': silenceForm, 'silences/edit': silenceForm }),
+  ...(!forwardsOnly && { routes }),
+  ...(canSilence && { 'silences/new': silenceForm }),
+  ...(canSilence && !forwardsOnly && { 'silences/edit': silenceForm }),
 };
 /** Beside them an alert can be open. */
 const WITH_ALERT = ['alerts', 'history'];
@@ -41,15 +47,16 @@ const SHORTCUTS = {
   '/': 'Search',
   'j k': 'Next, previous row',
   Enter: 'Open',
-  ...(canSilence && { x: 'Select', a: 'Acknowledge', s: 'Silence' }),
-  c: 'Copy the link to this view',
+  ...(canSilence && { x: 'Select', s: 'Silence' }),
+  ...(canAcknowledge && { a: 'Acknowledge', u: 'Unacknowledge' }),
+  c: 'Copy link',
   Esc: 'Close',
   ...Object.fromEntries(TABS.map(({ key, name }) => [`g ${key}`, `Go to ${name}`])),
 };
 const MISSING = {
   title: () => 'Not found',
   requests: () => ({}),
-  show: (_, { view }) => message(whyMissing(view), html`<a href="#/alerts">Show the alerts</a>`),
+  show: (_, { view }) => message(whyMissing(view), html`<a href="#/alerts">Go to Alerts</a>`),
 };
 
 /** There an open alert covers everything. The same width is in layout.css. */
@@ -65,7 +72,7 @@ function page() {
   const isAlertOpen = WITH_ALERT.includes(address.view) && address.params.has('alert');
   document.title = `${view.title(feed)} · tocsin`;
   return html`
-    <a class="skip" href="#main" @click=${skipToContent}>Skip to the content</a>
+    <a class="skip" href="#main" @click=${skipToContent}>Skip to content</a>
     <header>
       <a class="brand" href="#/alerts"><img src=${ICON} alt="" width="20" height="20" />tocsin</a>
       <nav aria-label="Views">${TABS.map(tabLink)}</nav>
@@ -73,7 +80,7 @@ function page() {
       <button class="quiet" title="Switch between local time and UTC" @click=${switchZone}>
         ${clock(now(), { seconds: false })} ${zone.shortName}
       </button>
-      <button class="quiet" aria-label="Light or dark" title="Light or dark" @click=${switchTheme}>
+      <button class="quiet" aria-label="Switch theme" title="Switch between light and dark theme" @click=${switchTheme}>
         ${icon('theme')}
       </button>
       <button class="quiet keyboard-only" aria-label="Shortcuts" title="Shortcuts (?)" @click=${showHelp}>?</button>
@@ -91,6 +98,7 @@ function page() {
       <dl>${Object.entries(SHORTCUTS).map(shortcutItem)}</dl>
       <form method="dialog"><button>Close</button></form>
     </dialog>
+    ${authorDialog()}
   `;
 }
 
@@ -109,8 +117,8 @@ function shortcutItem([keys, what]) {
 
 /** Notifications link to the form for a silence, whatever this server does. */
 function whyMissing(view) {
-  if (!view.startsWith('silences')) return 'There is no such page';
-  return forwardsOnly ? 'Alerts are only forwarded here: silence them in Alertmanager' : 'This page changes nothing';
+  if (!view.startsWith('silences')) return 'Page not found';
+  return canSilence ? 'Edit this silence in Alertmanager' : 'The web UI is read-only';
 }
 
 function currentView() {
@@ -136,8 +144,8 @@ function staleWarning() {
   if (!error || !at) return null;
   return html`
     <div class="stale" role="alert">
-      <b>tocsin does not answer.</b> This is the state of ${clock(at)}, ${duration(now() - at)} ago.
-      <button @click=${() => feed.refresh()}>Try again</button>
+      <b>Cannot reach tocsin.</b> Showing data from ${clock(at)}, ${duration(now() - at)} ago.
+      <button @click=${() => feed.refresh()}>Retry</button>
     </div>
   `;
 }
@@ -148,7 +156,10 @@ function navigate() {
   const view = currentView();
   view.enter?.(address, before);
   const alert = address.params.get('alert');
-  const explained = alert && { alert: `api/v1/explain/${encodeURIComponent(alert)}` };
+  const explained = alert && {
+    alert: `api/v1/explain/${encodeURIComponent(alert)}?tz=${encodeURIComponent(zone.name)}`,
+    ...(!forwardsOnly && { acknowledgements: acknowledgementsUrl({ fingerprint: alert }) }),
+  };
   feed.request({ ...view.requests(address), ...explained });
   if (before.view !== address.view) scrollTo(0, 0);
   draw();
@@ -203,7 +214,7 @@ function undo() {
 
 function switchZone() {
   zone.isUtc = !zone.isUtc;
-  draw();
+  navigate();
 }
 
 function switchTheme() {

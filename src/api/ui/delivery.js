@@ -7,16 +7,16 @@ import { hasHistory } from './settings.js';
 import { clock } from './time.js';
 
 const OUTCOMES = {
-  delivered: 'The Alertmanager has accepted it',
-  superseded: 'A newer state of the alert was sent instead',
-  suppressed: 'A relabelling rule has dropped it',
-  expired: 'It could not be delivered in time',
-  unnoticed: 'It fired and was resolved before anybody could be notified',
-  rejected: 'The Alertmanager has rejected it for good',
-  pending: 'Not yet delivered, will be retried',
+  delivered: 'Accepted by the Alertmanager',
+  superseded: 'Replaced by a newer state of the alert',
+  suppressed: 'Dropped by a relabeling rule',
+  expired: 'Not delivered in time',
+  unnoticed: 'Fired and resolved before a notification could be sent',
+  rejected: 'Permanently rejected by the Alertmanager',
+  pending: 'Not delivered yet; tocsin is retrying',
 };
 const COMPLETE =
-  'Nothing is missing. Every accepted change (an alert starts firing or is resolved) has an outcome or is pending.';
+  'Every accepted change (an alert firing or resolving) is accounted for.';
 
 export const delivery = {
   title: () => 'Delivery',
@@ -39,7 +39,7 @@ export const delivery = {
 };
 
 function forwarding(alertmanagers, undiscovered) {
-  const waiting = `${plural(undiscovered, 'change')} of alerts pending for Alertmanagers that are not discovered yet.`;
+  const waiting = `${plural(undiscovered, 'alert change')} pending until an Alertmanager is discovered.`;
   return html`
     ${undiscovered > 0 && html`<p class="caution danger">${icon('critical')}${waiting}</p>`}
     ${alertmanagers.length > 0 && outcomes(alertmanagers)}
@@ -68,7 +68,7 @@ function outcomes(alertmanagers) {
 }
 
 function missingWarning(missing) {
-  const text = `${plural(missing, 'change')} missing. This is a bug in tocsin: please report it.`;
+  const text = `${plural(missing, 'change')} unaccounted for. This is a bug in tocsin; please report it.`;
   return html`<p class="caution danger" role="alert">${icon('critical')}${text}</p>`;
 }
 
@@ -86,13 +86,13 @@ function alertmanagerTable(alertmanagers) {
 function alertmanagerRow(one) {
   const { lastAnswer, backOffUntil } = one;
   const retry = backOffUntil && html`, retry in ${distance(backOffUntil)}`;
-  const details = lastAnswer && html`Tried ${distance(lastAnswer.at)} ago${retry}`;
+  const details = lastAnswer && html`Last attempt ${distance(lastAnswer.at)} ago${retry}`;
   const did = lastAnswer?.delivered ? 'Accepted' : 'Rejected';
   const fine = lastAnswer ? html`${did} alerts ${distance(lastAnswer.at, 1)} ago` : 'Not used yet';
   return html`
     <tr>
-      <th scope="row">${new URL(one.alertmanager).host} ${one.tocsin && html`<small>a tocsin</small>`}</th>
-      <td data-name="State">${state(one.failing && (lastAnswer?.error || 'No answer'), details, fine)}</td>
+      <th scope="row">${new URL(one.alertmanager).host} ${one.tocsin && html`<small>tocsin</small>`}</th>
+      <td data-name="State">${state(one.failing && (lastAnswer?.error || 'No response'), details, fine)}</td>
       <td data-name="Pending" class="number">${number(one.outcomes.pending)}</td>
       <td data-name="Rejected" class="number">${number(one.outcomes.rejected)}</td>
     </tr>
@@ -116,9 +116,9 @@ function receiverTable(receivers, started) {
 
 function receiverRow(one) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(one.name)}`;
-  const fine = one.lastAt ? html`Notified ${distance(one.lastAt, 1)} ago` : 'Not used since the start';
+  const fine = one.lastAt ? html`Notified ${distance(one.lastAt, 1)} ago` : 'Not used since startup';
   const details = one.failingSince && html`Failing for ${distance(one.failingSince)}, ${plural(one.attempts, 'attempt')}`;
-  const kinds = one.integrations.length ? one.integrations.join(', ') : 'notifies nobody';
+  const kinds = one.integrations.length ? one.integrations.join(', ') : 'no integrations';
   return html`
     <tr>
       <th scope="row"><a href=${link}>${one.name}</a> <small>${kinds}</small></th>
@@ -169,7 +169,7 @@ function dropList(drops) {
     </li>
   `;
   return html`
-    <h2 class="section">Dropped by relabelling <span class="count">${drops.length}</span></h2>
+    <h2 class="section">Dropped by relabeling <span class="count">${drops.length}</span></h2>
     <ul class="list rejected">${drops.map(row)}</ul>
   `;
 }
@@ -178,12 +178,12 @@ function serverFacts({ journal, cluster, started, reloadError, unheard }) {
   const size = `${number(Math.ceil(journal.bytes / 1e6))} MB`;
   const place = journal.durable ? 'on disk' : html`<b class="bad">in memory only: a restart loses alerts</b>`;
   const limited = `${plural(unheard.limited, 'alert')}, by --alerts.per-alertname-limit=${unheard.limit}`;
-  const members = cluster && html`<div><dt>Cluster</dt><dd>${cluster.status}, ${plural(cluster.members.length, 'member')}</dd></div>`;
+  const members = cluster && html`<div><dt>Cluster</dt><dd>${cluster.status}, ${plural(cluster.members.length, 'peer')}</dd></div>`;
   return html`
     <dl class="facts">
       <div><dt>Journal</dt><dd>${place}, ${size}</dd></div>
-      <div><dt>Running</dt><dd>for ${distance(started)}</dd></div>
-      ${reloadError && html`<div><dt>Last reload</dt><dd><b class="bad">failed, nothing was changed: ${reloadError}</b></dd></div>`}
+      <div><dt>Uptime</dt><dd>${distance(started)}</dd></div>
+      ${reloadError && html`<div><dt>Last reload</dt><dd><b class="bad">failed; the previous configuration is active: ${reloadError}</b></dd></div>`}
       ${unheard.unnoticed > 0 && html`<div><dt>Unnoticed</dt><dd title=${OUTCOMES.unnoticed}>${plural(unheard.unnoticed, 'time')}</dd></div>`}
       ${unheard.limited > 0 && html`<div><dt>Dropped</dt><dd>${limited}</dd></div>`}
       ${members}

@@ -26,7 +26,7 @@ export function labelList(labels, { view, params }) {
       event.preventDefault();
       openLink(link('!='));
     };
-    const hint = `${name}=${value}: show only these (Alt: hide them)`;
+    const hint = `${name}=${value}: filter by this label (Alt-click to exclude)`;
     return html`
       <a class="label" href=${link('=')} title=${hint} @click=${exclude}><i>${name}=</i><bdi>${value}</bdi></a>
     `;
@@ -45,14 +45,14 @@ const NOTIFICATIONS = {
   pending: one => html`<b>${one.receiver}</b> ${waiting(one.next)}`,
   notified: one => html`<b>${one.receiver}</b> ${one.at && html`${distance(one.at, 1)} ago`}`,
   withheld: one => html`<b>${one.receiver}</b> would have been notified ${one.at && html`${distance(one.at, 1)} ago`}`,
-  sent: one => html`<b>${one.receiver}</b> has it`,
-  nobody: one => html`<b>${one.receiver}</b> notifies nobody`,
+  sent: one => html`<b>${one.receiver}</b> accepted`,
+  nobody: one => html`<b>${one.receiver}</b> has no integrations`,
   dropped: one => html`Not sent to <b>${one.receiver}</b>`,
-  acknowledged: one => html`Acknowledged by <b>${shortName(one.by)}</b> ${distance(one.at, 1)} ago`,
-  silenced: one => html`Silenced by <b>${shortName(one.by)}</b>, ${distance(one.until, 1)} left`,
+  acknowledged: one => html`Acknowledged${byAuthor(one.by)} ${distance(one.at, 1)} ago`,
+  silenced: one => html`Silenced${byAuthor(one.by)}, ${distance(one.until, 1)} left`,
   inhibited: one => html`Inhibited by <b>${one.by}</b>`,
   muted: one =>
-    html`Muted ${one.outside ? 'outside of' : 'by'} <b>${one.by}</b>${one.until && html`, ${distance(one.until, 1)} left`}`,
+    html`Muted ${one.outside ? 'outside' : 'by'} <b>${one.by}</b>${one.until && html`, ${distance(one.until, 1)} left`}`,
 };
 
 /** Who was notified, or why nobody was, what went wrong first: a line for each, or for each state if there are many. */
@@ -61,7 +61,7 @@ export function notificationList(notifications) {
     const same = notifications.filter(one => one.state === state);
     if (notifications.length <= 2 || same.length < 2) return same;
     const receivers = same.map(one => one.receiver);
-    return { ...same[0], receiver: nameList(receivers, 1), by: nameList(same.map(one => one.by), 1) };
+    return { ...same[0], receiver: nameList(receivers, 1), by: nameList(same.map(one => one.by).filter(Boolean), 1) };
   });
   const item = one => html`
     <li class=${one.state} title=${one.error}>
@@ -78,8 +78,9 @@ export function nameList(names, most) {
   return others > 0 ? `${names.slice(0, most).join(', ')} and ${others} more` : names.join(', ');
 }
 
-export function shortName(person) {
-  return person.split('@')[0];
+/** ` by ana`, or nothing for a silence without an author. */
+export function byAuthor(author) {
+  return author && html` by <b title=${author}>${author.split('@')[0] || author}</b>`;
 }
 
 /** A button of a row of filters. */
@@ -95,7 +96,7 @@ export function safeLink(address, text) {
 
 /** What a view shows until its first answer, and when there is none. */
 export function waitingFor({ error, isOffline }) {
-  if (isOffline) return message('tocsin does not answer', 'Trying again every few seconds.');
+  if (isOffline) return message('Cannot reach tocsin', 'Retrying every few seconds.');
   if (error) return message(error);
   const lines = Array.from({ length: 8 }, () => html`<div></div>`);
   return html`<div class="skeleton" role="status" aria-label="Loading">${lines}</div>`;

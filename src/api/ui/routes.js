@@ -25,13 +25,13 @@ export const routes = {
     return html`
       <div class="title"><h1>Routes</h1></div>
       <label class="question">
-        Who is notified of an alert with these labels?
+        Find the routes for an alert with these labels
         <input type="search" class="mono" spellcheck="false" placeholder='severity="critical" team="payments"'
           .value=${params.get('filter') ?? ''} @input=${type} />
       </label>
       <table class="tree">
         <thead>
-          <tr><th>Labels</th><th>Receiver</th><th>Group by</th><th>Wait</th><th>Interval</th><th>Repeat</th></tr>
+          <tr><th>Matchers</th><th>Receiver</th><th>Group by</th><th>Group wait</th><th>Group interval</th><th>Repeat interval</th></tr>
         </thead>
         <tbody>${routeRows(tree, matched, 0)}</tbody>
       </table>
@@ -43,15 +43,15 @@ export const routes = {
 function routeRows(route, matched, depth) {
   const isMatched = matched.includes(route.id);
   const muted = name => html`<small>${icon('muted')}muted by ${name}</small>`;
-  const active = name => html`<small>${icon('muted')}notifies only in ${name}</small>`;
+  const active = name => html`<small>${icon('muted')}active only during ${name}</small>`;
   const row = html`
     <tr class="depth-${Math.min(depth, DEEPEST)} ${isMatched ? 'matched' : ''}">
       <td>
         <code>${route.matchers || 'all alerts'}</code>
-        ${route.continue && html`<small>then the next route too</small>`}
+        ${route.continue && html`<small>continue: true</small>`}
       </td>
       <td>
-        ${isMatched && icon('notified', 'Notified')}<b>${route.receiver}</b>
+        ${isMatched && icon('notified', 'Matched')}<b>${route.receiver}</b>
         ${route.muteTimeIntervals.map(muted)}${route.activeTimeIntervals.map(active)}
       </td>
       <td>${route.groupBy.join(', ')}</td>

@@ -11,5 +11,10 @@ export const hasHistory = settings.includes('history');
 /** The server refuses whatever this page sends (`--web.page=read-only`). */
 export const isReadOnly = settings.includes('read-only');
 
-/** Whether silences can be made and expired here. */
-export const canSilence = !forwardsOnly && !isReadOnly;
+/** Whether the silence form is offered. Where alerts are only forwarded, it continues in Alertmanager. */
+export const canSilence = !isReadOnly;
+
+export const canAcknowledge = !forwardsOnly && !isReadOnly;
+
+/** The user that `--web.user-from` has identified, if any. */
+export const serverUser = new URLSearchParams(settings.join('&')).get('user') ?? '';

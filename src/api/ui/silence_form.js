@@ -2,19 +2,22 @@
 
 import { html } from './html.js';
 import { askAgain, openLink, replaceLink } from './address.js';
+import { authorField, knownAuthor } from './author.js';
 import { send } from './feed.js';
-import { icon } from './icons.js';
 import { asMeant, fromApi, parseMatchers, printMatcher, printMatchers, toApi } from './matchers.js';
-import { plural, safeLink, waitingFor } from './parts.js';
+import { plural, waitingFor } from './parts.js';
 import { attempt, showToast } from './screen.js';
+import { forwardsOnly } from './settings.js';
 import { previewOf, previewRequests } from './silence_preview.js';
 import { linkToRenew, sayChanged } from './silences.js';
-import { duration, fromField, now, toField, toMs } from './time.js';
+import { clock, duration, now, toMs } from './time.js';
+import { timeField } from './time_field.js';
+import { continueInAlertmanager } from './upstream.js';
 
 const HOUR = 3_600_000;
 const DURATIONS = [HOUR / 2, HOUR, 2 * HOUR, 8 * HOUR, 24 * HOUR, 7 * 24 * HOUR];
 /** What people write most, for those who have one hand free. */
-const COMMENTS = ['Working on it', 'Maintenance', 'Known problem'];
+const COMMENTS = ['Working on it', 'Maintenance', 'Known issue'];
 
 /** What has been entered. Each matcher can be switched off and on again; `endsAt` counts instead of `duration`. */
 const EMPTY = { filter: undefined, matchers: [], duration: 2 * HOUR, endsAt: undefined, comment: '' };
@@ -42,7 +45,7 @@ export const silenceForm = {
 };
 
 function heading() {
-  return draft.id ? 'Change a silence' : 'New silence';
+  return draft.id ? 'Edit silence' : 'New silence';
 }
 
 function halves(feed, expected) {
@@ -84,7 +87,11 @@ function switchedOn(matchers) {
 }
 
 function startsAt() {
-  return draft.silence ? toMs(draft.silence.startsAt) : now();
+  return draft.startsAt ?? (draft.silence ? toMs(draft.silence.startsAt) : now());
+}
+
+function isScheduled() {
+  return (draft.startsAt ?? toMs(draft.silence?.startsAt)) > now();
 }
 
 function endsAt() {
@@ -102,66 +109,57 @@ function change(changes) {
 
 /** What has to be done before the silence can be saved. */
 function missing() {
-  if (!chosenMatchers().length) return 'Add a label first.';
-  if (!draft.comment.trim()) return 'Write a comment first.';
-  return endsAt() <= now() && 'Choose an end that is still to come.';
+  if (!chosenMatchers().length) return 'Add at least one matcher.';
+  if (endsAt() <= now()) return 'The end must be in the future.';
+  return endsAt() <= startsAt() && 'The end must be after the start.';
 }
 
 function form(data, feed) {
   const elsewhere = data?.elsewhere ?? [];
-  const reason = elsewhere.length ? 'Silence it at an Alertmanager.' : missing();
-  const action = draft.id ? 'Save' : data?.alerts ? `Silence ${plural(data.alerts, 'alert')}` : 'Create silence';
-  const type = event => change({ comment: event.target.value });
-  const saveAuthor = event => localStorage.setItem('author', event.target.value);
+  const isUpstream = forwardsOnly || elsewhere.length > 0;
   return html`
     <form class="form" @submit=${event => save(event, feed)}>
-      ${elsewhere.length > 0 && notHere(elsewhere)}
       <fieldset>
-        <legend>Silence alerts with all of these labels</legend>
+        <legend>Silence alerts that match all of</legend>
         ${draft.matchers.length > 0 && matcherChoices()}
         <div class="add">
-          <input class="mono" name="matcher" aria-label="Add a label" placeholder='cluster="eu-west-1"'
+          <input class="mono" name="matcher" aria-label="Add a matcher" placeholder='cluster="eu-west-1"'
             autocomplete="off" spellcheck="false" @keydown=${event => event.key === 'Enter' && addMatchers(event)} />
           <button type="button" @click=${addMatchers}>Add</button>
         </div>
       </fieldset>
-      <fieldset>
-        <legend>Duration</legend>
-        <div class="choices">${DURATIONS.map(durationChoice)}</div>
-        <label class="until">
-          Expires at
-          <input type="datetime-local" name="end" .value=${toField(endsAt())} @input=${chooseEnd} />
-        </label>
-      </fieldset>
-      <label>
-        Comment
-        <input name="comment" required placeholder="Replacing the power supply of rack 12, OPS-4412"
-          .value=${draft.comment} @input=${type} />
-      </label>
-      <div class="choices" role="group" aria-label="Usual comments">${COMMENTS.map(commentChoice)}</div>
-      <label>
-        Your name or e-mail
-        <input name="author" required autocomplete="email" value=${draft.silence?.createdBy ?? localStorage.getItem('author')}
-          @change=${saveAuthor} />
-      </label>
-      <div class="buttons">
-        <button class="main" ?disabled=${reason}>${action}</button>
-        <a class="button" href="#/silences">Cancel</a>
-        ${reason && html`<small>${reason}</small>`}
-      </div>
+      ${isUpstream ? data && continueInAlertmanager(elsewhere, printMatchers(chosenMatchers())) : details(data?.alerts)}
     </form>
   `;
 }
 
-/** The Alertmanagers notify. Their pages open with the same matchers. */
-function notHere(alertmanagers) {
-  const filter = encodeURIComponent(printMatchers(chosenMatchers()));
-  const link = url => html` ${safeLink(`${url}/#/silences/new?filter=${filter}`, new URL(url).host)}`;
+function details(alerts) {
+  const reason = missing();
+  const create = isScheduled() ? 'Schedule silence' : alerts ? `Silence ${plural(alerts, 'alert')}` : 'Create silence';
+  const type = event => change({ comment: event.target.value });
+  const startNow = () => change({ startsAt: draft.silence && now() });
   return html`
-    <p class="caution">
-      ${icon('warning')}
-      <span>The Alertmanagers notify now, and do not ask what is silenced here. Silence it there:${alertmanagers.map(link)}</span>
-    </p>
+    <fieldset>
+      <legend>Duration</legend>
+      <div class="choices">${DURATIONS.map(durationChoice)}</div>
+      <div class="range">
+        ${timeField('Starts at', startsAt(), time => change({ startsAt: time }))}
+        ${isScheduled() && html`<button type="button" @click=${startNow}>Start now</button>`}
+      </div>
+      ${timeField('Expires at', endsAt(), time => change({ endsAt: time }))}
+    </fieldset>
+    <label>
+      Comment
+      <input name="comment" placeholder="Replacing the power supply of rack 12, OPS-4412"
+        .value=${draft.comment} @input=${type} />
+    </label>
+    <div class="choices" role="group" aria-label="Suggested comments">${COMMENTS.map(commentChoice)}</div>
+    ${authorField(draft.silence?.createdBy)}
+    <div class="buttons">
+      <button class="main" ?disabled=${reason}>${draft.id ? 'Save' : create}</button>
+      <a class="button" href="#/silences">Cancel</a>
+      ${reason && html`<small>${reason}</small>`}
+    </div>
   `;
 }
 
@@ -175,7 +173,7 @@ function matcherChoices() {
   `;
   return html`
     <div class="choices">${draft.matchers.map(choice)}</div>
-    <small>Click a label to leave it out. Fewer labels silence more alerts.</small>
+    <small>Click a matcher to exclude it. Fewer matchers silence more alerts.</small>
   `;
 }
 
@@ -196,16 +194,11 @@ function durationChoice(length) {
   `;
 }
 
-function chooseEnd(event) {
-  const endsAt = fromField(event.target.value);
-  if (endsAt) change({ endsAt });
-}
-
 function addMatchers(event) {
   event.preventDefault();
   const field = event.target.closest('form').elements.matcher;
   const added = switchedOn(parseMatchers(asMeant(field.value)));
-  if (!added.length) return showToast('Write a label like this: cluster="eu-west-1"');
+  if (!added.length) return showToast('Enter a matcher such as cluster="eu-west-1".');
   field.value = '';
   change({ matchers: [...draft.matchers, ...added] });
 }
@@ -216,24 +209,26 @@ function save(event, feed) {
   event.preventDefault();
   const alerts = feed.get('preview').data?.alerts ?? 0;
   const { silence: old, comment } = draft;
-  const length = duration(endsAt() - now());
+  const length = duration(endsAt() - Math.max(now(), startsAt()));
+  const start = isScheduled() && clock(startsAt(), { seconds: false });
   const silence = {
     ...old,
     matchers: toApi(chosenMatchers()),
     comment,
-    createdBy: event.target.elements.author.value,
+    createdBy: event.target.elements.author?.value.trim() ?? knownAuthor(),
     startsAt: new Date(startsAt()),
     endsAt: new Date(endsAt()),
   };
   attempt(async () => {
     if (old && isExpired(await silenceOf(old.id))) {
       replaceLink(linkToRenew(silence));
-      return showToast('This silence has expired meanwhile. You can make a new one.');
+      return showToast('This silence expired while you were editing it. You can create a new one.');
     }
     const { silenceID } = await send('POST', 'api/v2/silences', silence);
-    openLink(old ? '#/silences' : '#/alerts');
-    if (old) return sayChanged('Silence changed.', { ...old, id: silenceID }, feed);
-    showToast(`${plural(alerts, 'alert')} silenced for ${length}.`, async () => {
+    openLink(old || start ? '#/silences' : '#/alerts');
+    if (old) return sayChanged('Silence updated.', { ...old, id: silenceID }, feed);
+    const done = start ? `Silence scheduled for ${length} from ${start}.` : `${plural(alerts, 'alert')} silenced for ${length}.`;
+    showToast(done, async () => {
       await send('DELETE', `api/v2/silence/${silenceID}`);
       await feed.refresh();
       showToast('Silence expired.');

@@ -4,7 +4,7 @@ import { html, keyed } from './html.js';
 import { icon } from './icons.js';
 import { printMatchers } from './matchers.js';
 import { message, nameList, number, plural, waitingFor } from './parts.js';
-import { hasHistory } from './settings.js';
+import { forwardsOnly, hasHistory } from './settings.js';
 import { clock, now } from './time.js';
 
 const HOUR = 3_600_000;
@@ -16,13 +16,13 @@ export function previewRequests(matchers) {
   const filter = encodeURIComponent(printMatchers(matchers));
   return {
     preview: `api/v1/preview/silence?filter=${filter}`,
-    ...(hasHistory && matchers.length > 0 && { lastWeek: `api/v1/history?${notificationsOf(matchers)}` }),
+    ...(hasHistory && !forwardsOnly && matchers.length > 0 && { lastWeek: `api/v1/history?${notificationsOf(matchers)}` }),
   };
 }
 
 /** Whoever chose `expected` alerts is warned if the labels match more. */
 export function previewOf(matchers, expected, feed) {
-  if (!matchers.length) return message('No labels yet', 'The alerts that will be silenced are shown here.');
+  if (!matchers.length) return message('No matchers yet', 'Add a matcher to preview the alerts that it silences.');
   const answer = feed.get('preview');
   return html`
     ${answer.data ? alertsNow(answer.data, expected) : waitingFor(answer)}
@@ -31,9 +31,9 @@ export function previewOf(matchers, expected, feed) {
 }
 
 function alertsNow({ alerts, sample }, expected) {
-  const others = `You chose ${plural(expected, 'alert')}. These labels also match ${number(alerts - expected)} more.`;
+  const others = `You selected ${plural(expected, 'alert')}. These matchers also match ${number(alerts - expected)} more.`;
   return html`
-    <h2>${alerts ? html`Silences <b>${plural(alerts, 'alert')}</b> now` : 'No alert matches now'}</h2>
+    <h2>${alerts ? html`Matches <b>${plural(alerts, 'firing alert')}</b>` : 'Matches no firing alerts'}</h2>
     ${alerts > expected && html`<p class="caution">${icon('warning')}${others}</p>`}
     <ul class="sample">
       ${sample.map(one => keyed(one.fingerprint, alertRow(one)))}
@@ -64,11 +64,11 @@ function notificationsOf(matchers) {
 function lastWeek({ data }, matchers) {
   if (!data) return null;
   const { notified = 0 } = data.counts;
-  if (!notified) return html`<p class="faint">Nobody was notified that such an alert fires in the last 7 days.</p>`;
+  if (!notified) return html`<p class="faint">No notifications for matching alerts in the last 7 days.</p>`;
   const shown = data.events.slice(0, NOTIFICATIONS_SHOWN);
   const link = html`<a href="#/history?${notificationsOf(matchers)}">Show all notifications</a>`;
   return html`
-    <h2>In the last 7 days people were notified <b>${plural(notified, 'time')}</b> that such alerts fire</h2>
+    <h2><b>${plural(notified, 'notification')}</b> for matching alerts in the last 7 days</h2>
     <ol class="sample">
       ${shown.map(notificationRow)}
       ${data.more + data.events.length > shown.length && html`<li><p>${link}</p></li>`}

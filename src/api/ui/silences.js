@@ -4,15 +4,17 @@ import { html, keyed } from './html.js';
 import { linkTo, replaceLink } from './address.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
+import { linkify } from './links.js';
 import { fromApi, printMatcher, printMatchers } from './matchers.js';
-import { distance, message, number, plural, shortName, waitingFor } from './parts.js';
+import { byAuthor, distance, message, number, plural, waitingFor } from './parts.js';
 import { attempt, showToast } from './screen.js';
-import { canSilence } from './settings.js';
+import { canSilence, forwardsOnly } from './settings.js';
 import { clock, now, toMs } from './time.js';
+import { openInAlertmanager, unreadableWarnings } from './upstream.js';
 
 const HOUR = 3_600_000;
 const SOON = HOUR / 2;
-const STATES = { active: 'Active', pending: 'Pending', expired: 'Expired' };
+const STATES = { active: 'Active', pending: 'Scheduled', expired: 'Expired' };
 const EXPIRY = {
   active: ({ endsAt }) => html`${distance(endsAt)} left`,
   pending: ({ startsAt }) => html`starts in ${distance(startsAt)}`,
@@ -22,14 +24,15 @@ const EXPIRED_SHOWN = 20;
 
 export const silences = {
   title: () => 'Silences',
-  requests: () => ({ silences: 'api/v2/silences', silenced: 'api/v1/silenced' }),
+  requests: () => ({ ...(!forwardsOnly && { silences: 'api/v2/silences' }), silenced: 'api/v1/silenced' }),
 
   show: (feed, { params }) => {
-    const answer = feed.get('silences');
-    if (!answer.data) return waitingFor(answer);
+    const answer = feed.get(forwardsOnly ? 'silenced' : 'silences');
+    const all = forwardsOnly ? answer.data?.upstream : answer.data;
+    if (!all) return waitingFor(answer);
     const id = params.get('id');
     const text = (params.get('text') ?? '').toLowerCase();
-    const found = answer.data.filter(one => (id ? one.id === id : searchable(one).includes(text)));
+    const found = all.filter(one => (id ? one.id === id : searchable(one).includes(text)));
     const alerts = feed.get('silenced').data?.alerts ?? {};
     return html`
       <div class="title">
@@ -37,7 +40,8 @@ export const silences = {
         ${id ? html`<a href="#/silences">Show all silences</a>` : searchInput(params)}
         ${canSilence && html`<a class="button main" href="#/silences/new">New silence</a>`}
       </div>
-      ${found.length ? Object.keys(STATES).map(state => section(state, found, alerts, feed)) : emptyList(answer.data)}
+      ${unreadableWarnings(answer.data.unreadable)}
+      ${found.length ? Object.keys(STATES).map(state => section(state, found, alerts, feed)) : emptyList(all)}
     `;
   },
 };
@@ -45,7 +49,7 @@ export const silences = {
 function searchInput(params) {
   const type = event => replaceLink(linkTo('silences', params, { text: event.target.value }));
   return html`
-    <input type="search" aria-label="Search silences" placeholder="Search labels, comments, people"
+    <input type="search" aria-label="Search silences" placeholder="Search matchers, comments, authors"
       .value=${params.get('text') ?? ''} @input=${type} />
   `;
 }
@@ -55,8 +59,8 @@ function searchable({ matchers, comment, createdBy }) {
 }
 
 function emptyList(all) {
-  if (all.length) return message('No silence matches', html`<a href="#/silences">Show all silences</a>`);
-  return message('No silences', 'A silence stops notifications for alerts with certain labels, for a while.');
+  if (all.length) return message('No matching silences', html`<a href="#/silences">Show all silences</a>`);
+  return message('No silences', 'A silence mutes the notifications of matching alerts for a limited time.');
 }
 
 function section(state, all, alerts, feed) {
@@ -80,10 +84,10 @@ function silenceRow(silence, alerts, feed) {
     <li class="silence ${state}" data-row tabindex="-1">
       <div>
         <p class="labels">${matchers.map(label)}</p>
-        <p><bdi>${silence.comment}</bdi> <span class="faint">by ${shortName(silence.createdBy)}</span></p>
+        <p><bdi>${linkify(silence.comment)}</bdi><span class="faint">${byAuthor(silence.createdBy)}</span></p>
         ${expiresSoon && soonWarning(alerts)}
       </div>
-      <p>${isAcknowledgement ? html`<span class="faint">Stops repeats only</span>` : silenced(state, alerts, filter)}</p>
+      <p>${isAcknowledgement ? html`<span class="faint">Acknowledgement</span>` : silenced(state, alerts, filter)}</p>
       <p class="expiry" title="${clock(silence.startsAt)} to ${clock(silence.endsAt)}">${EXPIRY[state](silence)}</p>
       ${canSilence && html`<div class="buttons">${buttons(silence, alerts, isAcknowledgement, feed)}</div>`}
     </li>
@@ -91,14 +95,15 @@ function silenceRow(silence, alerts, feed) {
 }
 
 function buttons(silence, alerts, isAcknowledgement, feed) {
+  if (forwardsOnly) return openInAlertmanager(silence);
   const isExpired = silence.status.state === 'expired';
   const expireButton = !isExpired && html`<button @click=${() => expire(silence, alerts, feed)}>Expire</button>`;
-  if (isAcknowledgement) return expireButton;
-  if (isExpired) return html`<a class="button" href=${linkToRenew(silence)}>Renew…</a>`;
-  const hint = 'Silence for an hour longer';
+  if (isAcknowledgement) return !isExpired && html`<button @click=${() => expire(silence, 0, feed)}>Unacknowledge</button>`;
+  if (isExpired) return html`<a class="button" href=${linkToRenew(silence)}>Recreate…</a>`;
+  const hint = 'Extend by 1h';
   return html`
-    <button aria-label=${hint} title=${hint} @click=${() => extend(silence, feed)}>+1 h</button>
-    <a class="button" href="#/silences/${silence.id}/edit">Change…</a>
+    <button aria-label=${hint} title=${hint} @click=${() => extend(silence, feed)}>+1h</button>
+    <a class="button" href="#/silences/${silence.id}/edit">Edit…</a>
     ${expireButton}
   `;
 }
@@ -109,13 +114,13 @@ export function linkToRenew({ matchers, comment }) {
 }
 
 function silenced(state, alerts, filter) {
-  if (!alerts) return state === 'active' && html`<span class="faint">No alerts now</span>`;
+  if (!alerts) return state === 'active' && html`<span class="faint">No matching alerts</span>`;
   return html`<a href="#/alerts?state=silenced&filter=${filter}">${plural(alerts, 'alert')} silenced</a>`;
 }
 
 function soonWarning(alerts) {
   const firing = plural(alerts, 'alert is', 'alerts are');
-  const text = `Expires soon. ${firing} still firing: notifications start again then.`;
+  const text = `Expires soon. ${firing} still firing and will be notified.`;
   return html`<p class="caution">${icon('warning')}${text}</p>`;
 }
 
@@ -133,7 +138,7 @@ export async function sayChanged(text, before, feed) {
   showToast(text, async () => {
     await send('POST', 'api/v2/silences', before);
     await feed.refresh();
-    showToast('The silence is as it was.');
+    showToast('Change undone.');
   });
 }
 
@@ -141,10 +146,11 @@ function expire(silence, alerts, feed) {
   attempt(async () => {
     await send('DELETE', `api/v2/silence/${silence.id}`);
     await feed.refresh();
-    showToast(`Silence expired. ${alerts ? `${plural(alerts, 'alert')} will be notified.` : ''}`, async () => {
-      await send('POST', 'api/v2/silences', { ...silence, id: '', startsAt: new Date(now()) });
+    const done = silence.annotations?.acknowledgement === 'true' ? 'Acknowledgement removed.' : 'Silence expired.';
+    showToast(`${done} ${alerts ? `${plural(alerts, 'alert')} will be notified.` : ''}`, async () => {
+      await send('POST', 'api/v2/silences', { ...silence, id: '' });
       await feed.refresh();
-      showToast('Silence active again.');
+      showToast('Restored.');
     });
   });
 }

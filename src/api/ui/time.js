@@ -13,6 +13,10 @@ export const zone = {
   set isUtc(isUtc) {
     localStorage.setItem('zone', isUtc ? 'utc' : 'local');
   },
+  /** `UTC`, `Europe/Berlin`. */
+  get name() {
+    return this.isUtc ? 'UTC' : Intl.DateTimeFormat().resolvedOptions().timeZone;
+  },
   /** `UTC`, `CET`, `GMT+5:30`. */
   get shortName() {
     return new Intl.DateTimeFormat('en-GB', { timeZone: this.isUtc ? 'UTC' : undefined, timeZoneName: 'short' })
@@ -39,18 +43,18 @@ export function toMs(time) {
   return typeof time === 'string' ? Date.parse(time) : Number(time);
 }
 
-/** `2 h 14 m`, `14 m`, `21 s`: at most `most` units, and seconds only by themselves. */
+/** `2h 14m`, `14m`, `21s`: at most `most` units, and seconds only by themselves. */
 export function duration(milliseconds, most = 2) {
   const seconds = Math.max(0, Math.round(milliseconds / 1000));
   const first = UNITS.findIndex(([, size]) => seconds >= size);
-  if (first < 0) return `${seconds}\u00a0s`;
+  if (first < 0) return `${seconds}s`;
   let rest = seconds;
   const parts = UNITS.slice(first, first + most).map(([unit, size]) => {
     const count = Math.floor(rest / size);
     rest %= size;
-    return count && `${count}\u00a0${unit}`;
+    return count && `${count}${unit}`;
   });
-  return parts.filter(Boolean).join(' ');
+  return parts.filter(Boolean).join('\u00a0');
 }
 
 /** What a field for a time has (`2026-12-17T14:02`), in the chosen zone, and back: `NaN` if it is not whole. */

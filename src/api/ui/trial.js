@@ -19,17 +19,17 @@ function change(changes) {
 export function trialSection() {
   const type = event => change({ text: event.target.value });
   return html`
-    <h2 class="section">Try another configuration</h2>
+    <h2 class="section">Test a configuration</h2>
     <form class="trial" @submit=${compare}>
       <p class="faint">
-        Shows which of the alerts of the last 24 hours would go elsewhere. Nothing is saved, and nobody is notified.
+        Shows which alerts from the last 24 hours would be routed differently. Nothing is saved or sent.
       </p>
       <textarea class="mono" rows="10" spellcheck="false" aria-label="alertmanager.yml" placeholder="route:"
         .value=${trial.text} @input=${type}></textarea>
       <div class="buttons">
         <button class="main" ?disabled=${!trial.text.trim() || trial.isWaiting}>Compare</button>
-        <button type="button" @click=${takeCurrent}>Start from the current one</button>
-        <label>or from a file <input type="file" accept=".yml,.yaml" @change=${takeFile} /></label>
+        <button type="button" @click=${takeCurrent}>Load the running configuration</button>
+        <label>or load a file <input type="file" accept=".yml,.yaml" @change=${takeFile} /></label>
       </div>
     </form>
     <div role="status">
@@ -65,9 +65,9 @@ async function compare(event) {
 
 function difference({ alerts, receivers, changes, more, warnings }) {
   const moved = changes.reduce((sum, change) => sum + change.alerts, 0);
-  const same = html`<p class="good">${icon('notified')}Nothing changes: every alert goes where it goes now.</p>`;
+  const same = html`<p class="good">${icon('notified')}No changes: every alert keeps its receivers.</p>`;
   return html`
-    <h2 class="section">${number(moved)} of ${plural(alerts, 'alert')} would go elsewhere</h2>
+    <h2 class="section">${number(moved)} of ${plural(alerts, 'alert')} would be routed differently</h2>
     ${warnings.map(text => html`<p class="caution">${icon('warning')}${text}</p>`)}
     ${changes.length ? html`<ul class="list changes">${changes.map(changeRow)}</ul>` : same}
     ${more > 0 && html`<p class="faint more">and ${plural(more, 'other change')}</p>`}
@@ -76,12 +76,12 @@ function difference({ alerts, receivers, changes, more, warnings }) {
 }
 
 function changeRow({ alertname, alerts, fingerprint, before, after }) {
-  const names = list => (list.length ? nameList(list, RECEIVERS_SHOWN) : 'nobody');
+  const names = list => (list.length ? nameList(list, RECEIVERS_SHOWN) : 'no receiver');
   return html`
     <li>
       ${icon(after.length ? 'sent' : 'critical')}
       <p>
-        <a href="#/alerts?alert=${fingerprint}">${alertname || 'Alert without a name'}</a>
+        <a href="#/alerts?alert=${fingerprint}">${alertname || 'Unnamed alert'}</a>
         ${alerts > 1 && html`<span class="count">${number(alerts)}</span>`}
       </p>
       <p class=${after.length ? '' : 'bad'}><span class="faint">${names(before)} →</span> ${names(after)}</p>
@@ -93,13 +93,13 @@ function receiverTable(receivers) {
   const row = ({ name, before, after }) => html`
     <tr class=${before === after ? 'faint' : ''}>
       <th scope="row">${name}</th>
-      <td data-name="Now" class="number">${number(before)}</td>
-      <td data-name="Then" class="number">${number(after)}</td>
+      <td data-name="Current" class="number">${number(before)}</td>
+      <td data-name="New" class="number">${number(after)}</td>
     </tr>
   `;
   return html`
     <table class="cards">
-      <thead><tr><th>Receiver</th><th class="number">Alerts now</th><th class="number">With the other</th></tr></thead>
+      <thead><tr><th>Receiver</th><th class="number">Alerts (current)</th><th class="number">Alerts (new)</th></tr></thead>
       <tbody>${receivers.map(row)}</tbody>
     </table>
   `;

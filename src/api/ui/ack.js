@@ -1,0 +1,154 @@
+// `#/ack`: the view behind `tocsin.ack_url`. It is made for phones, and opening it changes nothing.
+
+import { html, keyed } from './html.js';
+import { acknowledgementList, acknowledgementsUrl, unacknowledge } from './acknowledgements.js';
+import { acknowledge, openSilenceForm } from './actions.js';
+import { askForAuthor, knownAuthor } from './author.js';
+import { icon } from './icons.js';
+import { linkify } from './links.js';
+import { matchersFor, printMatchers } from './matchers.js';
+import { age, distance, message, notificationList, number, plural, waitingFor } from './parts.js';
+import { identifyingFirst, plainLabels } from './row_labels.js';
+import { draw } from './screen.js';
+import { isReadOnly, serverUser } from './settings.js';
+import { clock, now, toMs } from './time.js';
+
+const LABEL_PREFIX = 'label.';
+
+/**
+ * @typedef {import('./feed.js').Feed} Feed
+ * @typedef {import('./row_labels.js').Labels} Labels
+ * @typedef {{ params: URLSearchParams }} Address
+ * @typedef {{ fingerprint: string, labels: Labels, summary: string, severity: string, state: string, since: string }} Alert
+ * @typedef {{ to: string, at: string, when: string }} Escalation
+ *
+ * @typedef {object} Group
+ * @property {string} notifies
+ * @property {number} count
+ * @property {Labels} labels The labels that all its alerts share.
+ * @property {Alert[]} alerts
+ * @property {{ state: string }[]} notifications
+ * @property {import('./acknowledgements.js').Acknowledgement[]} acknowledgements
+ * @property {number} unacknowledged
+ * @property {Labels[]} labelSets What to acknowledge to cover the unacknowledged alerts.
+ * @property {Escalation} [escalation] The next one.
+ */
+
+export const ack = {
+  title: () => 'Acknowledge',
+
+  /** @param {Address} address */
+  requests: ({ params }) => ({ group: acknowledgementsUrl(queryOf(params)) }),
+
+  /**
+   * @param {Feed} feed
+   * @param {Address} address
+   */
+  show: (feed, { params }) => {
+    const response = feed.get('group');
+    // While it waits, the feed still has the previous link's group.
+    if (!response.data || response.isWaiting) return waitingFor(response);
+    return response.data.count ? content(response.data, params, feed) : noAlerts(params);
+  },
+};
+
+/** @param {URLSearchParams} params */
+function queryOf(params) {
+  const labels = [...params].filter(([name]) => name.startsWith(LABEL_PREFIX));
+  const groupLabels = Object.fromEntries(labels.map(([name, value]) => [name.slice(LABEL_PREFIX.length), value]));
+  const filter = printMatchers(matchersFor([groupLabels]));
+  return { 'notified-group': 'true', receiver: params.get('receiver') ?? '', filter };
+}
+
+/** @param {URLSearchParams} params */
+function noAlerts(params) {
+  const name = params.get(`${LABEL_PREFIX}alertname`);
+  return html`
+    <h1 class="unseen">Acknowledge</h1>
+    ${message(
+      `No firing alerts in this ${name ? `${name} ` : ''}group`,
+      html`They have resolved, or their route has changed. <a href="#/alerts">Show all alerts</a>`,
+    )}
+  `;
+}
+
+/**
+ * @param {Group} group
+ * @param {URLSearchParams} params
+ * @param {Feed} feed
+ */
+function content(group, params, feed) {
+  const { count, alerts, escalation } = group;
+  const { alertname, ...shared } = group.labels;
+  const all = new URLSearchParams({ filter: printMatchers(matchersFor([group.labels])) });
+  return html`
+    <div class="ack">
+      <h1>${icon(alerts[0].severity, alerts[0].severity)}<bdi>${alertname ?? plural(count, 'alert')}</bdi></h1>
+      <p>${plainLabels(identifyingFirst(shared))}</p>
+      ${acknowledgementList(group.acknowledgements)}
+      ${escalation && escalationNotice(escalation)}
+      ${notificationList(group.notifications.filter(({ state }) => state !== 'acknowledged'))}
+      <h2>${plural(count, 'firing alert')}</h2>
+      <ul class="list">
+        ${alerts.map(alert => keyed(alert.fingerprint, alertRow(alert, group.labels)))}
+        ${count > alerts.length && html`<li><a href="#/alerts?${all}">Show all ${number(count)}</a></li>`}
+      </ul>
+      <div class="actions">
+        ${isReadOnly ? html`<p class="faint">The web UI is read-only.</p>` : actions(group, params, feed)}
+      </div>
+    </div>
+  `;
+}
+
+/** @param {Escalation} escalation */
+function escalationNotice({ to, at, when }) {
+  const time = toMs(at) > now() ? html`at ${clock(at, { seconds: false })} (in ${distance(at)})` : 'now';
+  const unless = when === 'undelivered' ? 'delivered or acknowledged' : 'acknowledged';
+  return html`<p class="caution">${icon('pending')}<span>Escalates to <b>${to}</b> ${time} unless ${unless}.</span></p>`;
+}
+
+/**
+ * @param {Alert} alert
+ * @param {Labels} shared
+ */
+function alertRow({ fingerprint, labels, summary, state, since }, shared) {
+  const own = identifyingFirst(labels).filter(([name]) => !Object.hasOwn(shared, name));
+  return html`
+    <li>
+      <p dir="auto">${linkify(summary)}</p>
+      <p>${plainLabels(own)}</p>
+      <p class="faint">
+        Firing for ${age(since)}${state !== 'firing' && `, ${state}`} · <a href="#/alerts?alert=${fingerprint}">Details</a>
+      </p>
+    </li>
+  `;
+}
+
+/**
+ * @param {Group} group
+ * @param {URLSearchParams} params
+ * @param {Feed} feed
+ */
+function actions({ notifies, count, labels, labelSets, unacknowledged, acknowledgements }, params, feed) {
+  const silence = html`<button @click=${() => openSilenceForm([labels], count)}>Silence…</button>`;
+  if (notifies === 'shadow') return html`<p class="faint">This tocsin is in shadow mode and sends no notifications.</p>`;
+  if (notifies !== 'tocsin')
+    return html`
+      <p class="faint">The Alertmanagers send the notifications and do not support acknowledgements.</p>
+      ${silence}
+    `;
+  if (!unacknowledged) {
+    const remove = () => unacknowledge([queryOf(params)], feed);
+    return html`${silence}${acknowledgements.length > 0 && html`<button @click=${remove}>Unacknowledge</button>`}`;
+  }
+  const which = unacknowledged < count ? ` ${plural(unacknowledged, 'alert')}` : '';
+  return html`
+    ${authorLine()}${silence}
+    <button class="main" @click=${() => acknowledge(labelSets, feed)}>Acknowledge${which}</button>
+  `;
+}
+
+function authorLine() {
+  const change = html`<button class="quiet" @click=${() => askForAuthor().then(draw)}>Change name</button>`;
+  return knownAuthor() && html`<p class="faint">As <bdi>${knownAuthor()}</bdi> ${!serverUser && change}</p>`;
+}

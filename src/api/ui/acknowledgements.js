@@ -1,0 +1,62 @@
+// Shows and removes the acknowledgements that `GET /api/v1/acknowledgements` lists.
+
+import { html } from './html.js';
+import { send } from './feed.js';
+import { icon } from './icons.js';
+import { byAuthor, distance, plural } from './parts.js';
+import { attempt, showToast } from './screen.js';
+import { clock } from './time.js';
+
+/**
+ * @typedef {import('./feed.js').Feed} Feed
+ *
+ * @typedef {object} Acknowledgement
+ * @property {string} id The ID of its silence.
+ * @property {string} by
+ * @property {string} comment
+ * @property {string} at
+ * @property {string} until
+ * @property {number} alerts How many of the selected alerts it covers.
+ * @property {number} others How many other alerts it covers.
+ */
+
+/** @param {Record<string, string>} query */
+export function acknowledgementsUrl(query) {
+  return `api/v1/acknowledgements?${new URLSearchParams(query)}`;
+}
+
+/**
+ * Removes every acknowledgement of the alerts that one of the queries selects.
+ * @param {Record<string, string>[]} queries
+ * @param {Feed} feed
+ */
+export function unacknowledge(queries, feed) {
+  attempt(async () => {
+    const responses = await Promise.all(queries.map(query => send('GET', acknowledgementsUrl(query))));
+    /** @type {Acknowledgement[]} */
+    const listed = responses.flatMap(response => response.acknowledgements);
+    const unique = [...new Map(listed.map(one => [one.id, one])).values()];
+    await Promise.all(unique.map(({ id }) => send('DELETE', `api/v2/silence/${id}`)));
+    await feed.refresh();
+    const others = Math.max(0, ...unique.map(one => one.others));
+    const also = others ? ` It also covered ${plural(others, 'other alert')}.` : '';
+    showToast(`Acknowledgement removed.${also} Repeat notifications resume.`);
+  });
+}
+
+/** @param {Acknowledgement[]} acknowledgements */
+export function acknowledgementList(acknowledgements) {
+  // Acknowledging a group can create one silence per alert.
+  const byPerson = new Map(acknowledgements.map(one => [one.by, one]));
+  /** @param {Acknowledgement} acknowledgement */
+  const item = ({ by, comment, at, until }) => html`
+    <li>
+      ${icon('acknowledged')}
+      <p>
+        Acknowledged${byAuthor(by)} ${distance(at, 1)} ago
+        <small><bdi>${comment && `${comment} · `}</bdi>expires ${clock(until, { seconds: false })}</small>
+      </p>
+    </li>
+  `;
+  return byPerson.size > 0 && html`<ul class="status-lines">${[...byPerson.values()].map(item)}</ul>`;
+}

@@ -1,0 +1,134 @@
+// The rows of the History view.
+
+import { html } from './html.js';
+import { linkTo } from './address.js';
+import { icon } from './icons.js';
+import { nameList, number, plural } from './parts.js';
+import { ownLabels, plainLabels } from './row_labels.js';
+import { clock, duration, toMs } from './time.js';
+
+/**
+ * @typedef {object} Entry
+ * @property {string} at The time of the flush.
+ * @property {string} [deliveredAt]
+ * @property {string} alertname
+ * @property {import('./row_labels.js').Labels} [labels] Those of the first alert.
+ * @property {number} count
+ * @property {string} summary
+ * @property {string} fingerprint
+ * @property {string} outcome
+ * @property {string[]} receivers
+ * @property {string[]} integrations
+ * @property {string} reason
+ * @property {number} attempts
+ * @property {string} [lastError]
+ * @property {string[]} [warnings]
+ * @property {{ from: string }} [escalation]
+ * @property {boolean} [fallback]
+ * @property {number} [times] How many entries the row stands for.
+ * @property {string} [firstAt] The time of the oldest of them.
+ */
+
+/** @type {Record<string, string>} */
+export const OUTCOMES = {
+  notified: 'Notified',
+  resolved: 'Resolved',
+  withheld: 'Would have notified',
+  failed: 'Failed',
+  pending: 'Pending',
+  silenced: 'Silenced',
+  inhibited: 'Inhibited',
+  muted: 'Muted',
+};
+const DELIVERED = ['notified', 'resolved'];
+/** A shorter delay is ordinary latency. */
+const LATE = 5000;
+
+/**
+ * Folds each run of repeats into its newest entry. A run ends when anything else happens to the alert at that
+ * receiver, so a heartbeat or a failing receiver takes one row and a flapping alert keeps all of its own.
+ * @param {Entry[]} entries Newest first.
+ * @returns {Entry[]}
+ */
+export function foldRepeats(entries) {
+  /** @type {Map<string, { row: Entry, kind: string }>} */
+  const runs = new Map();
+  /** @type {Entry[]} */
+  const rows = [];
+  for (const entry of entries) {
+    const targets = entry.integrations.length ? entry.integrations : entry.receivers;
+    const keys = entry.receivers.map(receiver => `${entry.fingerprint} ${receiver}`);
+    const kind = JSON.stringify([entry.outcome, entry.count, targets.toSorted(), problem(entry), mutedBy(entry)]);
+    const run = runs.get(keys[0]);
+    if (run?.kind === kind && entry.outcome !== 'resolved' && keys.every(key => runs.get(key) === run)) {
+      Object.assign(run.row, { times: (run.row.times ?? 1) + 1, firstAt: entry.at });
+      continue;
+    }
+    const next = { row: { ...entry }, kind };
+    for (const key of keys) runs.set(key, next);
+    rows.push(next.row);
+  }
+  return rows;
+}
+
+/**
+ * @param {Entry} entry
+ * @param {URLSearchParams} params
+ */
+export function entryRow(entry, params) {
+  const { at, alertname, labels = {}, count, summary, fingerprint, outcome } = entry;
+  const isCurrent = params.get('alert') === fingerprint;
+  return html`
+    <li class=${outcome}>
+      <a data-row href=${linkTo('history', params, { alert: fingerprint })} aria-current=${isCurrent ? 'true' : null}>
+        <time datetime=${at}>${clock(at)}</time>
+        ${icon(outcome)}
+        <span class="what">
+          <span><b>${alertname}</b> ${count > 1 && html`<span class="count">${number(count)}</span>`} ${plainLabels(ownLabels(labels))}</span>
+          <span class="faint"><bdi>${summary}</bdi></span>
+        </span>
+        <span class="result">${result(entry)}</span>
+      </a>
+    </li>
+  `;
+}
+
+/** @param {Entry} entry */
+function result(entry) {
+  const { outcome, receivers, integrations, fallback, escalation, times, firstAt } = entry;
+  const targets = outcome === 'failed' && integrations.length ? integrations : receivers;
+  const details = [
+    fallback && 'fallback',
+    escalation && `escalated from ${escalation.from}`,
+    mutedBy(entry),
+    delivery(entry),
+    times && `${number(times)} times since ${clock(firstAt)}`,
+  ];
+  return html`
+    <span title=${integrations.join(', ') || null}>${OUTCOMES[outcome]}: <b>${nameList(targets, 3)}</b></span>
+    <small>${details.filter(Boolean).join(' · ')}</small>
+    <small class="error">${problem(entry)}</small>
+  `;
+}
+
+/** @param {Entry} entry */
+function delivery({ at, deliveredAt, attempts }) {
+  const delay = deliveredAt ? toMs(deliveredAt) - toMs(at) : 0;
+  const parts = [
+    deliveredAt && `delivered ${clock(deliveredAt)}`,
+    attempts > 1 && plural(attempts, 'attempt'),
+    delay >= LATE && `${duration(delay)} late`,
+  ];
+  return parts.filter(Boolean).join(', ');
+}
+
+/** @param {Entry} entry */
+function mutedBy({ outcome, reason }) {
+  return DELIVERED.includes(outcome) || outcome === 'failed' ? '' : reason;
+}
+
+/** @param {Entry} entry */
+function problem({ outcome, reason, lastError, warnings = [] }) {
+  const error = outcome === 'failed' ? reason : lastError && `Last error: ${lastError}`;
+  return [error, ...warnings].filter(Boolean).join('\n');
+}

@@ -1,0 +1,38 @@
+// Silences that live in the Alertmanagers: tocsin shows them, and links to the Alertmanagers' UIs for changes.
+
+import { html } from './html.js';
+import { icon } from './icons.js';
+import { safeLink } from './parts.js';
+
+/**
+ * Replaces the rest of the silence form while the Alertmanagers send the notifications.
+ * @param {string[]} alertmanagers The URLs of their UIs.
+ * @param {string} filter The matchers that their form opens with.
+ */
+export function continueInAlertmanager(alertmanagers, filter) {
+  if (!alertmanagers.length)
+    return html`<p class="caution">${icon('warning')}Silences are created in Alertmanager, but none is discovered.</p>`;
+  /** @param {string} url */
+  const link = url =>
+    safeLink(`${url}/#/silences/new?filter=${encodeURIComponent(filter)}`, `Continue in ${new URL(url).host}`);
+  return html`
+    <p class="caution">
+      ${icon('info')}The Alertmanagers send the notifications, so the silence belongs there. Their form opens with these
+      matchers.
+    </p>
+    <div class="buttons">${alertmanagers.map(link)}</div>
+  `;
+}
+
+/** @param {{ id: string, url: string }} silence */
+export function openInAlertmanager({ id, url }) {
+  return safeLink(`${url}/#/silences/${encodeURIComponent(id)}`, 'Open in Alertmanager');
+}
+
+/** @param {{ alertmanager: string, error: string }[]} [unreadable] */
+export function unreadableWarnings(unreadable = []) {
+  return unreadable.map(
+    ({ alertmanager, error }) =>
+      html`<p class="caution note">${icon('warning')}Cannot read the silences of ${alertmanager}: ${error}</p>`,
+  );
+}

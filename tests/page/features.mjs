@@ -1,0 +1,320 @@
+// Features that need a tocsin and a receiver of their own. Each test runs at desktop and at phone width.
+
+import assert from 'node:assert/strict';
+import { createServer } from 'node:http';
+import { newPage } from './browser.mjs';
+import { axeFaults, layoutFaults } from './pictures.mjs';
+import { startTocsin } from './tocsin.mjs';
+
+const WIDTHS = {
+  desktop: {},
+  phone: { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true, deviceScaleFactor: 2 },
+};
+const HOUR = 3_600_000;
+const LONG_ERROR = `${'The routing key does not belong to any service. '.repeat(3)}END`;
+
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const row = (page, name) => page.locator('.groups > li', { hasText: name });
+const silencesOf = async tocsin => (await fetch(`${tocsin.url}api/v2/silences`)).json();
+const alert = (alertname, labels = {}, annotations = {}) => ({
+  labels: { alertname, severity: 'critical', cluster: 'eu', ...labels },
+  annotations: { summary: 'The pod is restarting', ...annotations },
+  startsAt: new Date(Date.now() - 180_000),
+});
+
+/** Fills in the dialog that the first acknowledgement opens. */
+export async function giveName(page, name) {
+  await page.getByRole('dialog').getByLabel('Name or email').fill(name);
+  await button(page, 'Continue').click();
+}
+
+async function eventually(condition) {
+  for (const deadline = Date.now() + 60_000; Date.now() < deadline; ) {
+    const value = await condition();
+    if (value) return value;
+    await new Promise(resolve => setTimeout(resolve, 100));
+  }
+  throw new Error(`timed out waiting for ${condition}`);
+}
+
+/** Records the bodies by path. `/reject` always fails, and `/flaky` fails twice. */
+async function startReceiver() {
+  const bodies = {};
+  const server = createServer(async (request, response) => {
+    const received = (bodies[request.url] ??= []);
+    received.push(JSON.parse(Buffer.concat(await request.toArray())));
+    if (request.url === '/reject') response.writeHead(400).end(LONG_ERROR);
+    else response.writeHead(request.url === '/flaky' && received.length <= 2 ? 503 : 200).end();
+  });
+  await new Promise(resolve => server.listen(0, '127.0.0.1', resolve));
+  return { address: `http://127.0.0.1:${server.address().port}`, bodies, stop: () => server.close() };
+}
+
+function alertmanagerYml({ address }) {
+  const hook = path => `{ url: '${address}/${path}', payload: { link: '{{ template "tocsin.ack_url" . }}' } }`;
+  return `
+route:
+  receiver: oncall
+  group_by: [alertname, cluster]
+  group_wait: 0s
+  routes:
+    - { matchers: [alertname=Watchdog], receiver: heartbeat, group_interval: 1s, repeat_interval: 1s }
+    - { matchers: [team=payments], receiver: payments }
+    - { matchers: [team=data], receiver: data }
+receivers:
+  - { name: oncall, webhook_configs: [${hook('oncall')}] }
+  - { name: lead, webhook_configs: [${hook('lead')}] }
+  - { name: heartbeat, webhook_configs: [${hook('heartbeat')}] }
+  - { name: payments, webhook_configs: [${hook('payments')}, ${hook('reject')}] }
+  - { name: data, webhook_configs: [${hook('flaky')}] }
+`;
+}
+
+/** The part after the `#` of the link in the first notification to a receiver. */
+async function linkIn(receiver, path) {
+  const [{ link }] = await eventually(() => receiver.bodies[path]);
+  return new URL(link).hash;
+}
+
+const tests = {
+  'the link in a notification acknowledges its group': async ({ page, start, receiver, picture }) => {
+    const tocsin = await start();
+    const pods = ['api-1', 'api-2'].map(pod => alert('CrashLooping', { pod, cluster: 'eu & "us"' }));
+    await tocsin.push([...pods, alert('CrashLooping', { pod: 'etl-1', cluster: 'eu & "us"', team: 'data' })]);
+    await page.goto(tocsin.url + (await linkIn(receiver, '/oncall')));
+    await page.getByRole('heading', { name: '2 firing alerts' }).waitFor();
+    await page.getByText('Firing for 3m').first().waitFor();
+    assert.deepEqual(await silencesOf(tocsin), []);
+
+    await button(page, 'Acknowledge').click();
+    await picture('ack-name');
+    await button(page, 'Cancel').click();
+    await button(page, 'Acknowledge').click();
+    await giveName(page, 'ana');
+    await page.getByText('Acknowledged by ana').waitFor();
+    const { counts } = await (await fetch(`${tocsin.url}api/v1/groups`)).json();
+    assert.deepEqual([counts.acknowledged, counts.firing], [2, 1]);
+    await picture('ack-done');
+
+    await button(page, 'Unacknowledge').click();
+    await page.getByText('Acknowledged by').waitFor({ state: 'detached' });
+    await page.reload();
+    await button(page, 'Acknowledge').click();
+    await page.getByText('Acknowledged by ana').waitFor();
+
+    await tocsin.push(pods.map(pod => ({ ...pod, endsAt: new Date() })));
+    await page.reload();
+    await page.getByText('No firing alerts in this CrashLooping group').waitFor();
+  },
+
+  'the link shows the next escalation, and one from an escalation acknowledges the source': async context => {
+    const { page, start, receiver, picture } = context;
+    const escalations = `escalations:
+  - { from: [oncall], to: lead, when: unacknowledged, after: 1s }
+  - { from: [oncall], to: data, when: unacknowledged, after: 15m }`;
+    const tocsin = await start({ files: { 'tocsin.yml': escalations } });
+    await tocsin.push([alert('NodeDown', { node: 'worker-7' }, { summary: 'The node is unreachable' })]);
+    await page.goto(tocsin.url + (await linkIn(receiver, '/lead')));
+    await page.getByText(/Escalates to data at \d\d:\d\d/).waitFor();
+    await picture('ack-escalation');
+    await page.getByRole('link', { name: 'Details' }).click();
+    await page.locator('.timeline').getByText('Escalates to data').waitFor();
+    await page.goBack();
+    await button(page, 'Acknowledge').click();
+    await giveName(page, 'lead');
+    await page.getByText('Acknowledged by lead').waitFor();
+    await page.goto(tocsin.url + (await linkIn(receiver, '/oncall')));
+    await button(page, 'Unacknowledge').waitFor();
+    assert.equal(await page.getByText('Escalates to').count(), 0);
+  },
+
+  'the link offers no change in read-only mode': async ({ page, start }) => {
+    const tocsin = await start({ flags: ['--web.page=read-only'] });
+    await tocsin.push([alert('NodeDown')]);
+    await page.goto(`${tocsin.url}#/ack?receiver=oncall&label.alertname=NodeDown&label.cluster=eu`);
+    await page.getByText('The web UI is read-only').waitFor();
+    assert.equal(await page.locator('main button').count(), 0);
+  },
+
+  'the server names the author': async ({ page, start }) => {
+    const tocsin = await start({ flags: ['--web.user-from=header:X-User'] });
+    const user = 'Ana "PRELOAD" <ops> & co+1@example.com';
+    await page.setExtraHTTPHeaders({ 'X-User': user });
+    await tocsin.push([alert('NodeDown')]);
+    await page.goto(tocsin.url);
+    await page.getByRole('link', { name: 'NodeDown', exact: true }).click();
+    const panel = page.locator('.panel');
+    await button(panel, 'Acknowledge').click();
+    await button(panel, 'Unacknowledge').click();
+    await button(panel, 'Acknowledge').waitFor();
+    await panel.getByRole('link', { name: 'Silence…' }).click();
+    await page.getByText(`Author: ${user}`).waitFor();
+    await button(page, 'Silence 1 alert').click();
+    await page.getByText('1 alert silenced').waitFor();
+    assert.deepEqual((await silencesOf(tocsin)).map(silence => silence.createdBy), [user, user]);
+  },
+
+  'a silence is scheduled, without author or comment': async ({ page, start, picture }) => {
+    const tocsin = await start();
+    await tocsin.push([alert('NodeDown')]);
+    await page.goto(`${tocsin.url}#/silences/new?filter=cluster%3Deu`);
+    const day = new Date(Date.now() + 48 * HOUR).toISOString().slice(0, 10);
+    await page.getByLabel('Starts at').fill(`${day}T22:00`);
+    await page.getByLabel('Expires at').fill(`${day}T21:00`);
+    await page.getByText('The end must be after the start.').waitFor();
+    await button(page, '1h').click();
+    await picture('schedule');
+    await button(page, 'Schedule silence').click();
+    const scheduled = page.locator('.silence.pending', { hasText: 'starts in' });
+    await scheduled.waitFor();
+    const [{ startsAt, endsAt, createdBy, comment }] = await silencesOf(tocsin);
+    const expected = [`${day}T22:00:00+05:30`, `${day}T23:00:00+05:30`].map(Date.parse);
+    assert.deepEqual([Date.parse(startsAt), Date.parse(endsAt), createdBy, comment], [...expected, '', '']);
+    assert.doesNotMatch(await scheduled.innerText(), /\bby\b/);
+
+    await button(scheduled, 'Expire').click();
+    await scheduled.waitFor({ state: 'detached' });
+    await button(page, 'Undo').click();
+    await scheduled.waitFor();
+  },
+
+  'rows identify their alerts, and descriptions are searchable with links': async ({ page, start, picture }) => {
+    const tocsin = await start();
+    const description = 'Ticket OPS-4412 (see https://wiki.example.com/a_(b)?x=1). Not javascript:alert(1)';
+    const pods = ['api-10', 'api-2'].map(pod => alert('CrashLooping', { app: 'api', pod }));
+    await tocsin.push([...pods, alert('DiskFull', { env: 'prod', node: 'db-3' }, { description })]);
+    await page.goto(tocsin.url);
+    await row(page, 'CrashLooping').getByText('pod=api-2, api-10').waitFor();
+    assert.equal(await row(page, 'DiskFull').locator('.label').first().innerText(), 'node=db-3');
+    await picture('rows');
+    await page.getByRole('searchbox').fill('ops-4412');
+    await row(page, 'CrashLooping').waitFor({ state: 'detached' });
+    await page.getByRole('link', { name: 'DiskFull', exact: true }).click();
+    const links = page.locator('.description a');
+    await links.waitFor();
+    assert.equal(await links.getAttribute('href'), 'https://wiki.example.com/a_(b)?x=1');
+    assert.equal(await page.locator('.description').innerText(), description);
+  },
+
+  'a row is unacknowledged by key': async ({ page, start }) => {
+    const tocsin = await start();
+    await tocsin.push(['a', 'b'].map(pod => alert('CrashLooping', { pod })));
+    await page.goto(tocsin.url);
+    await row(page, 'CrashLooping').press('a');
+    await giveName(page, 'ana');
+    await page.getByLabel('Unacknowledge CrashLooping').waitFor({ state: 'attached' });
+    await row(page, 'CrashLooping').press('u');
+    await page.getByText('Acknowledged by').waitFor({ state: 'detached' });
+  },
+
+  'partial delivery is amber, failure first': async ({ page, start, picture }) => {
+    const tocsin = await start();
+    await tocsin.push([alert('CheckoutErrors', { team: 'payments' })]);
+    await page.goto(tocsin.url);
+    await page.getByRole('link', { name: 'CheckoutErrors', exact: true }).click();
+    const verdict = page.locator('.verdict:not(.good, .failed)', { hasText: 'PARTIAL' });
+    assert.match(await verdict.innerText(), /webhook\[1\].*400.*webhook\[0\]/s);
+    await picture('partial');
+  },
+
+  'history shows errors and attempts, folds repeats, and has a date range': async context => {
+    const { page, start, receiver, picture } = context;
+    const tocsin = await start();
+    await tocsin.push([
+      alert('Watchdog', { severity: 'none' }, { summary: 'Always firing' }),
+      alert('CheckoutErrors', { team: 'payments', pod: 'checkout-1' }),
+      alert('ConsumerLag', { team: 'data' }),
+    ]);
+    await eventually(() => receiver.bodies['/heartbeat']?.length >= 3 && receiver.bodies['/flaky']?.length >= 3);
+    await page.goto(`${tocsin.url}#/history`);
+    const entries = name => page.locator('.log li', { hasText: name });
+    await entries('ConsumerLag').getByText(/delivered \d\d:\d\d:\d\d, 3 attempts/).waitFor();
+    await entries('ConsumerLag').getByText(/Last error: .*503/).waitFor();
+    const error = entries('pod=checkout-1').getByText(LONG_ERROR);
+    assert.ok(await error.evaluate(element => element.scrollWidth <= element.clientWidth));
+    await entries('Watchdog').getByText(/\d+ times since/).waitFor();
+    assert.equal(await entries('Watchdog').count(), 1);
+    await picture('history');
+    await page.getByLabel('Show repeats').click();
+    await entries('Watchdog').nth(2).waitFor();
+    await page.getByLabel('Only with errors').click();
+    await entries('Watchdog').first().waitFor({ state: 'detached' });
+    await entries('ConsumerLag').waitFor();
+
+    await page.getByLabel('To', { exact: true }).fill('2020-01-02T00:00');
+    await page.getByText('No matching notifications').waitFor();
+    await page.getByLabel('To', { exact: true }).fill('');
+    await page.getByLabel('From', { exact: true }).fill('2020-01-01T00:00');
+    await entries('ConsumerLag').waitFor();
+    await page.getByLabel('From', { exact: true }).fill('2099-01-01T00:00');
+    await page.getByText('No matching notifications').waitFor();
+  },
+
+  "a sidecar shows the Alertmanager's silences and links to its form": async ({ page, start, picture }) => {
+    const alertmanager = await start();
+    const { host } = new URL(alertmanager.url);
+    const prometheusYml = `alerting: { alertmanagers: [{ static_configs: [{ targets: ['${host}'] }] }] }`;
+    const sidecar = await start({ files: { 'prometheus.yml': prometheusYml }, forwardsOnly: true });
+    const matchers = [{ name: 'alertname', value: 'NodeDown', isRegex: false }];
+    const times = { startsAt: new Date(), endsAt: new Date(Date.now() + HOUR) };
+    await alertmanager.silence({ matchers, ...times, createdBy: 'ana', comment: 'https://tickets.example.com/7' });
+    await sidecar.push([alert('NodeDown'), alert('DiskFull')]);
+    await page.goto(`${sidecar.url}#/alerts?state=firing,silenced`);
+    await row(page, 'NodeDown').getByText('Silenced by ana').waitFor();
+    await picture('sidecar');
+
+    await page.getByRole('link', { name: 'Silences' }).click();
+    await page.getByText('1 alert silenced').waitFor();
+    await page.getByRole('link', { name: 'https://tickets.example.com/7' }).waitFor();
+    await picture('sidecar-silences');
+    await page.getByRole('link', { name: 'History' }).click();
+    await page.getByText('tocsin sends no notifications').waitFor();
+
+    await page.goto(sidecar.url);
+    await page.getByRole('link', { name: 'DiskFull', exact: true }).click();
+    await page.getByRole('link', { name: 'Silence…' }).click();
+    const link = await page.getByRole('link', { name: `Continue in ${host}` }).getAttribute('href');
+    await picture('sidecar-form');
+    await page.goto(link);
+    await button(page, 'Silence 1 alert').click();
+    await page.getByText('1 alert silenced').waitFor();
+    await page.goto(sidecar.url);
+    await page.getByRole('link', { name: 'Show 2 silenced' }).waitFor();
+    await alertmanager.stop();
+    await page.getByText(`Cannot read the silences of ${host}`).waitFor();
+    await row(page, 'NodeDown').waitFor();
+  },
+};
+
+async function run(test, browser, width, folder) {
+  const receiver = await startReceiver();
+  const { page, context, errors } = await newPage(browser, { timezoneId: 'Asia/Kolkata', ...WIDTHS[width] });
+  const running = [];
+  const start = async ({ files, flags, forwardsOnly } = {}) => {
+    const config = !forwardsOnly && { 'alertmanager.yml': alertmanagerYml(receiver) };
+    running.push(await startTocsin({ files: { ...config, ...files }, flags }));
+    return running.at(-1);
+  };
+  const save = name => folder && page.screenshot({ path: `${folder}/feature-${name}-${width}.png` });
+  const picture = async name => {
+    await save(name);
+    assert.deepEqual([...(await layoutFaults(page)), ...(await axeFaults(page))], [], name);
+  };
+  try {
+    await test({ page, start, receiver, picture });
+    assert.deepEqual(errors, []);
+  } catch (error) {
+    await save(`failed-${test.name.replace(/\W+/g, '-')}`);
+    throw error;
+  } finally {
+    await context.close();
+    for (const tocsin of running) await tocsin.remove();
+    receiver.stop();
+  }
+}
+
+export async function testFeatures(browser, folder, report) {
+  for (const [name, test] of Object.entries(tests))
+    for (const width of Object.keys(WIDTHS))
+      await report(`feature: ${name} (${width})`, () => run(test, browser, width, folder));
+}
