@@ -147,15 +147,31 @@ pub struct Receipt {
     pub response: String,
     /// How long the attempt took.
     pub duration: Duration,
+    /// How the message differs from what the config asks for, such as a repaired field. Redacted.
+    pub warnings: Vec<String>,
+    /// The [`hash_labels`](super::hash_labels) of the alerts that the accepted message left out.
+    pub omitted: Vec<u64>,
 }
 
 impl Receipt {
     pub const MAX_RESPONSE_BYTES: usize = 200;
+    const MAX_WARNINGS: usize = 8;
+    const MAX_WARNING_BYTES: usize = 200;
 
     #[must_use]
-    pub fn new(mut answer: String, duration: Duration) -> Self {
-        answer.truncate(answer.floor_char_boundary(Self::MAX_RESPONSE_BYTES));
-        Self { response: answer, duration }
+    pub fn new(mut response: String, duration: Duration) -> Self {
+        response.truncate(response.floor_char_boundary(Self::MAX_RESPONSE_BYTES));
+        Self { response, duration, ..Self::default() }
+    }
+
+    /// Keeps the start of the first few warnings.
+    #[must_use]
+    pub fn with_warnings(self, mut warnings: Vec<String>) -> Self {
+        warnings.truncate(Self::MAX_WARNINGS);
+        for warning in &mut warnings {
+            warning.truncate(warning.floor_char_boundary(Self::MAX_WARNING_BYTES));
+        }
+        Self { warnings, ..self }
     }
 }
 
