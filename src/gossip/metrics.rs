@@ -245,12 +245,12 @@ fn peers(families: &mut Families, snapshot: &Snapshot) {
         (
             "tocsin_cluster_packets_refused_total",
             "Inbound packets and messages that were invalid or had another cluster's label.",
-            membership.packets_refused,
+            membership.packets_rejected,
         ),
         (
             "tocsin_cluster_nodes_refused_total",
             "Peer announcements rejected for their version or address, or at the peer limit.",
-            membership.nodes_refused,
+            membership.nodes_rejected,
         ),
         (
             "tocsin_cluster_probes_failed_total",

@@ -300,7 +300,7 @@ impl Cluster {
             }
         }
         let members = self.members.member_count();
-        self.settling.handle_timeout(now.elapsed, members, self.options.membership.gossip_interval);
+        self.settling.handle_timeout(now.elapsed, members);
         self.drain_membership(now);
     }
 

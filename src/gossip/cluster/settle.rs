@@ -1,19 +1,25 @@
-//! Settling: after startup, notifications wait until the number of peers is stable.
+//! Settling: after startup, notifications wait until the number of peers has stopped changing.
 
 use std::time::Duration;
 
-/// The cluster status in `/api/v2/status`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+/// The number of peers is sampled once per this many gossip intervals.
+const GOSSIP_INTERVALS_PER_SAMPLE: u32 = 10;
+/// How many equal samples in a row mean that the cluster has settled. This takes as long as in
+/// Alertmanager, so that peers of both kinds that start together become ready together.
+const STABLE_SAMPLES: usize = 5;
+
+/// Whether the cluster has settled.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Status {
-    /// Notifications wait.
+    /// Peers may still be joining.
     #[default]
     Settling,
-    /// Notifications are sent.
+    /// The number of peers is stable, or the settle timeout has passed.
     Ready,
 }
 
 impl Status {
-    /// The value that Alertmanager's API uses.
+    /// The status as the API reports it.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -23,66 +29,64 @@ impl Status {
     }
 }
 
-/// After this many polls with an unchanged peer count, the next poll ends settling.
-const STABLE_POLLS: u32 = 3;
-/// The time between two polls, in gossip intervals.
-const POLL_INTERVALS: u32 = 10;
-
 #[derive(Debug, Default)]
-pub(super) struct Settling {
-    status: Status,
-    next_poll: Option<Duration>,
-    deadline: Duration,
-    members: usize,
-    unchanged: u32,
+pub(super) enum Settling {
+    #[default]
+    NotStarted,
+    Sampling {
+        period: Duration,
+        next_sample: Duration,
+        deadline: Duration,
+        /// The latest run of equal samples.
+        run: Vec<usize>,
+    },
+    Done,
 }
 
 impl Settling {
+    /// Starts sampling. Later calls do nothing.
     pub(super) fn start(&mut self, now: Duration, timeout: Duration, gossip_interval: Duration) {
-        if self.status == Status::Ready || self.next_poll.is_some() {
-            return;
-        }
-        self.deadline = now + timeout;
-        if timeout.is_zero() {
-            self.status = Status::Ready;
-        } else {
-            self.next_poll = Some(now + gossip_interval * POLL_INTERVALS);
+        let period = gossip_interval * GOSSIP_INTERVALS_PER_SAMPLE;
+        match self {
+            Self::NotStarted if timeout.is_zero() => *self = Self::Done,
+            Self::NotStarted => {
+                let deadline = now.saturating_add(timeout);
+                *self =
+                    Self::Sampling { period, next_sample: now + period, deadline, run: Vec::new() };
+            }
+            Self::Sampling { .. } | Self::Done => {}
         }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Duration> {
-        self.next_poll.map(|poll| poll.min(self.deadline))
-    }
-
-    pub(super) fn handle_timeout(
-        &mut self,
-        now: Duration,
-        members: usize,
-        gossip_interval: Duration,
-    ) {
-        let Some(next_poll) = self.next_poll else { return };
-        if now >= next_poll {
-            if self.unchanged >= STABLE_POLLS {
-                self.finish("gossip settled");
-                return;
-            }
-            self.unchanged = if members == self.members { self.unchanged + 1 } else { 0 };
-            self.members = members;
-            self.next_poll = Some(next_poll.max(now) + gossip_interval * POLL_INTERVALS);
-        }
-        if now >= self.deadline {
-            self.finish("gossip not settled but continuing anyway");
+        match self {
+            Self::Sampling { next_sample, deadline, .. } => Some(*next_sample.min(deadline)),
+            Self::NotStarted | Self::Done => None,
         }
     }
 
-    fn finish(&mut self, why: &'static str) {
-        tracing::info!(component = "cluster", members = self.members, "{why}");
-        self.status = Status::Ready;
-        self.next_poll = None;
+    pub(super) fn handle_timeout(&mut self, now: Duration, members: usize) {
+        let Self::Sampling { period, next_sample, deadline, run } = self else { return };
+        if *next_sample <= now {
+            *next_sample = now + *period;
+            run.retain(|sample| *sample == members);
+            run.push(members);
+        }
+        if run.len() >= STABLE_SAMPLES {
+            tracing::info!(component = "cluster", members, "gossip settled");
+            *self = Self::Done;
+        } else if *deadline <= now {
+            tracing::info!(
+                component = "cluster",
+                members,
+                "gossip not settled but continuing anyway"
+            );
+            *self = Self::Done;
+        }
     }
 
     pub(super) fn status(&self) -> Status {
-        self.status
+        if matches!(self, Self::Done) { Status::Ready } else { Status::Settling }
     }
 }
 
@@ -98,7 +102,7 @@ mod tests {
         let mut now = Duration::ZERO;
         while let Some(next) = settling.next_timeout() {
             now = next;
-            settling.handle_timeout(now, members(now.as_secs()), GOSSIP);
+            settling.handle_timeout(now, members(now.as_secs()));
         }
         assert_eq!(settling.status(), Status::Ready);
         now.as_secs()
@@ -111,5 +115,13 @@ mod tests {
         assert_eq!(settled_after(5, |_| 1), 5);
         assert_eq!(settled_after(60, |second| second as usize), 60);
         assert_eq!(settled_after(0, |_| 1), 0);
+    }
+
+    #[test]
+    fn a_second_start_does_not_move_the_deadline() {
+        let mut settling = Settling::default();
+        settling.start(Duration::ZERO, Duration::from_secs(1), GOSSIP);
+        settling.start(Duration::ZERO, Duration::ZERO, GOSSIP);
+        assert_eq!(settling.next_timeout(), Some(Duration::from_secs(1)));
     }
 }

@@ -1,39 +1,39 @@
-//! The parameters of membership.
+//! Membership settings.
 
 use std::time::Duration;
 
-/// The parameters of memberlist, with the values that Alertmanager gives them.
+/// Membership settings. The defaults are the values that Alertmanager uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     /// How often a node is probed (`--cluster.probe-interval`).
     pub probe_interval: Duration,
-    /// How long its ack may take (`--cluster.probe-timeout`).
+    /// How long to wait for the ack of a direct ping (`--cluster.probe-timeout`).
     pub probe_timeout: Duration,
-    /// How often rumours are sent (`--cluster.gossip-interval`).
+    /// How often queued messages are gossiped (`--cluster.gossip-interval`).
     pub gossip_interval: Duration,
-    /// To how many nodes at once.
+    /// How many nodes are gossiped to per interval.
     pub gossip_nodes: usize,
-    /// How often whole states are exchanged with one node (`--cluster.pushpull-interval`).
+    /// How often the full state is exchanged with one node (`--cluster.pushpull-interval`).
     pub push_pull_interval: Duration,
-    /// How long anything over TCP may take (`--cluster.tcp-timeout`).
+    /// The timeout for TCP requests (`--cluster.tcp-timeout`).
     pub tcp_timeout: Duration,
-    /// How many nodes are asked to probe one that does not answer.
+    /// How many nodes are asked to ping a node that does not respond.
     pub indirect_checks: usize,
-    /// How often rumours about members are sent, times the logarithm of the cluster's size.
+    /// A membership message is sent this many times per decimal digit of the cluster size.
     pub retransmit_multiplier: u32,
-    /// The same for Alertmanager's state.
+    /// The same for payloads.
     pub user_retransmit_multiplier: u32,
-    /// The least time of a suspicion, in probe intervals.
+    /// The minimum suspicion timeout for up to ten nodes, in probe intervals.
     pub suspicion_multiplier: u32,
-    /// The longest, as a multiple of the least.
+    /// The maximum suspicion timeout, as a multiple of the minimum.
     pub suspicion_max_multiplier: u32,
-    /// Awareness stays below this.
-    pub awareness_limit: u32,
-    /// How long rumours are still sent to a dead node, and how long it is remembered.
-    pub gossip_to_the_dead: Duration,
+    /// The upper limit of the local health score.
+    pub max_health_score: u32,
+    /// How long a dead node is still gossiped to. Dead and departed nodes are then forgotten.
+    pub dead_node_retention: Duration,
     /// The cluster's label; empty for none (`--cluster.label`).
     pub label: String,
-    /// More nodes than this are not remembered; rumours about others are ignored and counted.
+    /// How many nodes are remembered. Further nodes are rejected and counted.
     pub max_nodes: usize,
 }
 
@@ -51,8 +51,8 @@ impl Default for Config {
             user_retransmit_multiplier: 3,
             suspicion_multiplier: 4,
             suspicion_max_multiplier: 6,
-            awareness_limit: 8,
-            gossip_to_the_dead: Duration::from_secs(30),
+            max_health_score: 7,
+            dead_node_retention: Duration::from_secs(30),
             label: String::new(),
             max_nodes: 4096,
         }
@@ -60,7 +60,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The parameters that Alertmanager derives from the number of `--cluster.peer` flags.
+    /// Applies the settings that Alertmanager derives from the number of `--cluster.peer` flags.
     #[must_use]
     pub fn for_peers(mut self, peers: usize) -> Self {
         self.gossip_nodes = (peers / 2).max(3);

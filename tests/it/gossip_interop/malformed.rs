@@ -78,7 +78,7 @@ async fn malformed_input_does_not_disturb_the_cluster(binary: Binary) {
     eventually("tocsin's silence at Alertmanager", || theirs.get_silence(id)).await;
     let made_there = theirs.silence("after the junk").await;
     eventually("Alertmanager's silence at tocsin", || ours.silence(&made_there)).await;
-    assert!(ours.peer.snapshot().membership.packets_refused > 0);
+    assert!(ours.peer.snapshot().membership.packets_rejected > 0);
 }
 
 async fn connect_and_send(addr: SocketAddr, bytes: &[u8]) {

@@ -117,7 +117,7 @@ async fn a_cluster_over_tls(binary: Binary) {
         assert_eq!(theirs.metric("alertmanager_tls_transport_read_errors_total").await, 0.0);
     }
     let snapshot = ours.peer.snapshot();
-    assert_eq!((snapshot.health_score, snapshot.membership.packets_refused), (0, 0));
+    assert_eq!((snapshot.health_score, snapshot.membership.packets_rejected), (0, 0));
     let tls = snapshot.tls.expect("TLS");
     assert!(tls.packet_bytes_received > 0 && tls.stream_connections_received > 0, "{tls:?}");
     assert_eq!(tls.read_errors, 0);
