@@ -68,7 +68,7 @@ silence add -c x a=
 silence add -c why -a me foo --end=2090-01-01T00:00:00Z
 silence add -c planned_work x=y z=~"1" -a you --start=2091-01-01T00:00:00Z -d 2h
 silence add --no-require-comment -a me a!=b d!~e|f --end=2092-01-01T00:00:00Z
-silence add -c mine {foo=bar} --end=2093-01-01T00:00:00Z
+silence add -c mine Disk_full --end=2093-01-01T00:00:00Z
 silence
 silence -o extended
 silence query -o json
