@@ -184,9 +184,36 @@ fn scaled(number: &str, unit: u64) -> Option<u64> {
     Some(nanos)
 }
 
-/// Parses a flag value in Prometheus or Go syntax.
+/// Parses a flag value in Prometheus or Go syntax, or with spelled-out units as in `90min` and
+/// `1 hour 30 minutes`.
 pub fn parse_flag_duration(text: &str) -> Result<Duration, DurationError> {
-    parse_duration(text).or_else(|error| parse_go_duration(text).ok_or(error))
+    parse_duration(text)
+        .or_else(|error| parse_go_duration(text).or_else(|| parse_spelled(text)).ok_or(error))
+}
+
+/// A lone `M` is not accepted, because it could mean minutes or months.
+fn parse_spelled(text: &str) -> Option<Duration> {
+    let is_number = |character: char| character.is_ascii_digit() || character == '.';
+    let mut rest = text.trim();
+    let mut total: u64 = 0;
+    loop {
+        let (number, after) = rest.split_at(rest.find(|character| !is_number(character))?);
+        let (unit, after) = after.split_at(after.find(is_number).unwrap_or(after.len()));
+        let seconds = match unit.trim().to_ascii_lowercase().as_str() {
+            "s" | "sec" | "secs" | "second" | "seconds" => 1,
+            "m" if unit.contains('M') => return None,
+            "m" | "min" | "mins" | "minute" | "minutes" => 60,
+            "h" | "hr" | "hrs" | "hour" | "hours" => 3600,
+            "d" | "day" | "days" => 86_400,
+            "w" | "wk" | "week" | "weeks" => 7 * 86_400,
+            _ => return None,
+        };
+        total = total.checked_add(scaled(number, seconds * 1_000_000_000)?)?;
+        rest = after;
+        if rest.is_empty() {
+            return (total <= i64::MAX as u64).then(|| Duration::from_nanos(total));
+        }
+    }
 }
 
 /// Like [`parse_flag_duration`], but rejects zero.
@@ -198,6 +225,16 @@ pub fn parse_positive_duration(text: &str) -> Result<Duration, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn flags_accept_fractions_and_spelled_units() {
+        for text in ["1h30m", "1.5h", "90min", "1h 30m", "1 Hour 30 minutes", "0.0625d"] {
+            assert_eq!(parse_flag_duration(text), Ok(Duration::from_mins(90)), "{text}");
+        }
+        for text in ["", "90", "h", "1M", "1 month", "1,5h", "1h30", "99999999 weeks"] {
+            assert!(parse_flag_duration(text).is_err(), "{text}");
+        }
+    }
 
     #[test]
     fn rejects_invalid_durations() {

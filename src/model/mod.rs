@@ -7,6 +7,7 @@
 mod alert;
 mod change;
 mod duration;
+mod encoding;
 mod endpoint;
 mod fingerprint;
 mod group_by;
@@ -20,6 +21,7 @@ mod log_entry;
     expect(unnameable_types, reason = "reachable only through `From`")
 )]
 mod matcher;
+mod matcher_mistakes;
 #[cfg_attr(
     all(feature = "sidecar", not(feature = "internals")),
     expect(unnameable_types, reason = "reachable only through `From`")
@@ -35,6 +37,7 @@ mod quote;
 mod regex;
 mod relabel;
 mod silence;
+mod size;
 mod time;
 mod time_interval;
 
@@ -57,3 +60,7 @@ cfg_if::cfg_if! {
         pub(crate) use internal::*;
     }
 }
+
+pub(crate) use encoding::{EncodingError, decode_text, name_invisible, without_invisible};
+pub(crate) use matcher_mistakes::{MatcherMistake, MistakeKind};
+pub(crate) use size::parse_size;
