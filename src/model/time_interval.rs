@@ -37,6 +37,14 @@ impl Range {
         (self.begin..=self.end).contains(&number)
     }
 
+    fn contains_weekday(self, day: i32) -> bool {
+        if self.begin <= self.end {
+            self.contains(day)
+        } else {
+            day >= self.begin || day <= self.end
+        }
+    }
+
     /// Resolves negative days against a month of `length` days. Returns `None` if the range starts
     /// after the month's end.
     fn in_month(self, length: i32) -> Option<Self> {
@@ -53,7 +61,7 @@ impl Range {
 pub struct TimeInterval {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<Vec<TimeRange>>,
-    /// Days of the week, where Sunday is 0.
+    /// Days of the week, where Sunday is 0. A range may wrap around, as from Friday to Monday.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weekdays: Option<Vec<Range>>,
     /// Days of the month from 1. Negative days count from the end, where -1 is the last.
@@ -80,12 +88,16 @@ impl TimeInterval {
         };
         let length = i32::from(time.days_in_month());
         let day = i32::from(time.day());
+        let weekday = i32::from(time.weekday().to_sunday_zero_offset());
         self.times.as_ref().is_none_or(|times| {
             times.iter().any(|range| (range.start..range.end).contains(&minute))
         }) && self.days_of_month.as_ref().is_none_or(|days| {
             days.iter().filter_map(|range| range.in_month(length)).any(|range| range.contains(day))
         }) && any(&self.months, i32::from(time.month()))
-            && any(&self.weekdays, i32::from(time.weekday().to_sunday_zero_offset()))
+            && self
+                .weekdays
+                .as_ref()
+                .is_none_or(|days| days.iter().any(|range| range.contains_weekday(weekday)))
             && any(&self.years, i32::from(time.year()))
     }
 }

@@ -90,13 +90,9 @@ fn index_of(names: &[&str], text: &str) -> Option<i32> {
 }
 
 fn weekdays(text: &str) -> Result<Range, String> {
-    let range = range(text, |day| {
+    range(text, |day| {
         index_of(&WEEKDAYS, day).ok_or_else(|| format!("{day} is not a valid weekday"))
-    })?;
-    if range.begin > range.end {
-        return Err("start day cannot be before end day".to_owned());
-    }
-    Ok(range)
+    })
 }
 
 fn days_of_month(text: &str) -> Result<Range, String> {
@@ -159,12 +155,16 @@ fn time_of_day(fields: &mut Fields<'_>) -> Option<TimeRange> {
         }
         minute
     };
-    let (start, end) = (minute("start_time", &start), minute("end_time", &end));
-    let (start, end) = start.zip(end)?;
-    if start >= end {
-        fields.value().error("start time cannot be equal or greater than end time");
+    let (first, last) = minute("start_time", &start).zip(minute("end_time", &end))?;
+    if first >= last {
+        let help = if last == 0 {
+            "write 24:00 for the end of the day".to_owned()
+        } else {
+            format!("to span midnight, write two ranges: {start} to 24:00, and 00:00 to {end}")
+        };
+        fields.value().error_with_help("start time cannot be equal or greater than end time", help);
     }
-    Some(TimeRange { start, end })
+    Some(TimeRange { start: first, end: last })
 }
 
 /// Parses `HH:MM`, up to `24:00`, into minutes since midnight.
