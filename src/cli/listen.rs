@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
-use crate::config::FileKind;
+use crate::config::{FileKind, text_file};
 use crate::daemon::{Options, SIDECAR_ADDRESS};
 use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, systemd_listeners};
 
@@ -32,7 +32,7 @@ pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
 /// Returns true if the only configuration is an `alertmanager.yml`.
 pub(super) fn is_standalone(config_files: &[PathBuf]) -> bool {
     let is_one = |path: &PathBuf| {
-        std::fs::read_to_string(path)
+        text_file::read(path)
             .is_ok_and(|text| matches!(FileKind::of(path, &text), Ok(FileKind::Alertmanager)))
     };
     !config_files.is_empty() && config_files.iter().all(is_one)

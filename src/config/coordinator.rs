@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::alertmanager::AlertmanagerFile;
-use super::error::{ConfigError, read_file};
+use super::error::ConfigError;
 use super::kind::FileKind;
 use super::prometheus::PrometheusConfig;
+use super::text_file;
 use crate::model::{MatcherMode, Timestamp};
 
 /// The current configuration, with at most one file of each kind.
@@ -195,8 +196,10 @@ fn load(
     let mut seen: Vec<(FileKind, &Path)> = Vec::new();
     let mut digest = md5::Context::new();
     for (index, path) in paths.iter().enumerate() {
-        let text = read_file(path)?;
-        digest.consume(&text);
+        let unreadable = |error| ConfigError::read(path, error);
+        let bytes = text_file::read_bytes(path).map_err(unreadable)?;
+        let text = text_file::decode(&bytes).map_err(unreadable)?;
+        digest.consume(&bytes);
         let parsed = FileKind::of(path, &text).and_then(|kind| {
             if let Some(was) = kinds.get(index).filter(|was| **was != kind) {
                 return Err(ConfigError::KindChanged {
@@ -214,7 +217,7 @@ fn load(
                 });
             }
             seen.push((kind, path));
-            config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&text))));
+            config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&bytes))));
             match kind {
                 FileKind::Prometheus => PrometheusConfig::parse(path, &text, environment)
                     .map(|prometheus| config.prometheus = Some(Arc::new(prometheus))),

@@ -1,14 +1,13 @@
 //! Configuration errors with their file positions.
 
 use std::fmt;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
 use super::position::Position;
-use super::yaml::MAX_FILE_BYTES;
+use super::text_file;
 
 /// A configuration that cannot be used. Diagnostics display as one `file:line:column: key: message`
 /// line each and never contain a secret.
@@ -41,6 +40,12 @@ pub enum ConfigError {
 }
 
 impl ConfigError {
+    /// Creates an error for a file that cannot be read or decoded.
+    #[must_use]
+    pub fn read(path: &Path, source: std::io::Error) -> Self {
+        Self::Read { path: path.to_owned(), source: Arc::new(source) }
+    }
+
     /// Creates an error for a problem found after parsing, such as an unreadable certificate.
     #[must_use]
     pub fn at(position: &Position, message: impl Into<String>) -> Self {
@@ -172,17 +177,9 @@ fn is_key_prefix(text: &str) -> bool {
     text.is_empty() || (plain && text.contains(':'))
 }
 
-/// Reads a UTF-8 file. Reading stops one byte past the size limit, which is enough for the parser
-/// to reject the file.
+/// Reads a configuration file.
 pub(super) fn read_file(path: &Path) -> Result<String, ConfigError> {
-    let read = || {
-        let mut bytes = Vec::new();
-        std::fs::File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
-        String::from_utf8(bytes).map_err(|_not_text| {
-            std::io::Error::new(std::io::ErrorKind::InvalidData, "the file is not valid UTF-8")
-        })
-    };
-    read().map_err(|error| ConfigError::Read { path: path.to_owned(), source: Arc::new(error) })
+    text_file::read(path).map_err(|error| ConfigError::read(path, error))
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ mod prometheus;
 mod relabel;
 mod secret;
 mod suggest;
+pub mod text_file;
 mod url;
 mod watch;
 mod web;

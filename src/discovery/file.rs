@@ -1,6 +1,5 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -13,10 +12,8 @@ use tokio::time::Instant;
 use super::metrics::Metrics;
 use super::refresh::{Updates, ticker};
 use super::target_group::TargetGroup;
-use crate::config::FileSdConfig;
-use crate::config::glob;
+use crate::config::{FileSdConfig, glob, text_file};
 
-const MAX_FILE_BYTES: u64 = 64 << 20;
 /// Delay between a file event and the read, so that a file written in pieces is likely complete.
 const DEBOUNCE: Duration = Duration::from_millis(50);
 const META_FILEPATH: &str = "__meta_filepath";
@@ -213,21 +210,24 @@ fn scan(patterns: &[PathBuf]) -> Scan {
     read.collect()
 }
 
+/// Reads a file of targets, for its error.
+///
+/// # Errors
+///
+/// Discovery would ignore the file.
+pub fn check_targets_file(path: &Path) -> Result<(), String> {
+    read(path).map(drop)
+}
+
 fn read(path: &Path) -> Result<FileContent, String> {
-    let file = fs::File::open(path).map_err(|error| error.to_string())?;
     let modified =
-        file.metadata().and_then(|file| file.modified()).map_err(|error| error.to_string())?;
+        fs::metadata(path).and_then(|file| file.modified()).map_err(|error| error.to_string())?;
     let modified = modified.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-    let mut text = Vec::new();
-    file.take(MAX_FILE_BYTES + 1).read_to_end(&mut text).map_err(|error| error.to_string())?;
-    if text.len() as u64 > MAX_FILE_BYTES {
-        return Err(format!("larger than {} MiB", MAX_FILE_BYTES >> 20));
-    }
+    let text = text_file::read(path).map_err(|error| error.to_string())?;
     let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
     let groups = if extension.eq_ignore_ascii_case("json") {
-        TargetGroup::from_json(&text)
+        TargetGroup::from_json(text.as_bytes())
     } else {
-        let text = String::from_utf8(text).map_err(|error| error.to_string())?;
         TargetGroup::from_yaml(path, &text)
     };
     let groups = groups.map_err(|error| error.to_string())?;

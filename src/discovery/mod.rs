@@ -25,6 +25,7 @@ mod target_group;
 #[cfg(test)]
 mod tests;
 
+pub use file::check_targets_file;
 pub use manager::{Manager, ManagerTask};
 pub use metrics::Metrics;
 pub use state::{DiscoverySet, TargetSets};

@@ -59,7 +59,8 @@ where
             error_response(StatusCode::BAD_REQUEST, &error.to_string())
         };
         let preview: PreviewRequest =
-            serde_json::from_slice(body.as_ref()).map_err(|error| bad(&error))?;
+            serde_json::from_str(&crate::model::decode_text(body.as_ref()).0)
+                .map_err(|error| bad(&error))?;
         let file =
             AlertmanagerFile::parse_untrusted(Path::new("alertmanager.yml"), &preview.config, mode);
         let file = file.map_err(|error| bad(&error))?;

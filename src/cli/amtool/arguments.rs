@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Command;
 
-use crate::config::ConfigError;
 use crate::config::yaml::{Decode as _, read};
+use crate::config::{ConfigError, text_file};
 
 /// A command with its subcommands.
 struct Node {
@@ -177,9 +177,7 @@ fn from_files(files: &[PathBuf]) -> Result<BTreeMap<String, String>, ConfigError
 }
 
 fn load(file: &Path) -> Result<BTreeMap<String, String>, ConfigError> {
-    let text = std::fs::read_to_string(file).map_err(|error| {
-        ConfigError::at(&crate::config::Position::default(), format!("{}: {error}", file.display()))
-    })?;
+    let text = text_file::read(file).map_err(|error| ConfigError::read(file, error))?;
     if text.trim().is_empty() {
         return Ok(BTreeMap::new());
     }

@@ -1,6 +1,7 @@
 //! `tocsin silence import`.
 
-use std::io::Read as _;
+use std::fs::File;
+use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -10,7 +11,11 @@ use tokio::task::JoinSet;
 
 use crate::cli::amtool::Amtool;
 use crate::client::{ApiError, ApiV2, PostableSilence};
+use crate::config::text_file;
 use crate::model::printable;
+
+/// Leaves room for the JSON of a full silence store.
+const MAX_INPUT_BYTES: u64 = 1 << 30;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Import {
@@ -59,21 +64,17 @@ impl Import {
     }
 
     fn read(&self) -> anyhow::Result<Vec<PostableSilence>> {
-        let mut text = Vec::new();
-        match &self.file {
+        let read = |input: &mut dyn Read| text_file::read_from(input, MAX_INPUT_BYTES);
+        let text = match &self.file {
             Some(path) if !path.exists() => bail!("path '{}' does not exist", path.display()),
-            Some(path) => {
-                text = std::fs::read(path)
-                    .with_context(|| format!("cannot read {}", path.display()))?;
-            }
-            None => {
-                std::io::stdin().read_to_end(&mut text).context("cannot read standard input")?;
-            }
-        }
-        let mut silences: Vec<PostableSilence> =
-            serde_json::from_slice(&text).map_err(|error| {
-                anyhow::anyhow!("couldn't unmarshal input data, is it JSON?: {error}")
-            })?;
+            Some(path) => File::open(path)
+                .and_then(|mut file| read(&mut file))
+                .with_context(|| format!("cannot read {}", path.display()))?,
+            None => read(&mut std::io::stdin()).context("cannot read standard input")?,
+        };
+        let mut silences: Vec<PostableSilence> = serde_json::from_str(&text).map_err(|error| {
+            anyhow::anyhow!("couldn't unmarshal input data, is it JSON?: {error}")
+        })?;
         if self.force {
             silences.iter_mut().for_each(|silence| silence.id = None);
         }

@@ -8,12 +8,12 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use serde_json::{Map, Value};
 
+use crate::config::text_file;
 use crate::template::{Alert, Data, Kv, Text, Time, Zone};
 
 pub(super) fn read(file: &Path, local: &Zone) -> anyhow::Result<Data> {
-    let bytes = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let value: Value =
-        serde_json::from_slice(&bytes).with_context(|| file.display().to_string())?;
+    let text = text_file::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let value: Value = serde_json::from_str(&text).with_context(|| file.display().to_string())?;
     data(&Node { path: String::new(), value: &value }, local)
         .with_context(|| file.display().to_string())
 }

@@ -195,6 +195,33 @@ fn a_location_may_be_empty_or_local() {
 }
 
 #[test]
+fn a_weekday_range_may_wrap_around() {
+    let interval = "time_intervals: [{name: t, time_intervals: [{weekdays: ['friday:monday']}]}]";
+    let file = read(&format!("route: {{receiver: a}}\n{ONE_RECEIVER}{interval}"));
+    let interval = &file.time_intervals[0].intervals[0];
+    // 2026-12-14 is a Monday.
+    let days = (14..=20).filter(|day| interval.contains(jiff::civil::date(2026, 12, *day).into()));
+    assert_eq!(days.collect::<Vec<_>>(), [14, 18, 19, 20]);
+    assert!(file.to_yaml().contains("friday:monday"));
+}
+
+#[test]
+fn errors_name_invisible_characters() {
+    let clean = "route:\n  receiver: a\n  routes:\n    - receiver: a\n      matchers:\n        - a=b\n\
+                 receivers:\n  - name: a\n";
+    for (text, expected) in [
+        (clean.replace("  ", "\u{a0}\u{a0}"), "yml:2:1: invalid YAML because of a no-break space"),
+        (clean.replace("- name: a", "- name:\u{a0}a"), "column 10 has a no-break space (U+00A0)"),
+        (clean.replace("routes", "routes\u{200b}"), "column 9 has a zero-width space (U+200B)"),
+    ] {
+        let error = parse(&text).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    let unrelated = parse(&format!("{clean}x: |\n  \u{a0}text\ny: [")).unwrap_err().to_string();
+    assert!(!unrelated.contains("no-break"), "{unrelated}");
+}
+
+#[test]
 fn untrusted_config_has_a_regex_budget() {
     let file = |matchers: &str| {
         let routes = vec![format!("{{{matchers}}}"); 100].join(", ");

@@ -15,6 +15,7 @@
 mod decode;
 mod emit;
 mod fields;
+mod invisible;
 mod node;
 mod scalar;
 mod serialize;
@@ -27,9 +28,9 @@ mod tests;
 pub use decode::Decode;
 pub use emit::to_yaml;
 pub use fields::{Fields, known_keys};
+pub use node::NodeKind;
 #[cfg(feature = "internals")]
 pub use node::parse;
-pub use node::{MAX_FILE_BYTES, NodeKind};
 pub use scalar::Scalar;
 pub use serialize::{Always, always};
 pub use untrusted::reinterpret;

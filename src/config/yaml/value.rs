@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::fields::Fields;
+use super::invisible;
 use super::node::{Node, NodeKind, parse};
 use super::scalar::Scalar;
 use crate::config::error::{ConfigError, Diagnostic, SourceLine};
@@ -48,6 +49,7 @@ pub fn read_with_warnings<T>(
             decode(&Value { node: &root, key: None, path, context: &context, resolves_paths: true })
         }
         Err(error) => {
+            let error = invisible::syntax_error(text).unwrap_or(error);
             let position = Position::new(Arc::clone(&context.file), error.line, error.column);
             context.push_error(position, 1, String::new(), error.message, None, false);
             None
@@ -352,6 +354,12 @@ impl<'a> Value<'a> {
     }
 
     fn record(&self, node: &Node, message: String, help: Option<String>, secret: bool) {
+        if self.error_limit_reached() {
+            return;
+        }
+        let line = self.context.text.lines().nth((node.line as usize).saturating_sub(1));
+        let found = line.and_then(invisible::in_line);
+        let help = found.map(|(column, found)| format!("column {column} has {found}")).or(help);
         self.context.push_error(
             self.position_of(node),
             node.width,

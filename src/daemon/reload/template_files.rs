@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::config::glob;
+use crate::config::{glob, text_file};
 use crate::template::{self, TemplateSet};
 
 /// Why the templates cannot be loaded.
@@ -32,10 +32,10 @@ pub fn load_templates(patterns: &[impl AsRef<Path>]) -> Result<TemplateSet, Temp
             return Err(TemplateFileError::Pattern(pattern.to_owned()));
         }
         for path in glob::files(pattern) {
-            let bytes = std::fs::read(&path)
+            let (text, _invalid) = text_file::read_lossy(&path)
                 .map_err(|source| TemplateFileError::Read { path: path.clone(), source })?;
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            set.add(&name, &String::from_utf8_lossy(&bytes))
+            set.add(&name, &text)
                 .map_err(|source| TemplateFileError::Parse { path: path.clone(), source })?;
         }
     }

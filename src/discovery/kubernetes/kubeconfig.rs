@@ -10,7 +10,7 @@ use super::http_config::{bearer, proxy_from_environment};
 use crate::config::yaml::{self, Decode, Fields};
 use crate::config::{
     Authentication, BasicAuth, ClientCertificate, HttpClientConfig, Position, ProxyAddress, Secret,
-    Source, TlsConfig,
+    Source, TlsConfig, text_file,
 };
 use crate::net::NetError;
 
@@ -25,15 +25,8 @@ pub(super) fn read(path: &Path, position: &Position) -> Result<(Url, HttpClientC
         path: path.to_owned(),
         source,
     };
-    let size = std::fs::metadata(path).map_err(unreadable)?.len();
-    if size > MAX_FILE_BYTES {
-        return Err(setup(format!(
-            "kubeconfig {}: larger than {} MiB",
-            path.display(),
-            MAX_FILE_BYTES >> 20
-        )));
-    }
-    let text = std::fs::read_to_string(path).map_err(unreadable)?;
+    let file = std::fs::File::open(path).map_err(unreadable)?;
+    let text = text_file::read_from(file, MAX_FILE_BYTES).map_err(unreadable)?;
     let decoded =
         yaml::read(path, &text, |root| root.fields(|fields| current(fields, position))?);
     decoded.map_err(|error| setup(format!("kubeconfig: {error}")))

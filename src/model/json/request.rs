@@ -8,6 +8,7 @@ use serde::de::{DeserializeOwned, Deserializer, Error as _, MapAccess, SeqAccess
 use serde::{Deserialize, Serialize};
 
 use super::go::push_json;
+use crate::model::encoding::decode_text;
 
 /// The limit for the fields of an object and the elements of a list, which take far more space in
 /// memory than in a request. This many labels would exceed the size limit anyway.
@@ -45,7 +46,8 @@ impl RequestError {
 }
 
 /// Decodes a JSON body. `what` names it in errors, and `null` gives `None`. As in Go, trailing data
-/// is ignored and invalid Unicode becomes U+FFFD, so that no alert is lost over it.
+/// is ignored and invalid Unicode becomes U+FFFD, so that no alert is lost over it. A byte-order
+/// mark and UTF-16 are accepted, because bodies often come from files.
 pub(super) fn decode<T: DeserializeOwned>(
     what: &str,
     body: &[u8],
@@ -54,8 +56,7 @@ pub(super) fn decode<T: DeserializeOwned>(
         return Err(RequestError::required(what));
     }
     // Validate UTF-8 once for the whole body. Doing it per string would be 10% of intake time.
-    let text =
-        std::str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed);
+    let (text, _invalid) = decode_text(body);
     let read = |text: &str| Option::deserialize(&mut serde_json::Deserializer::from_str(text));
     let value = read(&text).or_else(|error| match replace_lone_surrogates(&text) {
         Some(text) => read(&text),

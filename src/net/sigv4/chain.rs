@@ -158,7 +158,7 @@ impl SharedFiles {
 }
 
 fn read(path: &Path) -> Result<String, String> {
-    match std::fs::read_to_string(path) {
+    match crate::config::text_file::read(path) {
         Ok(text) => Ok(text),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(String::new()),
         Err(error) => Err(format!("unable to read {}: {error}", path.display())),

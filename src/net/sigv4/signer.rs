@@ -113,7 +113,7 @@ impl Signer {
             }
             (CredentialSource::WebIdentity { token_file, role_arn, session }, Some(sts), _) => {
                 let fetch = async {
-                    let token = tokio::fs::read_to_string(token_file).await;
+                    let token = crate::config::text_file::read_async(token_file).await;
                     let token = token.map_err(|error| {
                         format!("unable to read {}: {error}", token_file.display())
                     })?;

@@ -9,7 +9,7 @@ use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use tokio_rustls::TlsAcceptor;
 
 use super::client_auth;
-use crate::config::{ClientAuth, Position, Secret, ServerTls, Source, TlsVersion};
+use crate::config::{ClientAuth, Position, Secret, ServerTls, Source, TlsVersion, text_file};
 use crate::net::listen::Connection;
 use crate::net::tls_versions::{self, VersionError};
 use crate::net::{NetError, pem};
@@ -156,7 +156,7 @@ fn read<T>(
 ) -> Result<Vec<u8>, NetError> {
     match source {
         Source::Inline(text) => Ok(inline(text).to_vec()),
-        Source::File(path) => std::fs::read(path).map_err(|source| NetError::File {
+        Source::File(path) => text_file::read_pem(path).map_err(|source| NetError::File {
             position: position.clone(),
             what,
             path: path.clone(),
