@@ -30,7 +30,7 @@ pub(super) struct Connection {
     url: String,
     /// Timeout for a response.
     #[arg(long, value_name = "DURATION", default_value = "10s",
-        value_parser = crate::model::parse_duration)]
+        value_parser = crate::model::parse_flag_duration)]
     timeout: Duration,
 }
 

@@ -3,13 +3,20 @@
 
 use anyhow::Context as _;
 
-use crate::model::{Matcher, Matchers, parse_selector};
+use crate::model::{
+    Matcher, MatcherMistake, MatcherMode, Matchers, SilenceMatcher, parse_selector, printable_line,
+};
 
-/// Parses the arguments into one set of matchers.
+/// Parses the arguments into one set of matchers, and warns about likely mistakes.
 pub(super) fn selector(arguments: &[String]) -> anyhow::Result<Matchers> {
+    selector_in(MatcherMode::default(), arguments)
+}
+
+/// Like [`selector`], for commands that have `--enable-feature`.
+pub(super) fn selector_in(mode: MatcherMode, arguments: &[String]) -> anyhow::Result<Matchers> {
     let mut matchers: Vec<Matcher> = Vec::new();
     for (index, text) in arguments.iter().enumerate() {
-        let read = parse_selector(text.trim(), index == 0);
+        let read = parse_selector(text.trim(), index == 0, mode);
         matchers.extend(read.with_context(|| {
             format!(
                 "invalid alert selector {text:?}: write DiskFull, team=db or \
@@ -17,7 +24,21 @@ pub(super) fn selector(arguments: &[String]) -> anyhow::Result<Matchers> {
             )
         })?);
     }
-    Ok(matchers.into_iter().collect())
+    warn_about_mistakes(&matchers);
+    Ok(matchers.into())
+}
+
+/// Like [`selector_in`], as values of the API's `filter` parameter.
+pub(super) fn filters(mode: MatcherMode, arguments: &[String]) -> anyhow::Result<Vec<String>> {
+    Ok(selector_in(mode, arguments)?.iter().map(ToString::to_string).collect())
+}
+
+/// Prints a warning to stderr for each likely mistake.
+pub(super) fn warn_about_mistakes(matchers: &[Matcher]) {
+    let matchers: Vec<SilenceMatcher> = matchers.iter().map(Into::into).collect();
+    for mistake in MatcherMistake::all(&matchers) {
+        eprintln!("Warning: {}", printable_line(&mistake.to_string()));
+    }
 }
 
 #[cfg(test)]
@@ -38,6 +59,8 @@ mod tests {
                 &["DiskFull{team=\"db\", job!=\"x\"}"],
                 r#"{alertname="DiskFull",team="db",job!="x"}"#,
             ),
+            (&["Latency >= 5s"], r#"{alertname="Latency >= 5s"}"#),
+            (&["Disk {sda} full"], r#"{alertname="Disk {sda} full"}"#),
             (&["DiskFull{}"], r#"{alertname="DiskFull"}"#),
             (&["{team=~\"d{2}b\"}"], r#"{team=~"d{2}b"}"#),
             (&["team=~d{2}b"], r#"{team=~"d{2}b"}"#),

@@ -16,7 +16,7 @@ use crate::engine::{self, MatcherDefinition, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::model::{
     MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
-    parse_positive_duration as parse_positive, parse_selector,
+    parse_positive_duration as parse_positive, parse_selector, parse_size,
 };
 use crate::net::{ListenAddress, UserSource};
 use crate::{history, journal};
@@ -146,7 +146,7 @@ pub struct Options {
 
     /// Maximum size of a request body.
     #[arg(long = "web.max-body-size", help_heading = WEB, value_name = "BYTES",
-        default_value_t = 32 << 20)]
+        default_value_t = 32 << 20, value_parser = parse_size::<usize>)]
     pub max_body_size: usize,
 
     /// Data directory for the journal, the history, and Alertmanager's `silences` and `nflog`
@@ -157,7 +157,7 @@ pub struct Options {
 
     /// Maximum size of old journal segments.
     #[arg(long = "journal.retention.size", help_heading = STORAGE, value_name = "BYTES",
-        default_value_t = 1_000_000_000)]
+        default_value_t = 1_000_000_000, value_parser = parse_size::<u64>)]
     pub journal_size: u64,
 
     /// Maximum age of old journal segments.
@@ -173,7 +173,7 @@ pub struct Options {
 
     /// Maximum size of the history.
     #[arg(long = "history.retention.size", help_heading = STORAGE, value_name = "BYTES",
-        default_value_t = 1_000_000_000)]
+        default_value_t = 1_000_000_000, value_parser = parse_size::<u64>)]
     pub history_size: u64,
 
     /// How long to keep the history.
@@ -199,7 +199,8 @@ pub struct Options {
 
     /// Memory limit of the alert store, enforced like --alerts.max. Default: half of the
     /// container's or the machine's memory.
-    #[arg(long = "alerts.max-bytes", help_heading = ALERTS, value_name = "BYTES")]
+    #[arg(long = "alerts.max-bytes", help_heading = ALERTS, value_name = "BYTES",
+        value_parser = parse_size::<usize>)]
     pub alerts_max_bytes: Option<usize>,
 
     /// Maximum firing alerts per alert name. Further new alerts are dropped and counted. 0 means
@@ -288,7 +289,7 @@ pub struct Options {
 
     /// Maximum size of one silence. 0 means unlimited.
     #[arg(long = "silences.max-silence-size-bytes", help_heading = NOTIFICATIONS,
-        value_name = "BYTES", default_value_t = 0)]
+        value_name = "BYTES", default_value_t = 0, value_parser = parse_size::<usize>)]
     pub max_silence_size: usize,
 
     /// Delay all notifications for this long after startup.
@@ -468,8 +469,8 @@ impl std::str::FromStr for UiMode {
 
 fn parse_trigger(text: &str) -> Result<Matchers, String> {
     let example = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
-    let matchers =
-        parse_selector(text.trim(), true).map_err(|error| format!("{error}; {example}"))?;
+    let matchers = parse_selector(text.trim(), true, MatcherMode::default())
+        .map_err(|error| format!("{error}; {example}"))?;
     if text.contains(',') && !text.contains('{') {
         return Err(format!("a comma does not separate selectors; repeat the flag, or {example}"));
     }

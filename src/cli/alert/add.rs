@@ -4,7 +4,9 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::cli::amtool::{Amtool, imply_alert_name, pairs};
+use crate::cli::amtool::{Amtool, equalities, pairs};
+use crate::cli::selector::selector_in;
+use crate::cli::time::parse_api_time;
 use crate::client::{ApiTime, PostableAlert};
 
 #[derive(Debug, Args)]
@@ -17,11 +19,11 @@ pub(in crate::cli) struct Add {
     /// URL of the alert's source.
     #[arg(long = "generator-url", value_name = "URL", default_value = "")]
     generator_url: String,
-    /// Start time (RFC 3339). Default: now.
-    #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
+    /// Start time: 03:12, -2h or 2026-12-17T03:12:00Z. Default: now.
+    #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
     start: Option<ApiTime>,
-    /// End time (RFC 3339). Default: after the server's resolve_timeout.
-    #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
+    /// End time, written like --start. Default: after the server's resolve_timeout.
+    #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
     end: Option<ApiTime>,
     /// Annotation to add. Repeatable.
     #[arg(long = "annotation", value_name = "NAME=VALUE")]
@@ -29,11 +31,10 @@ pub(in crate::cli) struct Add {
 }
 
 impl Add {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let mode = self.amtool.mode;
-        imply_alert_name(&mut self.labels, mode);
         let alert = PostableAlert {
-            labels: pairs(&self.labels, "labels", mode)?,
+            labels: equalities(selector_in(mode, &self.labels)?.as_slice(), "labels")?,
             annotations: pairs(&self.annotations, "annotations", mode)?,
             ends_at: self.end,
             starts_at: self.start,

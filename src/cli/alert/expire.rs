@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::amtool::{Amtool, imply_alert_name};
+use crate::cli::amtool::Amtool;
+use crate::cli::selector::filters;
 use crate::client::{AlertQuery, ApiTime, PostableAlert};
 use crate::net::now;
 
@@ -15,24 +16,24 @@ const MAX_BATCH_ALERTS: usize = 1_000;
 pub(in crate::cli) struct Expire {
     #[command(flatten)]
     amtool: Amtool,
-    /// Label matchers. A bare first value is an alert name.
+    /// An alert name, label matchers, or both as in PromQL.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
 }
 
 impl Expire {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
-        if self.matchers.is_empty() {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let filter = filters(self.amtool.mode, &self.matchers)?;
+        if filter.is_empty() {
             bail!("no matchers specified; use alertname=~\".+\" to match every alert");
         }
-        imply_alert_name(&mut self.matchers, self.amtool.mode);
         let query = AlertQuery {
             active: true,
             inhibited: true,
             silenced: true,
             unprocessed: true,
             receiver: String::new(),
-            filter: self.matchers,
+            filter,
         };
         self.amtool.run(async |client| {
             let now = ApiTime::utc(now());

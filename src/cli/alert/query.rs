@@ -4,7 +4,8 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::cli::amtool::{Amtool, Output, Table, imply_alert_name, json_line};
+use crate::cli::amtool::{Amtool, Output, Table, json_line};
+use crate::cli::selector::filters;
 use crate::client::{AlertQuery, ApiLabelSet, GettableAlert};
 use crate::model::printable;
 
@@ -12,7 +13,7 @@ use crate::model::printable;
 pub(in crate::cli) struct Query {
     #[command(flatten)]
     amtool: Amtool,
-    /// Label matchers. A bare first value is an alert name.
+    /// An alert name, label matchers, or both as in PromQL.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
     /// Show inhibited alerts.
@@ -33,8 +34,7 @@ pub(in crate::cli) struct Query {
 }
 
 impl Query {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
-        imply_alert_name(&mut self.matchers, self.amtool.mode);
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let has_state_flag = self.inhibited || self.silenced || self.active || self.unprocessed;
         let query = AlertQuery {
             active: self.active || !has_state_flag,
@@ -42,7 +42,7 @@ impl Query {
             silenced: self.silenced,
             unprocessed: self.unprocessed,
             receiver: self.receiver,
-            filter: self.matchers,
+            filter: filters(self.amtool.mode, &self.matchers)?,
         };
         let amtool = &self.amtool;
         amtool.run(async |client| {

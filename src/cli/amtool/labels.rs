@@ -3,16 +3,7 @@
 use anyhow::bail;
 
 use crate::client::ApiLabelSet;
-use crate::model::{MatchType, MatcherMode, quote};
-
-/// Treats a first argument that is not a matcher as an alert name.
-pub(in crate::cli) fn imply_alert_name(arguments: &mut [String], mode: MatcherMode) {
-    if let Some(first) = arguments.first_mut()
-        && mode.parse_one(first).is_err()
-    {
-        *first = format!("alertname={}", quote(&*first));
-    }
-}
+use crate::model::{MatchType, Matcher, MatcherMode};
 
 /// Parses `name=value` arguments. `what` names them in the error.
 pub(in crate::cli) fn pairs(
@@ -20,9 +11,14 @@ pub(in crate::cli) fn pairs(
     what: &str,
     mode: MatcherMode,
 ) -> anyhow::Result<ApiLabelSet> {
+    let parsed = texts.iter().map(|text| mode.parse_one(text).map(|parsed| parsed.value));
+    equalities(&parsed.collect::<Result<Vec<_>, _>>()?, what)
+}
+
+/// Converts `=` matchers to names and values. `what` names them in the error.
+pub(in crate::cli) fn equalities(matchers: &[Matcher], what: &str) -> anyhow::Result<ApiLabelSet> {
     let mut pairs = ApiLabelSet::new();
-    for text in texts {
-        let matcher = mode.parse_one(text)?.value;
+    for matcher in matchers {
         if matcher.kind() != MatchType::Equal {
             bail!("{what} must be specified as key=value pairs");
         }

@@ -14,13 +14,13 @@ use tokio::time::Instant;
 use url::Url;
 
 pub(super) use arguments::{is_command, normalise};
-pub(super) use labels::{imply_alert_name, pairs};
+pub(super) use labels::{equalities, pairs};
 pub(super) use print::{Table, json_line};
 
 use crate::client::{self, ApiTime, ApiV2, Endpoint};
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
 use crate::daemon::matcher_mode;
-use crate::model::{MatcherMode, parse_duration, printable};
+use crate::model::{MatcherMode, parse_flag_duration, printable};
 use crate::net::{ClientOptions, HttpClient};
 use crate::template::{Time, Zone};
 
@@ -59,7 +59,7 @@ pub(super) struct Amtool {
     #[arg(short, long, value_enum, default_value = "simple")]
     pub(super) output: Output,
     /// Timeout for the whole command.
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_flag_duration)]
     timeout: Duration,
     /// File with HTTP client settings, in http_config format.
     #[arg(long = "http.config.file", value_name = "FILE")]

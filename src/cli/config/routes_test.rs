@@ -8,6 +8,7 @@ use anyhow::bail;
 use clap::Args;
 
 use super::routes::{Source, draw, name};
+use crate::cli::selector::warn_about_mistakes;
 use crate::cli::test;
 use crate::engine::RouteTree;
 use crate::model::{LabelSet, MatchType, MatcherMode, printable};
@@ -66,9 +67,10 @@ fn parse_labels(texts: &[String], mode: MatcherMode) -> anyhow::Result<LabelSet>
         if matcher.kind() != MatchType::Equal {
             bail!("Labels must be specified as key=value pairs");
         }
-        labels.push((matcher.name().to_owned(), matcher.value().to_owned()));
+        labels.push(matcher);
     }
-    Ok(labels.into_iter().collect())
+    warn_about_mistakes(&labels);
+    Ok(labels.iter().map(|label| (label.name(), label.value())).collect())
 }
 
 /// Draws the paths to the matching routes `ends`. Only those show their receiver.

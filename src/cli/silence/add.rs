@@ -7,7 +7,9 @@ use anyhow::bail;
 use clap::Args;
 
 use super::end_after;
-use crate::cli::amtool::{Amtool, imply_alert_name, pairs};
+use crate::cli::amtool::{Amtool, pairs};
+use crate::cli::selector::selector_in;
+use crate::cli::time::parse_api_time;
 use crate::client::{ApiTime, PostableMatcher, PostableSilence};
 use crate::model::{Matcher, printable};
 use crate::net::now;
@@ -16,7 +18,7 @@ use crate::net::now;
 pub(in crate::cli) struct Add {
     #[command(flatten)]
     amtool: Amtool,
-    /// Label matchers. A bare first value is an alert name.
+    /// An alert name, label matchers, or both as in PromQL.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
     /// Creator of the silence. Default: the current user.
@@ -28,11 +30,11 @@ pub(in crate::cli) struct Add {
     /// Duration of the silence.
     #[arg(short, long, value_name = "DURATION", default_value = "1h")]
     duration: String,
-    /// Start time (RFC 3339). Default: now.
-    #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
+    /// Start time: 22:00, +2h or 2026-12-17T22:00:00Z. Default: now.
+    #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
     start: Option<ApiTime>,
-    /// End time (RFC 3339). Overrides --duration.
-    #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
+    /// End time, written like --start. Overrides --duration.
+    #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
     end: Option<ApiTime>,
     /// Annotation to add. Repeatable.
     #[arg(long = "annotation", value_name = "NAME=VALUE")]
@@ -45,13 +47,9 @@ pub(in crate::cli) struct Add {
 }
 
 impl Add {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let mode = self.amtool.mode;
-        imply_alert_name(&mut self.matchers, mode);
-        let mut matchers = Vec::with_capacity(self.matchers.len());
-        for text in &self.matchers {
-            matchers.push(postable(&mode.parse_one(text)?.value));
-        }
+        let matchers: Vec<_> = selector_in(mode, &self.matchers)?.iter().map(postable).collect();
         if matchers.is_empty() {
             bail!("no matchers specified");
         }

@@ -15,7 +15,7 @@ use clap::Subcommand;
 pub(super) use add::{postable, user};
 
 use crate::client::ApiTime;
-use crate::model::parse_duration;
+use crate::model::parse_flag_duration;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Silence {
@@ -45,7 +45,7 @@ impl Silence {
 
 /// The end of a silence that lasts for `duration`.
 pub(super) fn end_after(start: ApiTime, duration: &str) -> anyhow::Result<ApiTime> {
-    let duration = parse_duration(duration)?;
+    let duration = parse_flag_duration(duration)?;
     if duration.is_zero() {
         bail!("silence duration must be greater than 0");
     }

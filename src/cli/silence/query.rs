@@ -6,9 +6,10 @@ use std::time::Duration;
 use clap::Args;
 
 use super::show::render;
-use crate::cli::amtool::{Amtool, imply_alert_name};
+use crate::cli::amtool::Amtool;
+use crate::cli::selector::filters;
 use crate::client::GettableSilence;
-use crate::model::{Timestamp, parse_duration, printable};
+use crate::model::{Timestamp, parse_flag_duration, printable};
 use crate::net::now;
 
 #[derive(Debug, Args)]
@@ -32,16 +33,16 @@ pub(in crate::cli) struct Query {
     id: String,
     /// Only silences that end within this duration or, with --expired, ended within it. 0s means no
     /// limit.
-    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_flag_duration)]
     within: Duration,
 }
 
 impl Query {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
-        imply_alert_name(&mut self.matchers, self.amtool.mode);
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let filters = filters(self.amtool.mode, &self.matchers)?;
         self.amtool.run(async |client| {
             let now = now();
-            let mut silences = client.silences(&self.matchers).await?;
+            let mut silences = client.silences(&filters).await?;
             silences.retain(|silence| self.wants(silence, now));
             if self.quiet {
                 silences.iter().for_each(|silence| println!("{}", printable(&silence.id)));

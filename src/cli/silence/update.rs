@@ -8,6 +8,7 @@ use clap::Args;
 use super::end_after;
 use super::show::render;
 use crate::cli::amtool::Amtool;
+use crate::cli::time::parse_api_time;
 use crate::client::{ApiTime, GettableSilence, PostableSilence};
 use crate::model::printable;
 
@@ -24,11 +25,11 @@ pub(in crate::cli) struct Update {
     /// New duration, counted from the silence's start.
     #[arg(short, long, value_name = "DURATION", default_value = "")]
     duration: String,
-    /// New start time (RFC 3339).
-    #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
+    /// New start time: 22:00, +2h or 2026-12-17T22:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
     start: Option<ApiTime>,
-    /// New end time (RFC 3339). Overrides --duration.
-    #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
+    /// New end time, written like --start. Overrides --duration.
+    #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
     end: Option<ApiTime>,
     /// New comment.
     #[arg(short, long, value_name = "TEXT", default_value = "")]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::engine::{LocalDelivery, Notice};
-use crate::model::Silence;
+use crate::model::{MatcherMistake, Silence};
 
 pub(crate) fn log(notice: &Notice) {
     match notice {
@@ -92,6 +92,20 @@ pub(crate) fn log_silences(message: &str, changed: &[Arc<Silence>]) {
             EndsAt = %silence.ends_at.to_rfc3339_millis(),
             Matchers = matchers.join(","),
             "{message}"
+        );
+    }
+}
+
+/// Warns about a silence that probably does not match what its author meant.
+pub(crate) fn log_matcher_mistakes(silence: &Silence) {
+    if let Some(mistake) =
+        silence.matcher_sets.iter().flat_map(|set| MatcherMistake::all(set)).next()
+    {
+        tracing::warn!(
+            component = "silences",
+            id = %silence.id,
+            problem = mistake.to_string(),
+            "The silence may not match the intended alerts"
         );
     }
 }

@@ -75,6 +75,12 @@ impl EngineTask {
         self.publish_changes();
         let position = handled.record.map(|record| self.deps.journal.append(record));
         let change = handled.silence.unwrap_or(Err(SilenceError::NotFound));
+        if let Ok(change) = &change
+            && let Some(silence) = self.silence(&change.id)
+            && silence.ends_at > now
+        {
+            notices::log_matcher_mistakes(&silence);
+        }
         if self.deps.log_silences
             && let Ok(change) = &change
         {
