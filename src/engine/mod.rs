@@ -56,7 +56,7 @@ pub use report::{
 pub use routing::alertmanager_entry::EntryDefinition;
 pub use routing::definition::{MatcherDefinition, Options, PlanDefinition};
 pub use routing::plan::Plan;
-pub use routing::route::{Route, RouteTree};
+pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use routing::time_interval::TimeIntervals;
 pub use stopwatch::Stopwatch;
 pub use store::limits::StoreLimits;

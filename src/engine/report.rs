@@ -53,6 +53,12 @@ pub enum Report {
         labels: LabelSet,
         by: String,
     },
+    /// A push was rejected with this HTTP status. `labels` is empty if its alerts are unknown.
+    PushRejected {
+        labels: LabelSet,
+        status: u16,
+        reason: String,
+    },
     /// A new version of a silence, from any source.
     Silence(Arc<Silence>),
     /// The configuration was loaded, at startup or on a reload.

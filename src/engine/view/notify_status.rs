@@ -22,6 +22,8 @@ pub struct LiveGroup {
     pub options: Arc<RouteOptions>,
     /// Sorted by id. This includes resolved alerts, which the view's `members` method skips.
     pub members: Vec<LiveMember>,
+    /// False while the group waits for `group_wait`. Later flushes follow `group_interval`.
+    pub has_flushed: bool,
     receiver: Arc<PlannedReceiver>,
     /// In the order of the receiver's integrations.
     integrations: Vec<LiveIntegration>,
@@ -138,6 +140,7 @@ impl LocalDelivery {
                 .collect(),
             integrations: integrations.collect(),
             receiver: Arc::clone(&group.receiver),
+            has_flushed: group.has_flushed,
             next_flush: group.next_flush,
             is_quiet,
             reminders: reminders.unwrap_or_default(),

@@ -58,6 +58,7 @@ impl RowWriter<'_> {
             ),
             Report::Flushing { .. }
             | Report::Snapshot
+            | Report::PushRejected { .. }
             | Report::Created(_)
             | Report::Grouped { .. }
             | Report::Ungrouped { .. }
