@@ -68,8 +68,9 @@ fn main() {
     copied.finish().expect("a copy");
     println!("{:<28} {:>8.1?}", "export", began.elapsed());
     let copy = rusqlite::Connection::open(copy).expect("the copy");
-    let markdown = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/history.md"))
-        .expect("the page");
+    let markdown =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/history.md"))
+            .expect("the page");
     for text in markdown.split("```sql\n").skip(1).filter_map(|rest| rest.split("```").next()) {
         let began = Instant::now();
         let mut query = copy.prepare(text).expect("a query");

@@ -99,3 +99,27 @@ tests:
               runbook: docs/runbooks.md#tocsinstorageunreadable
       - eval_time: 20m
         alertname: TocsinStorageUnreadable
+
+  - name: a receiver fails for ten minutes
+    interval: 1m
+    input_series:
+      - series: 'tocsin_receiver_failing{job="tocsin", instance="a", receiver="oncall", integration="slack"}'
+        values: 0 1x9 0x5
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: TocsinReceiverFailing
+      - eval_time: 7m
+        alertname: TocsinReceiverFailing
+        exp_alerts:
+          - exp_labels:
+              job: tocsin
+              instance: a
+              receiver: oncall
+              integration: slack
+              severity: critical
+            exp_annotations:
+              summary: "tocsin a cannot notify oncall through slack"
+              description: "Notifications to this receiver are late or lost. /-/ready?verbose shows the error."
+              runbook: docs/runbooks.md#tocsinreceiverfailing
+      - eval_time: 12m
+        alertname: TocsinReceiverFailing

@@ -116,6 +116,16 @@ groups:
           description: "{{ $value }} of its firing alerts timed out in tocsin {{ $labels.instance }} and look resolved. The rule engine is down or cannot reach tocsin, or those rules were removed."
           runbook: docs/runbooks.md#tocsinruleenginesilent
 
+      - alert: TocsinReceiverFailing
+        expr: tocsin_receiver_failing{job="tocsin"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "tocsin {{ $labels.instance }} cannot notify {{ $labels.receiver }} through {{ $labels.integration }}"
+          description: "Notifications to this receiver are late or lost. /-/ready?verbose shows the error."
+          runbook: docs/runbooks.md#tocsinreceiverfailing
+
       - alert: TocsinAlertsRejected
         expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="rejected"}[15m])) > 0
         labels:

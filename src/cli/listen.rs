@@ -29,13 +29,11 @@ pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     Ok(listeners)
 }
 
-/// Returns true if the only configuration is an `alertmanager.yml`.
+/// Returns true if there is an `alertmanager.yml` and no `prometheus.yml`.
 pub(super) fn is_standalone(config_files: &[PathBuf]) -> bool {
-    let is_one = |path: &PathBuf| {
-        text_file::read(path)
-            .is_ok_and(|text| matches!(FileKind::of(path, &text), Ok(FileKind::Alertmanager)))
-    };
-    !config_files.is_empty() && config_files.iter().all(is_one)
+    let kind = |path: &PathBuf| FileKind::of(path, &text_file::read(path).ok()?).ok();
+    let kinds = config_files.iter().map(kind).filter(|kind| *kind != Some(FileKind::Tocsin));
+    kinds.eq([Some(FileKind::Alertmanager)])
 }
 
 /// Standalone, tocsin listens on Alertmanager's port. A sidecar listens on loopback, and on a Unix

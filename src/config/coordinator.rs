@@ -8,6 +8,7 @@ use super::error::ConfigError;
 use super::kind::FileKind;
 use super::prometheus::PrometheusConfig;
 use super::text_file;
+use super::tocsin::TocsinFile;
 use crate::model::{MatcherMode, Timestamp};
 
 /// The current configuration, with at most one file of each kind.
@@ -17,6 +18,8 @@ pub struct Config {
     pub prometheus: Option<Arc<PrometheusConfig>>,
     /// From an `alertmanager.yml`. Enables routing and notifications.
     pub alertmanager: Option<Arc<AlertmanagerFile>>,
+    /// From a `tocsin.yml`.
+    pub tocsin: Option<Arc<TocsinFile>>,
     /// The source files, each with its MD5.
     pub files: Vec<(FileKind, PathBuf, String)>,
 }
@@ -223,6 +226,8 @@ fn load(
                     .map(|prometheus| config.prometheus = Some(Arc::new(prometheus))),
                 FileKind::Alertmanager => AlertmanagerFile::parse(path, &text, mode)
                     .map(|alertmanager| config.alertmanager = Some(Arc::new(alertmanager))),
+                FileKind::Tocsin => TocsinFile::parse(path, &text, mode)
+                    .map(|tocsin| config.tocsin = Some(Arc::new(tocsin))),
             }
         });
         match parsed {

@@ -1,4 +1,4 @@
-//! Detects whether a file is a `prometheus.yml` or an `alertmanager.yml`.
+//! Detects whether a file is a `prometheus.yml`, an `alertmanager.yml` or a `tocsin.yml`.
 
 use std::path::Path;
 
@@ -6,6 +6,7 @@ use super::alertmanager::{AlertmanagerFile, GlobalConfig};
 use super::error::ConfigError;
 use super::prometheus::PrometheusConfig;
 use super::suggest::nearest;
+use super::tocsin::TocsinFile;
 use super::yaml::{NodeKind, Value, known_keys, read};
 use crate::model::MatcherMode;
 
@@ -15,10 +16,12 @@ pub enum FileKind {
     Prometheus,
     /// An `alertmanager.yml`.
     Alertmanager,
+    /// A `tocsin.yml`.
+    Tocsin,
 }
 
-const HELP: &str =
-    "an alertmanager.yml has `route` and `receivers`, a prometheus.yml has `alerting`";
+const HELP: &str = "an alertmanager.yml has `route` and `receivers`, a prometheus.yml has `alerting`, \
+     a tocsin.yml has `escalations` or `expected_alerts`";
 
 impl FileKind {
     /// Detects the kind from keys that only one format has, first at the top level and then in
@@ -40,6 +43,7 @@ impl FileKind {
         match self {
             Self::Prometheus => "prometheus.yml",
             Self::Alertmanager => "alertmanager.yml",
+            Self::Tocsin => "tocsin.yml",
         }
     }
 
@@ -67,7 +71,12 @@ impl FileKind {
             alertmanager.into_iter().partition(|key| prometheus.contains(key));
         let prometheus: Vec<_> =
             prometheus.into_iter().filter(|key| !shared.contains(key)).collect();
-        let kinds = [(Self::Alertmanager, alertmanager), (Self::Prometheus, prometheus)];
+        let tocsin = known_keys(|fields| TocsinFile::decode(fields, MatcherMode::default()));
+        let kinds = [
+            (Self::Alertmanager, alertmanager),
+            (Self::Prometheus, prometheus),
+            (Self::Tocsin, tocsin),
+        ];
         let find_kind = |is_known: fn(&[&'static str], &str) -> bool| {
             kinds
                 .iter()
@@ -122,6 +131,9 @@ mod tests {
             "alertng: {}",
         ] {
             assert_eq!(kind(text), Ok(FileKind::Prometheus), "{text}");
+        }
+        for text in ["expected_alerts: []", "expected_alert: []"] {
+            assert_eq!(kind(text), Ok(FileKind::Tocsin), "{text}");
         }
     }
 

@@ -6,6 +6,7 @@ pub mod clock;
 mod cluster;
 mod features;
 mod handle;
+mod heartbeat;
 mod host;
 mod options;
 mod reload;

@@ -17,6 +17,8 @@ use super::actor::mailbox::{EngineHandle, Mailbox};
 use super::actor::task;
 use super::cluster::ClusterPeer;
 use super::handle::Handle;
+use super::heartbeat::monitor::{Monitor, States};
+use super::heartbeat::state_file;
 use super::reload::delivery::PreparedDelivery;
 use super::reload::reloader::Reloader;
 use super::reload::wiring::Wiring;
@@ -51,6 +53,7 @@ pub struct Daemon {
     handle: Arc<Handle>,
     maintenance: Maintenance,
     forwarding: JoinHandle<()>,
+    saving_heartbeats: JoinHandle<()>,
     discovering: CancellationToken,
     /// Tasks that are aborted at shutdown.
     background: Vec<AbortOnDropHandle<()>>,
@@ -95,6 +98,10 @@ impl Daemon {
         let comes_last = wiring.delivery.borrow().comes_last();
         let cluster = ClusterPeer::start(options, comes_last, registry).await?;
         let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
+        let (heartbeat_states, heartbeats) =
+            watch::channel(state_file::load(&options.storage_path).await);
+        let storage = options.storage_path.as_path().into();
+        let saving_heartbeats = tokio::spawn(state_file::save_changes(storage, heartbeats.clone()));
         let handle = Arc::new(Handle {
             id: wiring.id,
             rules: wiring.rules,
@@ -110,6 +117,7 @@ impl Daemon {
             engine,
             live: LiveCache::new(),
             unreadable: UnreadableFiles::watch(&options.storage_path)?,
+            heartbeats,
             journal,
             history,
             events: options
@@ -126,8 +134,15 @@ impl Daemon {
         // the engine's state.
         let runner =
             Runner::new(Arc::new(NotifyMetrics::registered(registry, options.features.series)?));
-        let position_task =
-            start_engine(&handle, recovered, state_files, runner, options.log_silences, commands);
+        let position_task = start_engine(
+            &handle,
+            recovered,
+            state_files,
+            runner,
+            heartbeat_states,
+            options.log_silences,
+            commands,
+        );
         let mut background = Vec::from_iter(position_task);
         if let Some(peer) = &handle.cluster {
             background
@@ -158,7 +173,7 @@ impl Daemon {
         let manager = handle.manager.clone();
         let targets = wiring.targets;
         let forwarding = tokio::spawn(async move { manager.run(targets).await });
-        Ok(Self { handle, maintenance, forwarding, discovering, background })
+        Ok(Self { handle, maintenance, forwarding, saving_heartbeats, discovering, background })
     }
 
     #[must_use]
@@ -205,6 +220,7 @@ impl Daemon {
                 tracing::error!(component = "journal", "Timed out closing the journal")
             }
         }
+        drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.saving_heartbeats).await);
         if let Some(history) = self.handle.history.clone() {
             // `stop` returns within a few seconds, even if the disk hangs.
             drop(tokio::task::spawn_blocking(move || history.stop()).await);
@@ -244,6 +260,7 @@ fn start_engine(
     mut engine: Engine,
     files: SharedState,
     runner: Runner,
+    heartbeat_states: watch::Sender<States>,
     log_silences: bool,
     commands: Mailbox,
 ) -> Option<AbortOnDropHandle<()>> {
@@ -252,6 +269,7 @@ fn start_engine(
     let began = Instant::now();
     engine.set_budget(WorkBudget::timed(move || began.elapsed()));
     let (cluster, position_task) = handle.cluster.as_ref().map(ClusterPeer::watch_position).unzip();
+    let heartbeats = Monitor::new(heartbeat_states.borrow().clone());
     let deps = task::Dependencies {
         engine,
         journal: handle.journal.clone(),
@@ -263,6 +281,8 @@ fn start_engine(
         files,
         broadcaster: handle.cluster.as_ref().map(ClusterPeer::broadcaster),
         cluster: cluster.unwrap_or_else(|| watch::channel(Cluster::default()).1),
+        heartbeats,
+        heartbeat_states,
         log_silences,
         history: handle.history.clone(),
         events: handle.events.clone(),

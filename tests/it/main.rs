@@ -30,6 +30,7 @@ mod gossip_interop;
 mod gossip_simulation;
 mod ha_pair;
 mod harness;
+mod heartbeats;
 mod history;
 mod intake;
 mod journal_size;

@@ -47,19 +47,26 @@ impl ConfiguredMatchers {
                 all.push(matcher);
             }
         }
-        let mut listed: Vec<Matcher> = fields
-            .items(list)
-            .iter()
-            .filter_map(|item| decode_list(item, mode))
-            .flatten()
-            .collect();
-        listed.sort();
+        let listed = decode_matchers(fields, list, mode);
         matchers.list = listed.iter().map(ToString::to_string).collect();
         all.extend(listed);
         matchers.all = Matchers::from(all);
         matchers.all.sort();
         matchers
     }
+}
+
+/// Decodes a list like `matchers`, and sorts it.
+pub(in crate::config) fn decode_matchers(
+    fields: &mut Fields<'_>,
+    key: &'static str,
+    mode: MatcherMode,
+) -> Matchers {
+    let items = fields.items(key);
+    let mut matchers: Vec<Matcher> =
+        items.iter().filter_map(|item| decode_list(item, mode)).flatten().collect();
+    matchers.sort();
+    Matchers::from(matchers)
 }
 
 fn check_name(name: &str, value: &Value<'_>) {

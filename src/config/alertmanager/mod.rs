@@ -25,5 +25,6 @@ pub use file::AlertmanagerFile;
 pub use global::{GlobalConfig, HostPort};
 pub use inhibit::InhibitRuleConfig;
 pub use integration::*;
+pub(super) use matchers::decode_matchers;
 pub use receiver::{IntegrationConfig, ReceiverConfig};
 pub use route::{Located, RouteConfig};

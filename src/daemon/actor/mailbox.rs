@@ -48,7 +48,7 @@ pub(crate) struct ReadState<'a> {
 }
 
 pub(crate) enum Command {
-    PushOrigin {
+    Push {
         alerts: Vec<Alert>,
         path: Option<Arc<str>>,
         push: Arc<PushOrigin>,
@@ -131,7 +131,7 @@ impl EngineHandle {
         path: Option<Arc<str>>,
         push: Arc<PushOrigin>,
     ) -> Option<PushResult> {
-        self.request(|reply| Command::PushOrigin { alerts, path, push, reply }).await
+        self.request(|reply| Command::Push { alerts, path, push, reply }).await
     }
 
     /// Sends an event without waiting for its result.

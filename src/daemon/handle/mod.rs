@@ -17,6 +17,7 @@ pub use self::silences::SilenceEditError;
 use super::actor::live_cache::LiveCache;
 use super::actor::mailbox::EngineHandle;
 use super::cluster::ClusterPeer;
+use super::heartbeat::monitor::States;
 use super::reload::delivery::PreparedDelivery;
 use super::reload::intake_rules::IntakeRules;
 use super::reload::reloader::Reloader;
@@ -42,6 +43,7 @@ pub struct Handle {
     pub(super) live: LiveCache,
     pub(super) journal: Journal,
     pub(super) unreadable: watch::Receiver<UnreadableFiles>,
+    pub(super) heartbeats: watch::Receiver<States>,
     pub(super) history: Option<History>,
     /// Alertmanager's event recorder, if its feature is enabled.
     pub(super) events: Option<Recorder>,

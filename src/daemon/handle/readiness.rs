@@ -36,6 +36,7 @@ impl Handle {
             ("rule engines".to_owned(), self.rule_engines_state()),
             ("history".to_owned(), self.history_state()),
         ];
+        details.extend(self.heartbeats_state().map(|state| ("expected alerts".to_owned(), state)));
         let unreadable = self.unreadable.borrow().describe();
         details.extend(unreadable.map(|files| ("unreadable files".to_owned(), files)));
         Readiness { ready: self.ready.load(Ordering::Acquire), details }
@@ -137,6 +138,19 @@ impl Handle {
             )
         });
         lines.collect::<Vec<_>>().join("; ")
+    }
+
+    fn heartbeats_state(&self) -> Option<String> {
+        let states = self.heartbeats.borrow();
+        let lines = states.iter().map(|(name, state)| {
+            let since = state.waiting_since().to_rfc3339_millis();
+            match state.last_received {
+                _ if state.missing => format!("{name} is missing: none has arrived since {since}"),
+                Some(_) => format!("{name} last arrived at {since}"),
+                None => format!("{name} has not arrived yet"),
+            }
+        });
+        (!states.is_empty()).then(|| lines.collect::<Vec<_>>().join("; "))
     }
 
     fn history_state(&self) -> String {

@@ -21,6 +21,7 @@ impl Handle {
             self.delivery_metrics.set(&stats);
         }
         self.metrics.set_silent(&self.engine.silent_rule_engines());
+        self.metrics.set_heartbeats(&self.heartbeats.borrow());
         self.metrics.set_unreadable(&self.unreadable.borrow());
         self.metrics.set_journal(&self.journal.status(), &self.journal.stats());
         if let Some(history) = &self.history {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::template_files::load_templates;
-use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError};
+use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, TocsinFile};
 use crate::daemon::options::DeliveryMode;
 use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
@@ -27,6 +27,7 @@ pub(crate) struct PreparedDelivery {
     /// that was removed.
     pub(crate) unrouted: Vec<Arc<Integration>>,
     pub(crate) file: Option<Arc<AlertmanagerFile>>,
+    pub(crate) tocsin: Option<Arc<TocsinFile>>,
     /// Templates and the environment that they are rendered in.
     pub(crate) context: Option<Arc<NotifyContext>>,
     /// The file and line of each route and inhibition rule.
@@ -63,7 +64,7 @@ pub(crate) fn subscribe(
                 PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
             }
         };
-        let prepared = Arc::new(prepared);
+        let prepared = Arc::new(PreparedDelivery { tocsin: config.tocsin.clone(), ..prepared });
         let publish = publish.clone();
         let forwards = config.forwards();
         let is_fallback =
@@ -123,6 +124,7 @@ fn prepare(
         integrations,
         unrouted,
         file: Some(Arc::clone(file)),
+        tocsin: None,
         context: Some(context),
         rules: Rules::default(),
     })
@@ -188,8 +190,10 @@ impl PreparedDelivery {
     /// Problems that do not prevent startup, each with its file position: suspicious settings,
     /// integrations that cannot work, and invalid templates.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let (Some(file), Some(context)) = (&self.file, &self.context) else { return Vec::new() };
-        let mut warnings: Vec<String> = file.warnings.iter().map(ToString::to_string).collect();
+        let own = self.tocsin.iter().flat_map(|file| &file.warnings);
+        let mut warnings: Vec<String> = own.map(ToString::to_string).collect();
+        let (Some(file), Some(context)) = (&self.file, &self.context) else { return warnings };
+        warnings.extend(file.warnings.iter().map(ToString::to_string));
         for route in file.route.walk() {
             for (name, source) in &route.labels {
                 let template = context.templates.text(source);

@@ -175,14 +175,19 @@ pub(crate) fn unreadable_files(storage: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Replaces the file atomically: write, sync, rename.
 fn write(path: &Path, entries: impl Iterator<Item = Bytes>) -> io::Result<Written> {
     let began = Instant::now();
     let mut data = BytesMut::new();
     entries.for_each(|entry| statepb::push_entry(&mut data, &entry));
+    replace_file(path, &data)?;
+    Ok(Written { size: data.len(), duration: began.elapsed() })
+}
+
+/// Replaces a file atomically and durably: write, sync, rename, sync the directory.
+pub(crate) fn replace_file(path: &Path, data: &[u8]) -> io::Result<()> {
     let partial = with_suffix(path, &format!("{:016x}", fastrand::u64(..)));
     let written = private_file(&partial).and_then(|mut file| {
-        file.write_all(&data)?;
+        file.write_all(data)?;
         file.sync_all()
     });
     if let Err(error) = written.and_then(|()| fs::rename(&partial, path)) {
@@ -190,7 +195,7 @@ fn write(path: &Path, entries: impl Iterator<Item = Bytes>) -> io::Result<Writte
         drop(fs::remove_file(&partial));
         return Err(error);
     }
-    Ok(Written { size: data.len(), duration: began.elapsed() })
+    path.parent().map_or(Ok(()), |directory| fs::File::open(directory)?.sync_all())
 }
 
 /// Creates a file that only the owner can read. Silences and the log reveal who does what and who

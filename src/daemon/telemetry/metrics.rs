@@ -1,8 +1,11 @@
 //! Metrics of the journal, the alert store, reloads and the process.
 
+use std::collections::BTreeMap;
+
 use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry};
 
 use super::stats::EngineStats;
+use crate::daemon::heartbeat::monitor::States;
 use crate::daemon::storage::unreadable::UnreadableFiles;
 use crate::engine::SilentRuleEngine;
 use crate::history::Health;
@@ -27,6 +30,8 @@ pub(crate) struct DaemonMetrics {
     refused: IntCounter,
     history_dropped: IntCounter,
     silent: IntGaugeVec,
+    heartbeats: IntGaugeVec,
+    receivers_failing: IntGaugeVec,
     unreadable: IntGaugeVec,
     reload_successful: [IntGauge; 2],
     reload_seconds: [Gauge; 2],
@@ -91,6 +96,16 @@ impl DaemonMetrics {
                  engine that is sending has no series.",
                 &["rule_engine"],
             )?,
+            heartbeats: instruments.gauges(
+                "tocsin_expected_alert_last_received_timestamp_seconds",
+                "Unix time of the last push that matched an entry of expected_alerts; 0 if none has.",
+                &["expected"],
+            )?,
+            receivers_failing: instruments.gauges(
+                "tocsin_receiver_failing",
+                "1 if the last request to an integration of this type failed, 0 if it succeeded.",
+                &["receiver", "integration"],
+            )?,
             unreadable: instruments.gauges(
                 "tocsin_storage_unreadable_files",
                 "Files in --storage.path that are damaged or from a newer release. They are kept \
@@ -125,6 +140,13 @@ impl DaemonMetrics {
         for silent in silent {
             let alerts = i64::try_from(silent.alerts).unwrap_or(i64::MAX);
             self.silent.with_label_values(&[&silent.name]).set(alerts);
+        }
+    }
+
+    pub(crate) fn set_heartbeats(&self, states: &States) {
+        self.heartbeats.reset();
+        for (name, state) in states {
+            self.heartbeats.with_label_values(&[name]).set(state.last_received.unwrap_or(0));
         }
     }
 
@@ -175,6 +197,14 @@ impl DaemonMetrics {
         self.alerts_bytes.set(i64::try_from(stats.bytes).unwrap_or(i64::MAX));
         self.alerts_bytes_max.set(i64::try_from(stats.max_bytes).unwrap_or(i64::MAX));
         set_counter(&self.refused, stats.counters.refused);
+        let mut failing = BTreeMap::<[&str; 2], bool>::new();
+        for (id, counts) in &stats.delivery.pipeline.integrations {
+            *failing.entry([&id.receiver, &id.kind]).or_default() |=
+                counts.failure_streak.is_some();
+        }
+        for (labels, is_failing) in failing {
+            self.receivers_failing.with_label_values(&labels).set(i64::from(is_failing));
+        }
     }
 }
 

@@ -6,7 +6,7 @@
 //! silence as API v2 shows it, or null.
 
 use std::fs;
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 use super::plan::{Edit, Handover, is_handover_id};
-use crate::daemon::storage::state_files::private_file;
+use crate::daemon::storage::state_files::replace_file;
 use crate::engine::SilenceTable;
 use crate::journal::with_disk_timeout;
 use crate::model::{Silence, Timestamp};
@@ -100,7 +100,7 @@ impl EditLog {
             let bytes = serde_json::to_vec(self.lock().edits())?;
             let write = tokio::task::spawn_blocking(move || {
                 let _permit = permit;
-                replace(&path, &bytes)
+                replace_file(&path, &bytes)
             });
             write.await?
         };
@@ -124,15 +124,6 @@ fn adopt(silence: &Silence, now: Timestamp) -> Option<Edit> {
     }
     let was_expired_early = silence.ends_at == silence.updated_at;
     Edit::new(Some(silence).filter(|_| was_expired_early), None, silence.ends_at)
-}
-
-fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let partial = path.with_extension("partial");
-    let mut file = private_file(&partial)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&partial, path)?;
-    path.parent().map_or(Ok(()), |directory| fs::File::open(directory)?.sync_all())
 }
 
 #[cfg(test)]

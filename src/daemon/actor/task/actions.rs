@@ -37,7 +37,10 @@ impl EngineTask {
                         peers.log_entry(&key, entry);
                     }
                 }
-                Action::Raise(alert) => self.raise_alert(*alert),
+                Action::Raise(alert) => {
+                    let now = self.now();
+                    self.raise_alert(now, *alert);
+                }
                 Action::Notice(notice) => notices::log(&notice),
             }
         }

@@ -40,8 +40,7 @@ impl EngineTask {
     }
 
     /// Accepts an alert that tocsin raised itself. It is relabelled like a pushed alert.
-    pub(super) fn raise_alert(&mut self, mut alert: Alert) {
-        let now = self.now();
+    pub(super) fn raise_alert(&mut self, now: Timestamp, mut alert: Alert) {
         if self.deps.rules.borrow().relabel(&mut alert.labels).is_none()
             && let Some(alert) = self.deps.engine.raised(now, alert)
         {

@@ -4,6 +4,7 @@
 mod actions;
 mod alerts;
 mod config;
+mod heartbeats;
 mod silences;
 mod time;
 
@@ -16,6 +17,7 @@ use tokio::time::Instant;
 use super::mailbox::{Command, Mailbox, PushResult, ReadState};
 use super::stepped_clock::SteppedClock;
 use crate::daemon::cluster::Broadcaster;
+use crate::daemon::heartbeat::monitor::{Monitor, States};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::reload::intake_rules::IntakeRules;
 use crate::daemon::storage::state_files::SharedState;
@@ -56,6 +58,9 @@ pub(crate) struct Dependencies {
     pub(crate) broadcaster: Option<Broadcaster>,
     /// This peer's position and the settled flag. Constant without a cluster.
     pub(crate) cluster: watch::Receiver<Cluster>,
+    pub(crate) heartbeats: Monitor,
+    /// Publishes the state of `heartbeats` to its file and to readers.
+    pub(crate) heartbeat_states: watch::Sender<States>,
     /// `--log.silences`
     pub(crate) log_silences: bool,
     pub(crate) history: Option<History>,
@@ -119,6 +124,7 @@ impl EngineTask {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         self.handle_startup();
         loop {
+            self.poll_heartbeats();
             self.run_actions();
             if self.deps.engine.take_snapshot_request() {
                 self.snapshot();
@@ -194,6 +200,7 @@ impl EngineTask {
         let cluster = *self.deps.cluster.borrow_and_update();
         let stopped_at = self.deps.engine.ran_until();
         self.handle_at(now, Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+        self.deps.heartbeats.resume(now);
         self.apply(now);
         if let Some(events) = &self.deps.events {
             events.started(now, env!("CARGO_PKG_VERSION"));
@@ -211,12 +218,15 @@ impl EngineTask {
         }
         // Sending a reply fails only if the client has gone.
         match command {
-            Command::PushOrigin { alerts, path, push, reply } => {
+            Command::Push { alerts, path, push, reply } => {
                 let now = self.now();
                 let result = if self.clock.is_stale() {
                     PushResult { position: None, refused: 0, is_stale: true }
                 } else {
-                    self.push(now, alerts, path, &push)
+                    let resolved = self.deps.heartbeats.receive(now, &alerts);
+                    let result = self.push(now, alerts, path, &push);
+                    self.raise_heartbeat_alerts(now, resolved);
+                    result
                 };
                 let _gone = reply.send(result);
             }

@@ -35,6 +35,7 @@ impl EngineTask {
                     "The clock was set back; group timers were adjusted to keep their intervals"
                 ),
             }
+            deps.heartbeats.resume(now);
             record(&deps.journal, deps.engine.handle(now, Event::Delivery(step)));
         });
         if let Some(peers) = self.deps.broadcaster.as_ref().filter(|_| had_gap) {

@@ -1,0 +1,104 @@
+//! `expected_alerts`: heartbeats whose absence raises an alert.
+
+use std::cell::RefCell;
+use std::collections::HashSet;
+use std::time::Duration;
+
+use crate::config::alertmanager::decode_matchers;
+use crate::config::yaml::{Decode, Fields};
+use crate::model::{LabelSet, MatcherMode, Matchers};
+
+/// Every pushed alert is compared with every entry.
+const MAX_ENTRIES: usize = 1_000;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExpectedAlertConfig {
+    pub name: String,
+    pub matchers: Matchers,
+    /// The longest acceptable time between two matching pushes.
+    pub within: Duration,
+    /// Added to the alert that is raised.
+    pub labels: LabelSet,
+}
+
+pub(super) fn decode_all(fields: &mut Fields<'_>, mode: MatcherMode) -> Vec<ExpectedAlertConfig> {
+    let names = RefCell::new(HashSet::new());
+    let entries = fields.blocks("expected_alerts", |fields| {
+        let entry = decode(fields, mode);
+        if !entry.name.is_empty() && !names.borrow_mut().insert(entry.name.clone()) {
+            let message = format!("{:?} is already in use; choose a unique name", entry.name);
+            fields.error_at_value("name", &message);
+        }
+        entry
+    });
+    if entries.len() > MAX_ENTRIES {
+        let message = format!("more than {MAX_ENTRIES} entries");
+        fields.error_at_value("expected_alerts", &message);
+    }
+    entries
+}
+
+fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> ExpectedAlertConfig {
+    let name = fields.text("name").unwrap_or_default();
+    if name.is_empty() {
+        fields.value().error_with_help("name is missing", "add `name: prometheus-eu`, for example");
+    }
+    if fields.items("matchers").is_empty() {
+        let help = "add `matchers: ['alertname=\"Watchdog\"']`, for example";
+        fields.value().error_with_help("matchers is missing, so any alert would count", help);
+    }
+    let within = match fields.value_of("within") {
+        Some(value) if !value.is_null() => Duration::decode(&value),
+        _ => Some(Duration::ZERO),
+    };
+    if within == Some(Duration::ZERO) {
+        let message = "within must be set and above zero; write `within: 5m`, for example";
+        fields.error_at_value("within", message);
+    }
+    ExpectedAlertConfig {
+        name,
+        matchers: decode_matchers(fields, "matchers", mode),
+        within: within.unwrap_or_default(),
+        labels: decode_labels(fields, mode),
+    }
+}
+
+fn decode_labels(fields: &mut Fields<'_>, mode: MatcherMode) -> LabelSet {
+    let entries = fields.value_of("labels").map(|value| value.entries()).unwrap_or_default();
+    let labels = entries.into_iter().filter_map(|(name, value)| {
+        if !mode.is_label_name(name) {
+            value.key_error(format!("invalid label name {name:?}"));
+        } else if name == "expected" {
+            value.key_error_with_help("tocsin sets this label to the entry's name", "remove it");
+        }
+        Some((name, String::decode(&value)?))
+    });
+    labels.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use crate::config::TocsinFile;
+    use crate::model::MatcherMode;
+
+    #[test]
+    fn errors_name_the_line_and_the_fix() {
+        let valid = "{name: a, matchers: [b=c], within: 5m}";
+        for (entry, expected) in [
+            (valid, "choose a unique name"),
+            ("{matchers: [b=c], within: 5m}", "add `name:"),
+            ("{name: b, within: 5m}", "add `matchers:"),
+            ("{name: b, matchers: [b=c]}", "write `within: 5m`"),
+            ("{name: b, matchers: [b=c], within: 0s}", "write `within: 5m`"),
+            ("{name: b, matchers: [b=c], within: 5m, labels: {expected: x}}", "remove it"),
+            ("{name: b, matchers: [b=c], within: 5m, label: {}}", "labels"),
+        ] {
+            let text = format!("expected_alerts:\n- {valid}\n- {entry}\n");
+            let parsed = TocsinFile::parse(Path::new("t.yml"), &text, MatcherMode::default());
+            let error = parsed.unwrap_err().to_string();
+            assert!(error.starts_with("t.yml:3:") && error.contains(expected), "{entry}: {error}");
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! Decides when an expected alert is missing. Pure: the time is an argument.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::config::ExpectedAlertConfig;
+use crate::model::{Alert, LabelSet, Timestamp, format_duration};
+
+/// After a startup or a clock gap, senders get this long to push again.
+const MAX_GRACE: Duration = Duration::from_mins(5);
+/// Resends keep the alert firing in an Alertmanager that restarts.
+const RESEND_INTERVAL: Duration = Duration::from_mins(1);
+/// Long, so that the alert does not look resolved while tocsin is down.
+const VALIDITY: Duration = Duration::from_hours(24);
+
+/// What survives a restart, by entry name.
+pub(crate) type States = BTreeMap<String, State>;
+
+/// The state of one entry. This is a stored format; times are Unix seconds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct State {
+    pub(crate) first_loaded: i64,
+    pub(crate) last_received: Option<i64>,
+    pub(crate) missing: bool,
+    /// The labels of the raised alert, which are needed to resolve it once the entry is gone.
+    pub(crate) labels: BTreeMap<String, String>,
+}
+
+impl State {
+    /// When the wait for the next push began.
+    pub(crate) fn waiting_since(&self) -> Timestamp {
+        Timestamp::from_unix(self.last_received.unwrap_or(self.first_loaded), 0)
+    }
+
+    fn alert(&self, now: Timestamp, ends_at: Timestamp, annotations: LabelSet) -> Alert {
+        Alert {
+            labels: self.labels.iter().collect(),
+            annotations,
+            starts_at: now,
+            ends_at,
+            updated_at: now,
+            generator_url: "".into(),
+            timeout: false,
+        }
+    }
+
+    fn resolve(&self, now: Timestamp) -> Alert {
+        self.alert(now, now, LabelSet::default())
+    }
+}
+
+/// Each method returns the alerts to push. A resolve is returned even if the alert is not known to
+/// be firing, because a crash can leave the stored state behind the journal.
+#[derive(Debug, Default)]
+pub(crate) struct Monitor {
+    entries: Vec<ExpectedAlertConfig>,
+    states: States,
+    resumed_at: Timestamp,
+    resend_at: Timestamp,
+}
+
+impl Monitor {
+    pub(crate) fn new(states: States) -> Self {
+        Self { states, ..Self::default() }
+    }
+
+    pub(crate) fn states(&self) -> &States {
+        &self.states
+    }
+
+    /// Starts the grace period after a startup or a clock gap.
+    pub(crate) fn resume(&mut self, now: Timestamp) {
+        self.resumed_at = now;
+        self.resend_at = now;
+    }
+
+    /// Applies a configuration. Resolves the alerts of entries that are gone or have new labels.
+    pub(crate) fn configure(
+        &mut self,
+        now: Timestamp,
+        entries: &[ExpectedAlertConfig],
+    ) -> Vec<Alert> {
+        let mut old = std::mem::take(&mut self.states);
+        let mut resolved = Vec::new();
+        for entry in entries {
+            let labels = labels_of(entry);
+            let state = match old.remove(&entry.name) {
+                Some(state) => {
+                    resolved.extend((state.labels != labels).then(|| state.resolve(now)));
+                    State { labels, ..state }
+                }
+                None => {
+                    let first_loaded = round_up(now);
+                    State { first_loaded, last_received: None, missing: false, labels }
+                }
+            };
+            self.states.insert(entry.name.clone(), state);
+        }
+        resolved.extend(old.values().map(|state| state.resolve(now)));
+        self.entries = entries.to_vec();
+        self.resend_at = now;
+        resolved
+    }
+
+    /// Records a push from a rule engine.
+    pub(crate) fn receive(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Alert> {
+        let mut resolved = Vec::new();
+        for entry in &self.entries {
+            let counts =
+                |alert: &Alert| entry.matchers.matches(&alert.labels) && !alert.is_resolved_at(now);
+            if alerts.iter().any(counts)
+                && let Some(state) = self.states.get_mut(&entry.name)
+            {
+                state.last_received = Some(round_up(now));
+                state.missing = false;
+                resolved.push(state.resolve(now));
+            }
+        }
+        resolved
+    }
+
+    /// Raises the alerts of entries that are overdue, and resends those of missing ones.
+    pub(crate) fn poll(&mut self, now: Timestamp) -> Vec<Alert> {
+        let resends = self.resend_at <= now;
+        if resends {
+            self.resend_at = now + RESEND_INTERVAL;
+        }
+        let mut firing = Vec::new();
+        for entry in &self.entries {
+            let Some(state) = self.states.get_mut(&entry.name) else { continue };
+            let is_overdue = now.since(state.waiting_since()) >= entry.within
+                && now.since(self.resumed_at) >= entry.within.min(MAX_GRACE);
+            if if state.missing { resends } else { is_overdue } {
+                state.missing = true;
+                firing.push(state.alert(now, now + VALIDITY, annotations_of(entry, state)));
+            }
+        }
+        firing
+    }
+}
+
+/// Rounds up to Unix seconds, so that an alert is never reported missing early.
+fn round_up(time: Timestamp) -> i64 {
+    let seconds = time.unix_seconds();
+    seconds + i64::from(Timestamp::from_unix(seconds, 0) < time)
+}
+
+fn labels_of(entry: &ExpectedAlertConfig) -> BTreeMap<String, String> {
+    let own = [
+        ("alertname", "ExpectedAlertMissing"),
+        ("expected", &entry.name),
+        ("severity", "critical"),
+    ];
+    let labels = own.into_iter().chain(&entry.labels);
+    labels.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+fn annotations_of(entry: &ExpectedAlertConfig, state: &State) -> LabelSet {
+    let summary = format!("The expected alert {} is missing", entry.name);
+    let description = format!(
+        "An alert matching {} is expected every {}, but none has arrived since {}. Check that its \
+         sender is running and can reach tocsin.",
+        entry.matchers,
+        format_duration(entry.within),
+        state.waiting_since().to_rfc3339_millis()
+    );
+    LabelSet::from_iter([("summary", summary), ("description", description)])
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::config::TocsinFile;
+    use crate::model::MatcherMode;
+
+    fn minute(minute: i64) -> Timestamp {
+        Timestamp::from_unix(1_800_000_000 + minute * 60, 0)
+    }
+
+    fn entries(settings: &str) -> Vec<ExpectedAlertConfig> {
+        let text = format!("expected_alerts: [{{name: eu, matchers: [alertname=Up], {settings}}}]");
+        TocsinFile::parse(Path::new("t.yml"), &text, MatcherMode::default())
+            .unwrap()
+            .expected_alerts
+    }
+
+    fn started(states: &States, at: i64, settings: &str) -> Monitor {
+        let mut monitor = Monitor::new(states.clone());
+        monitor.resume(minute(at));
+        assert_eq!(monitor.configure(minute(at), &entries(settings)), []);
+        monitor
+    }
+
+    fn push(monitor: &mut Monitor, at: i64, name: &str, ends: i64) -> Vec<Alert> {
+        let labels = LabelSet::from_iter([("alertname", name)]);
+        let alert = monitor.states["eu"].alert(minute(at - 1), minute(ends), LabelSet::default());
+        monitor.receive(minute(at), &[Alert { labels, ..alert }])
+    }
+
+    /// The minutes at which the alert is pushed as firing.
+    fn firing(monitor: &mut Monitor, minutes: std::ops::RangeInclusive<i64>) -> Vec<i64> {
+        minutes.filter(|at| !monitor.poll(minute(*at)).is_empty()).collect()
+    }
+
+    #[test]
+    fn a_restart_postpones_the_alert_and_the_next_match_resolves_it() {
+        let mut monitor = started(&States::new(), 0, "within: 5m, labels: {team: sre}");
+        push(&mut monitor, 10, "Up", 14);
+        let mut monitor = started(monitor.states(), 12, "within: 5m, labels: {team: sre}");
+        assert_eq!(firing(&mut monitor, 12..=20), [17, 18, 19, 20]);
+        let resolved = push(&mut monitor, 21, "Up", 25);
+        assert!(resolved[0].is_resolved_at(minute(21)));
+        let labels = [
+            ("alertname", "ExpectedAlertMissing"),
+            ("expected", "eu"),
+            ("severity", "critical"),
+            ("team", "sre"),
+        ];
+        assert_eq!(resolved[0].labels, LabelSet::from_iter(labels));
+        assert_eq!(firing(&mut monitor, 21..=26), [26]);
+    }
+
+    #[test]
+    fn restarts_do_not_reset_a_long_wait() {
+        let monitor = started(&States::new(), 0, "within: 1h");
+        let mut monitor = started(monitor.states(), 50, "within: 1h");
+        assert_eq!(firing(&mut monitor, 50..=60), [60]);
+        // An alert that is already missing gets no grace period.
+        let mut monitor = started(monitor.states(), 70, "within: 1h");
+        assert_eq!(firing(&mut monitor, 70..=70), [70]);
+    }
+
+    #[test]
+    fn resolves_and_other_alerts_do_not_count() {
+        let mut monitor = started(&States::new(), 0, "within: 5m");
+        assert_eq!(push(&mut monitor, 3, "Up", 3), []);
+        assert_eq!(push(&mut monitor, 3, "Other", 9), []);
+        assert_eq!(firing(&mut monitor, 3..=5), [5]);
+    }
+
+    #[test]
+    fn changing_or_removing_an_entry_resolves_its_alert() {
+        let mut monitor = started(&States::new(), 0, "within: 5m");
+        let first = monitor.poll(minute(5));
+        let resolved = monitor.configure(minute(6), &entries("within: 5m, labels: {severity: p1}"));
+        assert_eq!(resolved[0].labels, first[0].labels);
+        let second = monitor.poll(minute(6));
+        assert_eq!(second[0].labels.get("severity"), Some("p1"));
+        // The entry is removed while tocsin is down.
+        let mut monitor = Monitor::new(monitor.states().clone());
+        let resolved = monitor.configure(minute(7), &[]);
+        assert!(resolved[0].labels == second[0].labels && resolved[0].is_resolved_at(minute(7)));
+        assert!(monitor.states().is_empty());
+    }
+}
