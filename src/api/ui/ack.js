@@ -139,7 +139,8 @@ function actions({ notifies, count, labels, labelSets, unacknowledged, acknowled
     `;
   if (!unacknowledged) {
     const remove = () => unacknowledge([queryOf(params)], feed);
-    return html`${silence}${acknowledgements.length > 0 && html`<button @click=${remove}>Unacknowledge</button>`}`;
+    // Not in the place of Acknowledge, where a double tap would hit it.
+    return html`${acknowledgements.length > 0 && html`<button @click=${remove}>Unacknowledge</button>`}${silence}`;
   }
   const which = unacknowledged < count ? ` ${plural(unacknowledged, 'alert')}` : '';
   return html`

@@ -44,7 +44,7 @@ export function authorDialog() {
         <label>
           Name or email
           <input name="name" required pattern=".*\\S.*" autocomplete="email" />
-          <small>Other responders see it. This browser remembers it.</small>
+          <small>Shown to other responders, and stored in this browser.</small>
         </label>
         <div class="buttons">
           <button class="main" value="continue">Continue</button>

@@ -40,7 +40,8 @@ export const OUTCOMES = {
   inhibited: 'Inhibited',
   muted: 'Muted',
 };
-const DELIVERED = ['notified', 'resolved'];
+/** The `reason` of these outcomes is the service's response. */
+const ATTEMPTED = ['notified', 'resolved', 'failed'];
 /** A shorter delay is ordinary latency. */
 const LATE = 5000;
 
@@ -56,9 +57,8 @@ export function foldRepeats(entries) {
   /** @type {Entry[]} */
   const rows = [];
   for (const entry of entries) {
-    const targets = entry.integrations.length ? entry.integrations : entry.receivers;
     const keys = entry.receivers.map(receiver => `${entry.fingerprint} ${receiver}`);
-    const kind = JSON.stringify([entry.outcome, entry.count, targets.toSorted(), problem(entry), mutedBy(entry)]);
+    const kind = JSON.stringify([entry.outcome, entry.count, targets(entry).toSorted(), problem(entry), mutedBy(entry)]);
     const run = runs.get(keys[0]);
     if (run?.kind === kind && entry.outcome !== 'resolved' && keys.every(key => runs.get(key) === run)) {
       Object.assign(run.row, { times: (run.row.times ?? 1) + 1, firstAt: entry.at });
@@ -95,8 +95,7 @@ export function entryRow(entry, params) {
 
 /** @param {Entry} entry */
 function result(entry) {
-  const { outcome, receivers, integrations, fallback, escalation, times, firstAt } = entry;
-  const targets = outcome === 'failed' && integrations.length ? integrations : receivers;
+  const { outcome, fallback, escalation, times, firstAt } = entry;
   const details = [
     fallback && 'fallback',
     escalation && `escalated from ${escalation.from}`,
@@ -105,10 +104,18 @@ function result(entry) {
     times && `${number(times)} times since ${clock(firstAt)}`,
   ];
   return html`
-    <span title=${integrations.join(', ') || null}>${OUTCOMES[outcome]}: <b>${nameList(targets, 3)}</b></span>
+    <span title=${targets(entry).join(', ')}>${OUTCOMES[outcome]}: <b>${nameList(targets(entry), 3)}</b></span>
     <small>${details.filter(Boolean).join(' · ')}</small>
     <small class="error">${problem(entry)}</small>
   `;
+}
+
+/**
+ * One integration of a receiver can fail while another succeeds. A muted receiver lists none.
+ * @param {Entry} entry
+ */
+function targets({ integrations, receivers }) {
+  return integrations.length ? integrations : receivers;
 }
 
 /** @param {Entry} entry */
@@ -124,7 +131,7 @@ function delivery({ at, deliveredAt, attempts }) {
 
 /** @param {Entry} entry */
 function mutedBy({ outcome, reason }) {
-  return DELIVERED.includes(outcome) || outcome === 'failed' ? '' : reason;
+  return ATTEMPTED.includes(outcome) ? '' : reason;
 }
 
 /** @param {Entry} entry */

@@ -3,7 +3,6 @@
 import { html } from './html.js';
 
 const URL_PATTERN = /(\bhttps?:\/\/[^\s<>"|\u202a-\u202e\u2066-\u2069]+)/i;
-/** @type {Record<string, string>} */
 const OPENING = { ')': '(', ']': '[', '}': '{' };
 
 /** @param {string} text */
@@ -21,9 +20,13 @@ export function linkify(text) {
  * @param {string} url
  */
 function withoutPunctuation(url) {
-  /** @param {string} last */
-  const isPunctuation = last => ".,;:!?'`*".includes(last) || (last in OPENING && !url.includes(OPENING[last]));
-  let end = url.length;
-  while (isPunctuation(url[end - 1])) end--;
-  return url.slice(0, end);
+  /** @param {string} character */
+  const count = character => url.split(character).length - 1;
+  const unopened = new Map(Object.entries(OPENING).map(([close, open]) => [close, count(close) - count(open)]));
+  for (let end = url.length; ; end--) {
+    const last = url[end - 1];
+    const excess = unopened.get(last) ?? 0;
+    if (excess > 0) unopened.set(last, excess - 1);
+    else if (!".,;:!?'`*".includes(last)) return url.slice(0, end);
+  }
 }
