@@ -61,7 +61,8 @@ export async function startTocsin({ files, prefix = '', flags = [] }) {
       await ended;
     }
   };
-  process.once('exit', () => child?.kill('SIGKILL'));
+  const kill = () => child?.kill('SIGKILL');
+  process.once('exit', kill);
   await start();
   return {
     url,
@@ -69,6 +70,7 @@ export async function startTocsin({ files, prefix = '', flags = [] }) {
     stop,
     remove: async () => {
       await stop();
+      process.off('exit', kill);
       rmSync(folder, { recursive: true });
     },
     /** Sends alerts as Prometheus does. */
