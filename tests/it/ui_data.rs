@@ -3,7 +3,7 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::harness::{Api, Tocsin, TocsinBuilder, ago, eventually, free_port};
+use crate::harness::{Alertmanager, Api, Tocsin, TocsinBuilder, ago, eventually, free_port};
 
 const ALERTMANAGER_YML: &str =
     "route: {receiver: team, group_by: [alertname]}\nreceivers: [{name: team}]\n";
@@ -73,4 +73,21 @@ async fn a_sidecar_lists_an_alert_as_silenced_if_every_responding_alertmanager_h
     assert_eq!(silenced["upstream"].as_array().map(Vec::len), Some(3), "{silenced}");
     assert_eq!(silenced["alerts"].as_object().map(|ids| ids.len()), Some(2), "{silenced}");
     assert_eq!(silenced["unreadable"][0]["alertmanager"], down, "{silenced}");
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_sidecar_shows_the_silences_of_a_real_alertmanager() {
+    for version in ["0.25", "0.33"] {
+        let alertmanager = Alertmanager::start(version, ALERTMANAGER_YML).await;
+        let sidecar = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+        silence(&Api::new(alertmanager.port()), "Quiet").await;
+        let alerts = ["Quiet", "Loud"].map(|name| alert(name, "critical", ""));
+        assert_eq!(sidecar.push(&json!(alerts)).await, Ok(200));
+        eventually("one silenced alert", || async {
+            (rows(&sidecar, "state=silenced").await == ["Quiet"]).then_some(())
+        })
+        .await;
+        assert_eq!(rows(&sidecar, "").await, ["Loud"], "{version}");
+    }
 }
