@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 
 use super::settings::Key;
-use crate::config::http::{HttpClientConfig, Source, TlsConfig};
+use crate::config::http::{HttpClientConfig, OAuth2, Source, TlsConfig};
 use crate::config::secret::Secret;
 use crate::config::url::{SecretUrl, ServiceUrl};
 use crate::config::yaml::{Decode, Fields, Value};
@@ -37,6 +37,9 @@ settings! {
         smtp_auth_secret: Option<Source<Secret>> => |mut key| Some(key.source()),
         /// For PLAIN.
         smtp_auth_identity: String,
+        /// For XOAUTH2. Not printed, because Alertmanager rejects it.
+        #[serde(skip)]
+        smtp_auth_xoauth2: Option<OAuth2> => |key| Some(key.fields.block(key.name, OAuth2::decode)),
         /// Whether SMTP connections must use TLS.
         #[serde(serialize_with = "crate::config::yaml::always")]
         smtp_require_tls: bool = true,

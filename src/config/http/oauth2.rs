@@ -101,7 +101,7 @@ impl Serialize for Grant {
 }
 
 impl OAuth2 {
-    pub(super) fn decode(fields: &mut Fields<'_>) -> Option<Self> {
+    pub(in crate::config) fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         let client_id: String = fields.get_or_default("client_id");
         if client_id.is_empty() {
             fields.value().error("oauth2 client_id must be configured");
