@@ -131,8 +131,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Alerts from tocsin {{ $labels.instance }} were rejected"
-          description: "{{ $value | humanize }} changes were rejected permanently in the last 15m. `tocsin rejected` and `tocsin history --failed` show why."
+          summary: "An Alertmanager rejects alerts from tocsin {{ $labels.instance }}"
+          description: "{{ $value | humanize }} changes were rejected permanently in the last 15m. `tocsin rejected` shows the alerts and the response."
           runbook: docs/runbooks.md#tocsinalertsrejected
 
       - alert: TocsinChangesExpired
