@@ -1,5 +1,22 @@
-// Only for `cargo doc`, so that an edit of the page builds nothing anew.
-#![cfg_attr(doc, doc = include_str!("../docs/rooms.md"))]
+//! tocsin is a Prometheus-side notifier sidecar: it accepts alerts from rule engines, stores them
+//! on disk, and forwards them to Alertmanagers or notifies receivers itself.
+//!
+//! Use [`client`] to push alerts to tocsin or Alertmanager from your own rule engine.
+//! `examples/rule_engine.rs` is a complete program. The function `run` is the entry point of the
+//! `tocsin` binary.
+//!
+//! # Features
+//!
+//! | Feature | Enables |
+//! |---|---|
+//! | `client` | Only the client for pushing alerts, without TLS. Set `default-features = false`. |
+//! | `sidecar` (default) | The server, the command line and the client for the rest of API v2 |
+//! | `dns-sd` (default) | DNS service discovery |
+//! | `internals` | Internal modules for tocsin's own tests, with no stability guarantee |
+//!
+//! The repository's `docs/README.md` is the manual, and `docs/dev/architecture.md` describes the
+//! internal modules.
+
 // A public signature must not use a type that a user cannot import.
 #![cfg_attr(not(feature = "internals"), warn(unnameable_types))]
 
@@ -25,12 +42,12 @@ cfg_if::cfg_if! {
 
 cfg_if::cfg_if! {
     if #[cfg(not(feature = "sidecar"))] {
-        // A client needs little of it.
+        // The client uses only a small part of this module.
         #[expect(dead_code, unused_imports)]
         pub mod model;
     } else if #[cfg(feature = "internals")] {
-        // For `tests`, `benches` and `fuzz`. A plain build keeps the rooms shut, so that the compiler names what is
-        // unused.
+        // For `tests`, `benches` and `fuzz`. Other builds keep these modules private, so that the
+        // compiler reports unused code.
         pub mod api;
         pub mod config;
         pub mod daemon;
