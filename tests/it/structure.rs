@@ -1,4 +1,5 @@
-//! The shape of the sources: which room uses which, the map for readers, and the crates that must be there.
+//! The structure of the source tree: dependencies between modules, folder sizes, the names on the
+//! architecture page, and required crates.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -6,54 +7,19 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
+use crate::readme::docs::markdown::{Page, code_spans, files, is_test, read, root};
 
-fn read(path: impl AsRef<Path>) -> String {
-    let path = root().join(path);
-    std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-}
+const ARCHITECTURE: &str = "docs/dev/architecture.md";
+const MAX_FILES_PER_FOLDER: usize = 25;
 
 fn sources(directory: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(directory).expect("a folder of sources") {
-        let path = entry.expect("an entry").path();
-        if path.is_dir() {
-            found.extend(sources(&path));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.push(path);
-        }
-    }
-    found.sort();
-    found
-}
-
-/// Whether a file holds tests only: they may put a room together with those around it.
-fn is_test(file: &Path) -> bool {
-    file.file_name().is_some_and(|name| name == "tests.rs")
-        || file.components().any(|part| part.as_os_str().to_string_lossy().ends_with("tests"))
-}
-
-/// The rows of the table under `header`, as cells without the outer bars.
-fn table(text: &str, header: &str) -> Vec<Vec<String>> {
-    text.lines()
-        .skip_while(|line| !line.starts_with(header))
-        .skip(2)
-        .take_while(|line| line.starts_with('|'))
-        .map(|line| line.trim_matches('|').split('|').map(|cell| cell.trim().to_owned()).collect())
-        .collect()
-}
-
-/// The words between backquotes.
-fn quoted(cell: &str) -> Vec<&str> {
-    cell.split('`').skip(1).step_by(2).collect()
+    files(directory, "rs")
 }
 
 /// Identifiers, `::` and single punctuation characters.
 static TOKEN: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\w+|::|\S").expect("a regex"));
 
-/// The first segment of each path that starts at `tokens[0]`: one name, or one for each member of a `{…}` group.
+/// The first segment of the path that starts at `tokens[0]`, or of each path in a `{…}` group.
 fn first_segments<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
     if tokens.first() != Some(&"{") {
         return tokens.first().copied().into_iter().collect();
@@ -73,8 +39,8 @@ fn first_segments<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
     segments
 }
 
-/// The names that a source takes from the crate root, through `crate::` or a chain of `super::`. `depth` is the number of
-/// segments in the file's module path.
+/// The names that a file imports from the crate root, through `crate::` or a chain of `super::`.
+/// `depth` is the number of segments in the file's module path.
 fn top_level_names(source: &str, depth: usize) -> Vec<&str> {
     let mut code = Vec::new();
     // The depth at each token. rustfmt opens and closes an inline module in the first column.
@@ -83,7 +49,7 @@ fn top_level_names(source: &str, depth: usize) -> Vec<&str> {
     for line in source.lines() {
         let is_module = line.ends_with('{') && line.split(' ').take(2).any(|word| word == "mod");
         in_inline_module = line != "}" && (in_inline_module || is_module);
-        // Doc comments stay: their links are paths too.
+        // Doc comments count, because their links are paths too.
         let is_comment = line.trim_start().starts_with("// ");
         code.extend(TOKEN.find_iter(line).map(|token| token.as_str()).filter(|_| !is_comment));
         depths.resize(code.len(), depth + usize::from(in_inline_module));
@@ -138,50 +104,50 @@ fn every_fuzz_target_has_seeds() {
 }
 
 #[test]
-fn rooms_use_only_the_rooms_that_they_may() {
-    let page = read("docs/rooms.md");
-    let allowed: BTreeMap<String, Vec<String>> = table(&page, "| room |")
+fn modules_use_only_their_allowed_dependencies() {
+    let allowed: BTreeMap<String, Vec<String>> = Page::read(ARCHITECTURE)
+        .table("| Module |")
         .into_iter()
         .map(|row| {
-            let may_use = row[2].split(',').map(|room| room.trim().to_owned()).collect();
+            let may_use = row[2].split(',').map(|module| module.trim().to_owned()).collect();
             (row[0].trim_matches('`').to_owned(), may_use)
         })
         .collect();
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for entry in std::fs::read_dir(root().join("src")).expect("the sources") {
         let path = entry.expect("an entry").path();
-        let room = path.file_stem().expect("a name").to_string_lossy().into_owned();
-        if room == "lib" || room == "main" {
+        let module = path.file_stem().expect("a name").to_string_lossy().into_owned();
+        if module == "lib" || module == "main" {
             continue;
         }
-        let Some(may_use) = allowed.get(&room) else {
-            wrong.push(format!("the room {room} is not in docs/rooms.md"));
+        let Some(may_use) = allowed.get(&module) else {
+            violations.push(format!("the module {module} is not in {ARCHITECTURE}"));
             continue;
         };
         let files = if path.is_dir() { sources(&path) } else { vec![path] };
+        // Tests may combine a module with others.
         for file in files.into_iter().filter(|file| !is_test(file)) {
             let relative = file.strip_prefix(root().join("src")).expect("a source");
             let depth = relative.components().count() - usize::from(file.ends_with("mod.rs"));
             for used in top_level_names(&read(&file), depth) {
-                if used != room && !may_use.iter().any(|allowed| allowed == used) {
-                    wrong.push(format!("{}: {room} may not use {used}", file.display()));
+                if used != module && !may_use.iter().any(|allowed| allowed == used) {
+                    violations.push(format!("{}: {module} may not use {used}", file.display()));
                 }
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
 #[test]
-fn the_map_leads_to_what_exists() {
-    let page = read("docs/map.md");
-    let rows = table(&page, "| theirs |");
+fn the_map_of_upstream_parts_names_items_that_exist() {
+    let rows = Page::read(ARCHITECTURE).table("| Upstream |");
     assert!(rows.len() >= 8);
     for row in rows {
-        let words = quoted(&row[1]);
-        let (place, names) = words.split_first().expect("a place");
-        let place = root().join(place);
-        let files = if place.is_dir() { sources(&place) } else { vec![place.clone()] };
+        let words = code_spans(&row[1]);
+        let (path, names) = words.split_first().expect("a path");
+        let path = root().join(path);
+        let files = if path.is_dir() { sources(&path) } else { vec![path.clone()] };
         let text: String = files
             .iter()
             .map(|file| {
@@ -197,32 +163,24 @@ fn the_map_leads_to_what_exists() {
                             .starts_with(|next: char| !next.is_alphanumeric() && next != '_')
                     })
                 });
-            assert!(defined, "{name} is not in {}", place.display());
+            assert!(defined, "{name} is not in {}", path.display());
         }
     }
 }
 
 #[test]
-fn pages_name_files_that_exist() {
-    let mut missing = Vec::new();
-    for page in ["README.md", "docs/rooms.md", "docs/dev/integrations.md"] {
-        let text = read(page);
-        // Not the lines between fences: three backquotes would turn inside and outside round.
-        let lines = text.lines().filter(|line| !line.starts_with("```"));
-        let names = lines.flat_map(quoted).filter(|name| {
-            let is_path =
-                ["src/", "docs/", "tests/", "examples/"].iter().any(|root| name.starts_with(root));
-            is_path && !name.contains(' ')
-        });
-        missing.extend(
-            names.filter(|name| !root().join(name).exists()).map(|name| format!("{page}: {name}")),
-        );
+fn no_folder_has_too_many_files() {
+    let mut counts: BTreeMap<PathBuf, usize> = BTreeMap::new();
+    for file in sources(&root().join("src")) {
+        *counts.entry(file.parent().expect("a folder").to_owned()).or_default() += 1;
     }
-    assert!(missing.is_empty(), "{}", missing.join("\n"));
+    assert!(!counts.is_empty());
+    counts.retain(|_, count| *count > MAX_FILES_PER_FOLDER);
+    assert!(counts.is_empty(), "split these folders by subject: {counts:?}");
 }
 
 #[test]
-fn the_crates_that_must_be_there_are_used() {
+fn the_required_crates_are_used() {
     let manifest = read("Cargo.toml");
     let dependencies = manifest.split("[dependencies]").nth(1).expect("dependencies");
     let dependencies = dependencies.split("\n[").next().expect("a section");
@@ -240,7 +198,7 @@ fn the_crates_that_must_be_there_are_used() {
     for name in ["tokio", "hyper", "serde_json", "reqwest", "notify", "md5", "tracing"] {
         assert!(
             dependencies.lines().any(|line| line.starts_with(&format!("{name} "))),
-            "{name} is no dependency"
+            "{name} is not a dependency"
         );
         let path = if name == "notify" { "::notify::" } else { &format!("{name}::") };
         assert!(code.contains(path), "{name} is not used in src");
@@ -252,6 +210,6 @@ fn the_crates_that_must_be_there_are_used() {
     assert_eq!(
         bare.collect::<Vec<_>>(),
         Vec::<&str>::new(),
-        "write ::notify for the crate, crate::notify for the room"
+        "write ::notify for the crate, crate::notify for the module"
     );
 }

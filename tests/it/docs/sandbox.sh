@@ -1,0 +1,170 @@
+# shellcheck shell=bash
+# The machine on which walkthroughs.rs follows the guides. It is sourced as the first process of new mount, network and
+# PID namespaces, so nothing that it writes or starts outlives the test. TOCSIN, ALERTMANAGER and PROMETHEUS name the binaries.
+
+[ $$ = 1 ] || { echo "sandbox.sh needs its own namespaces" >&2; exit 1; }
+
+work=$PWD
+package=${ALERTMANAGER%/usr/bin/*}
+unit=prometheus-alertmanager
+service_user=65534
+tocsin_pid=''
+service_pid=''
+trap '[ $? = 0 ] || { set +x; tail -n 15 "$work"/*.log >&2; }' EXIT
+
+mkdir layers
+mount -t tmpfs none layers
+for directory in etc usr; do
+  mkdir layers/$directory{,-work}
+  mount -t overlay none -o "lowerdir=/$directory,upperdir=$work/layers/$directory,workdir=$work/layers/$directory-work" /$directory
+done
+mount -t tmpfs none /run
+mount -t tmpfs none /var/lib
+
+install_binary() {
+  touch "$2"
+  mount --bind "$1" "$2"
+}
+install_binary "$TOCSIN" /usr/local/bin/tocsin
+install_binary "$ALERTMANAGER" /usr/bin/$unit
+mkdir -p /usr/share/prometheus
+cp -r "$package/usr/share/prometheus/." /usr/share/prometheus
+export HOME=$work PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
+
+# A cluster needs a private address to advertise.
+ip link set lo up
+ip address add 10.0.0.1/24 dev lo
+ip route add default dev lo src 10.0.0.1
+rm -f /etc/hosts
+printf '%s\n' '127.0.0.1 localhost' '10.0.1.10 alertmanager-0' '10.0.1.11 alertmanager-1' '10.0.0.20 hooks.example.org' >/etc/hosts
+
+# Repeats a command until it succeeds, for up to a minute.
+retry() {
+  local deadline=$((SECONDS + 60)) options=$- output=''
+  set +x
+  until "$@"; do
+    [ $SECONDS -lt $deadline ] || { printf 'timed out: %s\n%s\n' "$*" "$output" >&2; return 1; }
+    sleep 0.2
+  done
+  [[ $options != *x* ]] || set -x
+}
+
+# Succeeds if the response from URL $1 contains $2.
+shows() { [[ $(curl -sf "$1") == *"$2"* ]]; }
+
+save() {
+  mkdir -p "$(dirname "$1")"
+  printf %s "$2" >"$1"
+}
+
+stop() {
+  kill "$1"
+  wait "$1"
+}
+
+# Runs the server in the background, after stopping the previous one as a reader would with Ctrl-C.
+tocsin() {
+  [[ $1 == --* ]] || { command tocsin "$@"; return; }
+  [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
+  : >"$work/tocsin.log"
+  /usr/local/bin/tocsin "$@" 2>>"$work/tocsin.log" &
+  tocsin_pid=$!
+  retry grep -q 'Server is ready' "$work/tocsin.log"
+}
+
+# Stands in for systemd: runs the last ExecStart of Debian's unit and its drop-ins as an unprivileged user.
+systemctl() {
+  [ "$1" != daemon-reload ] || return 0
+  [ "$*" = "restart $unit" ]
+  [ -z "$service_pid" ] || stop "$service_pid"
+  local start
+  start=$(shopt -s nullglob; sed -n 's/^ExecStart=//p' "$package"/usr/lib/systemd/system/$unit.service /etc/systemd/system/$unit.service.d/*.conf | tail -n 1)
+  (cd / && ARGS='' exec setpriv --reuid=$service_user --regid=$service_user --clear-groups sh -c "exec $start") 2>>"$work/service.log" &
+  service_pid=$!
+  retry shows localhost:9093/-/ready OK
+}
+
+# Starts Prometheus with the guide's file, and waits until it has discovered each of the given Alertmanagers.
+prometheus_finds() {
+  "$PROMETHEUS" --config.file=/etc/prometheus/prometheus.yml --storage.tsdb.path="$work/tsdb" 2>"$work/prometheus.log" &
+  for address; do
+    retry shows localhost:9090/api/v1/alertmanagers "http://$address/api/v2/alerts"
+  done
+}
+
+notifications_of() { grep -c "\"alertname\":\"$1\"" "$work/webhook.log"; }
+
+# The webhook receiver logs one line per request.
+python3 -u -c '
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+
+    def do_POST(self):
+        print(self.rfile.read(int(self.headers["Content-Length"])).decode().strip())
+        self.do_GET()
+
+ThreadingHTTPServer(("hooks.example.org", 80), Handler).serve_forever()
+' >"$work/webhook.log" 2>/dev/null &
+retry curl -sf hooks.example.org
+
+before_getting_started() { :; }
+
+after_getting_started() {
+  [ "$(notifications_of DiskFull)" = 1 ]
+  shows localhost:9095/api/v2/alerts '"state":"suppressed"'
+}
+
+# The Alertmanagers get their own network namespace, so that tocsin can listen on port 9093 of all interfaces.
+before_deployment() {
+  ip netns add alertmanagers
+  ip link add local type veth peer name remote netns alertmanagers
+  ip address add 10.0.1.1/24 dev local
+  ip link set local up
+  ip -n alertmanagers link set remote up
+  save null.yml $'route: {receiver: none}\nreceivers: [{name: none}]\n'
+  for index in 0 1; do
+    ip -n alertmanagers address add 10.0.1.1$index/24 dev remote
+    ip netns exec alertmanagers $unit --config.file=null.yml --storage.path="$work/alertmanager-$index" \
+      --web.listen-address=10.0.1.1$index:9093 --cluster.listen-address= 2>"$work/alertmanager-$index.log" &
+    retry shows alertmanager-$index:9093/-/ready OK
+  done
+}
+
+after_deployment() {
+  retry shows alertmanager-0:9093/api/v2/alerts Hello
+  retry shows alertmanager-1:9093/api/v2/alerts Hello
+  [ "$(notifications_of TocsinTestNotification)" = 1 ]
+  shows localhost:9093/api/v2/receivers on-call
+  prometheus_finds 127.0.0.1:9095 alertmanager-0:9093 alertmanager-1:9093
+}
+
+# An Alertmanager with a silence and an alert that it has notified.
+before_migration() {
+  save /etc/prometheus/alertmanager.yml '
+route: {receiver: on-call, group_by: [alertname], group_wait: 0s}
+receivers: [{name: on-call, webhook_configs: [{url: "http://hooks.example.org/on-call"}]}]
+'
+  install -d -o $service_user -g $service_user /var/lib/prometheus/alertmanager
+  systemctl restart $unit
+  tocsin silence add Maintenance --comment=planned --alertmanager.url=http://localhost:9093
+  tocsin alert add Paged --alertmanager.url=http://localhost:9093
+  retry grep -q Paged "$work/webhook.log"
+}
+
+after_migration() {
+  grep -q 'Starting tocsin' "$work/service.log"
+  if shows localhost:9093/api/v2/status '"revision":"tocsin-'; then return 1; fi
+  shows localhost:9093/api/v2/silences Maintenance
+  shows localhost:9095/api/v2/silences Maintenance
+  # Alertmanager knows from the notification log that Paged needs no second notification.
+  tocsin alert add Paged --alertmanager.url=http://localhost:9093
+  tocsin alert add Later --alertmanager.url=http://localhost:9093
+  prometheus_finds localhost:9093 127.0.0.1:9095
+  retry grep -q Later "$work/webhook.log"
+  [ "$(notifications_of Paged)" = 1 ]
+}

@@ -1,0 +1,116 @@
+//! Follows the setup guides word for word, from top to bottom, in the private namespaces that
+//! `sandbox.sh` prepares. `CONTRIBUTING.md` explains how each kind of code block is treated.
+
+use std::process::Stdio;
+
+use tokio::process::Command;
+
+use super::markdown::{Block, Page, root};
+use crate::harness::{DEADLINE, program};
+
+/// Quotes `text` for the shell.
+fn quote(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// The path in the comment on a file's first line.
+fn file_name(block: &Block) -> &str {
+    let first_line = block.text.lines().next().unwrap_or_default();
+    first_line.strip_prefix("# ").expect("a file starts with a comment that names it")
+}
+
+/// Translates a `console` block. A command is repeated until its output matches what the page
+/// shows, where `…` stands for any text.
+fn console_script(text: &str) -> String {
+    let text = format!("\n{text}");
+    let steps = text.split("\n$ ").skip(1).map(|step| match step.trim_end().split_once('\n') {
+        None => format!("{}\n", step.trim_end()),
+        Some((command, output)) => {
+            let pattern = output.split('…').map(quote).collect::<Vec<_>>().join("*");
+            format!("step() {{ output=$({command}) && [[ $output == {pattern} ]]; }}\nretry step\n")
+        }
+    });
+    steps.collect()
+}
+
+/// Translates a page into a shell script.
+fn script(page: &Page) -> String {
+    let steps = page.blocks.iter().map(|block| match block.language.as_str() {
+        "yaml" | "ini" => format!("save {} {}\n", quote(file_name(block)), quote(&block.text)),
+        "bash" => block.text.clone(),
+        "console" => console_script(&block.text),
+        // Build commands, and diagrams.
+        "sh" if block.text.lines().all(|line| line.starts_with("cargo ")) => String::new(),
+        "text" if !block.text.lines().any(|line| line.starts_with("tocsin ")) => String::new(),
+        language => panic!("no test would run this {language} block:\n{}", block.text),
+    });
+    steps.collect()
+}
+
+/// Runs `docs/NAME.md` between the sandbox's functions `before_NAME` and `after_NAME`.
+async fn follow(name: &str) {
+    let page = Page::read(format!("docs/{name}.md"));
+    let name = name.replace('-', "_");
+    let script = format!(
+        ". {}\nbefore_{name}\nset -x\n{}after_{name}\n",
+        quote(&root().join("tests/it/docs/sandbox.sh").to_string_lossy()),
+        script(&page)
+    );
+    let directory = tempfile::tempdir().expect("a directory");
+    let output = Command::new("unshare")
+        .args(["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"])
+        .args(["bash", "-euo", "pipefail", "-c", &script])
+        .env("TOCSIN", env!("CARGO_BIN_EXE_tocsin"))
+        .env("ALERTMANAGER", program("prometheus-alertmanager", "0.33", "prometheus-alertmanager"))
+        .env("PROMETHEUS", program("prometheus", "3.", "prometheus"))
+        .current_dir(&directory)
+        .stdin(Stdio::null())
+        .kill_on_drop(true)
+        .output();
+    let output =
+        tokio::time::timeout(5 * DEADLINE, output).await.expect("the end").expect("unshare");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn getting_started_works() {
+    follow("getting-started").await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn every_deployment_works() {
+    follow("deployment").await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_migration_and_its_rollback_work() {
+    follow("migration").await;
+}
+
+/// `.ci/run` runs the README's demo and test commands. Anything else belongs in a guide.
+#[test]
+fn the_readme_has_only_cargo_commands() {
+    assert_eq!(script(&Page::read("README.md")), "");
+}
+
+#[tokio::test]
+async fn the_config_test_example_prints_what_the_docs_show() {
+    let page = Page::read("docs/testing.md");
+    let directory = tempfile::tempdir().expect("a directory");
+    for file in page.blocks.iter().filter(|block| block.language == "yaml") {
+        std::fs::write(directory.path().join(file_name(file)), &file.text).expect("a file");
+    }
+    let example = page.blocks.iter().find(|block| block.language == "console").expect("an example");
+    let (command, printed) = example.text.split_once('\n').expect("a command and its output");
+    let output = Command::new(env!("CARGO_BIN_EXE_tocsin"))
+        .args(command.strip_prefix("$ tocsin ").expect("a command").split_whitespace())
+        .current_dir(&directory)
+        .output()
+        .await
+        .expect("the binary");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), printed);
+    assert_eq!(output.status.code(), Some(1));
+}
