@@ -1,8 +1,9 @@
 //! The counters behind the pipeline's metrics.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use crate::model::{FailureReason, IntegrationId, Suppression, Timestamp};
+use crate::model::{EscalateWhen, FailureReason, IntegrationId, Suppression, Timestamp};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PipelineCounts {
@@ -20,6 +21,8 @@ pub struct PipelineCounts {
     pub entries_propagated: u64,
     /// New silence versions from peers, which are gossiped on.
     pub silences_propagated: u64,
+    /// `tocsin_escalations_total` by `from`, `to` and `when`.
+    pub escalations: BTreeMap<(Arc<str>, Arc<str>, EscalateWhen), u64>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

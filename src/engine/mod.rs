@@ -54,7 +54,7 @@ pub use report::{
     RequestStatus,
 };
 pub use routing::alertmanager_entry::EntryDefinition;
-pub use routing::definition::{MatcherDefinition, Options, PlanDefinition};
+pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, PlanDefinition};
 pub use routing::plan::Plan;
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use routing::time_interval::TimeIntervals;
@@ -62,6 +62,7 @@ pub use stopwatch::Stopwatch;
 pub use store::limits::StoreLimits;
 pub use store::rule_engines::SilentRuleEngine;
 pub use view::delivery::{AlertView, DeliveryView, GroupView};
+pub use view::escalation::NextEscalation;
 pub use view::live::{ForwardStatus, MuteReason, StatusView, muted_in_all};
 pub use view::live_alert::LiveAlert;
 pub use view::notify_status::{LiveGroup, LiveMember, NotifyStatus};

@@ -10,6 +10,7 @@ pub use super::duration::{
     parse_positive_duration,
 };
 pub use super::endpoint::{Endpoint, EndpointError};
+pub use super::escalation::{EscalateWhen, Escalation};
 pub use super::fingerprint::Fingerprint;
 pub use super::group_by::GroupBy;
 pub use super::hashed::{HashedMap, hash_labels};

@@ -9,6 +9,7 @@ mod change;
 mod duration;
 mod encoding;
 mod endpoint;
+mod escalation;
 mod fingerprint;
 mod group_by;
 mod hashed;

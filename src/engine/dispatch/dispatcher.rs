@@ -12,7 +12,7 @@ use std::sync::Arc;
 use super::group::{AggregationGroup, GroupSlot};
 use super::marker::GroupMarker;
 use super::send_queue::SendQueue;
-use super::timer::{Timer, TimerKind};
+use super::timer::{Timer, group_timers};
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::group_key;
@@ -28,16 +28,17 @@ pub struct Dispatcher {
     pub(super) lookup: HashMap<(usize, LabelSet), GroupSlot>,
     /// By store slot: the alert's group, if it matches exactly one route.
     pub(super) only_groups: Vec<GroupSlot>,
-    /// For each orphan, the groups that its routes no longer lead to.
-    pub(crate) orphans: HashMap<AlertId, Vec<GroupSlot>>,
+    /// For each alert, the groups that have it although its routes do not lead to them: derived
+    /// groups, and those in which it is an orphan.
+    pub(crate) unrouted: HashMap<AlertId, Vec<GroupSlot>>,
     pub(in crate::engine) timers: BTreeSet<Timer>,
     pub(super) send_queue: SendQueue,
     /// The groups that exceed the group limit, by serial.
     pub(in crate::engine) waiting: BTreeSet<(u64, GroupSlot)>,
     admitted: usize,
-    /// The admitted groups that have only orphans. They do not count against the limit, so that
-    /// they cannot block their successors.
-    pub(super) orphan_only: BTreeSet<GroupSlot>,
+    /// The admitted groups that do not count against the limit: derived groups, and those with only
+    /// orphans, which must not block their successors.
+    pub(super) exempt: BTreeSet<GroupSlot>,
     pub(crate) next_serial: u64,
 }
 
@@ -53,7 +54,7 @@ impl Dispatcher {
     /// How many groups count against the limit.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.admitted - self.orphan_only.len()
+        self.admitted - self.exempt.len()
     }
 
     #[cfg(test)]
@@ -127,11 +128,12 @@ impl Dispatcher {
             queued_since: None,
             unconfirmed_at: Timestamp::ZERO,
             marker: GroupMarker::default(),
-            admitted: limit == 0 || self.len() < limit,
+            admitted: limit == 0 || self.len() < limit || route.source.is_some(),
             has_flushed: false,
             awaits_change: false,
             next_flush: None,
             flush: None,
+            clocks: None,
         };
         self.next_serial += 1;
         Some(self.insert(Box::new(group)))
@@ -149,7 +151,7 @@ impl Dispatcher {
         if let Some(cell) = self.groups.get_mut(slot as usize) {
             *cell = Some(group);
         }
-        self.update_orphan_only(slot);
+        self.update_exempt(slot);
         if let Some(flush) = flush {
             self.put_flush(slot, flush);
         }
@@ -165,18 +167,17 @@ impl Dispatcher {
         } else {
             self.waiting.insert((group.serial, slot));
         }
-        if let Some(at) = group.next_flush {
-            self.timers.insert(Timer { at, serial: group.serial, kind: TimerKind::Tick, slot });
-        }
+        self.timers.extend(group_timers(slot, group));
     }
 
-    /// Updates `orphan_only` after alerts have left or were orphaned. Returns true if the group has
+    /// Updates `exempt` after alerts have left or were orphaned. Returns true if the group has
     /// stopped counting against the limit.
-    pub(super) fn update_orphan_only(&mut self, slot: GroupSlot) -> bool {
-        if self.group(slot).is_some_and(|group| group.admitted && group.has_only_orphans()) {
-            return self.orphan_only.insert(slot);
+    pub(super) fn update_exempt(&mut self, slot: GroupSlot) -> bool {
+        let is_exempt = |group: &AggregationGroup| group.is_derived() || group.has_only_orphans();
+        if self.group(slot).is_some_and(|group| group.admitted && is_exempt(group)) {
+            return self.exempt.insert(slot);
         }
-        self.orphan_only.remove(&slot);
+        self.exempt.remove(&slot);
         false
     }
 
@@ -186,7 +187,7 @@ impl Dispatcher {
         let mut group = self.groups.get_mut(slot as usize)?.take()?;
         group.flush = flush;
         self.free.push(slot);
-        self.orphan_only.remove(&slot);
+        self.exempt.remove(&slot);
         if let Some(route) = group.route
             && self.lookup.get(&(route, group.labels.clone())) == Some(&slot)
         {
@@ -197,8 +198,8 @@ impl Dispatcher {
         } else {
             self.waiting.remove(&(group.serial, slot));
         }
-        if let Some(at) = group.next_flush {
-            self.timers.remove(&Timer { at, serial: group.serial, kind: TimerKind::Tick, slot });
+        for timer in group_timers(slot, &group) {
+            self.timers.remove(&timer);
         }
         Some(group)
     }
@@ -220,7 +221,7 @@ impl Dispatcher {
     pub(crate) fn clear_lookup(&mut self) {
         self.lookup.clear();
         self.only_groups.clear();
-        self.orphans.clear();
+        self.unrouted.clear();
     }
 
     /// Attaches a group to the route with this index.
@@ -232,25 +233,29 @@ impl Dispatcher {
         self.lookup.insert((route, group.labels.clone()), slot);
     }
 
-    pub(crate) fn add_orphan(&mut self, id: AlertId, slot: GroupSlot) {
-        let slots = self.orphans.entry(id).or_default();
+    pub(crate) fn add_unrouted(&mut self, id: AlertId, slot: GroupSlot) {
+        let slots = self.unrouted.entry(id).or_default();
         if !slots.contains(&slot) {
             slots.push(slot);
         }
     }
 
-    /// Removes the orphan entries of those of `ids` that have left the group.
-    pub(crate) fn drop_orphans(&mut self, slot: GroupSlot, ids: impl IntoIterator<Item = AlertId>) {
-        if self.orphans.is_empty() {
+    /// Removes the `unrouted` entries of those of `ids` that have left the group.
+    pub(crate) fn drop_unrouted(
+        &mut self,
+        slot: GroupSlot,
+        ids: impl IntoIterator<Item = AlertId>,
+    ) {
+        if self.unrouted.is_empty() {
             return;
         }
         let group = self.groups.get(slot as usize).and_then(Option::as_deref);
         for id in ids.into_iter().filter(|id| group.is_none_or(|group| group.member(*id).is_none()))
         {
-            if let Some(slots) = self.orphans.get_mut(&id) {
+            if let Some(slots) = self.unrouted.get_mut(&id) {
                 slots.retain(|other| *other != slot);
                 if slots.is_empty() {
-                    self.orphans.remove(&id);
+                    self.unrouted.remove(&id);
                 }
             }
         }

@@ -44,7 +44,11 @@ impl LocalDelivery {
                     self.drain_send_queue(at);
                 }
                 TimerKind::Settled => self.on_flush(slot, FlushEvent::Start, at),
-                TimerKind::Waited => self.on_flush(slot, FlushEvent::WaitEnded, at),
+                TimerKind::Waited => {
+                    self.adopt_for(slot, at);
+                    self.on_flush(slot, FlushEvent::WaitEnded, at);
+                }
+                TimerKind::Escalation => self.escalate_due(slot, at),
                 TimerKind::Retry(run_index) => {
                     self.on_flush(slot, FlushEvent::Retry(run_index), at)
                 }
@@ -61,7 +65,10 @@ impl LocalDelivery {
         let runs_silences = match timer.kind {
             TimerKind::Tick => is_idle(),
             TimerKind::Settled => true,
-            TimerKind::Deadline | TimerKind::Waited | TimerKind::Retry(_) => false,
+            TimerKind::Deadline
+            | TimerKind::Waited
+            | TimerKind::Retry(_)
+            | TimerKind::Escalation => false,
         };
         (runs_silences && self.cluster.settled).then_some(timer.serial)
     }

@@ -17,12 +17,13 @@ use super::last_notification::LastNotification;
 use super::marker::{AlertState, GroupMarker};
 use super::member::GroupMember;
 use super::nflog::Nflog;
+use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::report::GroupOrigin;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
-use crate::engine::routing::route::RouteOptions;
+use crate::engine::routing::route::{Route, RouteOptions};
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Alert, AlertId, Balance, Change, LabelSet, Outcome, Timestamp};
+use crate::model::{Alert, AlertId, Balance, Change, EscalateWhen, LabelSet, Outcome, Timestamp};
 
 /// A group's index in the dispatcher's table. It is reused after the group is removed.
 pub(crate) type GroupSlot = u32;
@@ -60,9 +61,43 @@ pub struct AggregationGroup {
     /// flush.
     pub(crate) next_flush: Option<Timestamp>,
     pub(crate) flush: Option<Box<Flush>>,
+    /// `None` unless an escalation clock is running.
+    pub(crate) clocks: Option<Box<Clocks>>,
 }
 
 impl AggregationGroup {
+    /// Returns true if it belongs to an escalation rule.
+    pub(crate) fn is_derived(&self) -> bool {
+        self.options.escalation.is_some()
+    }
+
+    /// The alerts that are in it although their routes do not lead to it.
+    pub(crate) fn unrouted_ids(&self) -> Vec<AlertId> {
+        let members = self.members.iter().filter(|member| member.orphaned || self.is_derived());
+        members.map(|member| member.id).collect()
+    }
+
+    pub(crate) fn escalation_check(&self) -> Option<Timestamp> {
+        self.clocks.as_ref()?.check_at
+    }
+
+    /// The alerts that a route derived from this group's applies to, and when each is due.
+    pub(crate) fn deadlines<'a>(
+        &'a self,
+        route: &'a Route,
+    ) -> impl Iterator<Item = (&'a GroupMember, Timestamp)> {
+        let all = self.receiver.all();
+        let clocks = self.clocks.as_deref().zip(route.options.escalation.as_deref());
+        clocks.into_iter().flat_map(move |(clocks, rule)| {
+            clocks.deadlines(rule).filter_map(move |(id, at)| {
+                let member = self.member(id).filter(|member| !member.orphaned)?;
+                let is_met = rule.when == EscalateWhen::Unacknowledged
+                    || !(all - member.notified).is_empty();
+                (is_met && route.matchers.matches(&member.alert.labels)).then_some((member, at))
+            })
+        })
+    }
+
     /// Returns true if a notification failed and the group is waiting for its next flush.
     pub(crate) fn has_failed(&self) -> bool {
         !self.failing.is_empty() && self.admitted && self.flush.is_none()
@@ -272,6 +307,14 @@ impl AggregationGroup {
         removed.into_iter().map(|alert| Arc::clone(&alert.alert)).collect()
     }
 
+    /// Removes the alerts that a derived group's flush dropped before they were escalated. They join
+    /// again if they are due later.
+    pub(crate) fn remove_unescalated(&mut self, flush: &Flush, balance: &mut Balance) {
+        let dropped = flush.batch.alerts.iter().filter(|alert| alert.muted.is_some());
+        let dropped: HashSet<AlertId> = dropped.map(|alert| alert.id).collect();
+        self.remove_unknown(|member| dropped.contains(&member.id), balance);
+    }
+
     /// Removes the orphans that no integration knows of, except for those `sent` by the running
     /// flush.
     pub(crate) fn remove_unnotified_orphans(
@@ -279,8 +322,12 @@ impl AggregationGroup {
         sent: &HashSet<AlertId>,
         balance: &mut Balance,
     ) {
+        self.remove_unknown(|member| member.orphaned && !sent.contains(&member.id), balance);
+    }
+
+    fn remove_unknown(&mut self, may_leave: impl Fn(&GroupMember) -> bool, balance: &mut Balance) {
         self.members.retain(|member| {
-            let stays = !member.orphaned || member.is_known() || sent.contains(&member.id);
+            let stays = member.is_known() || !may_leave(member);
             if !stays {
                 record_outcome(balance, Outcome::Superseded, member.pending);
             }

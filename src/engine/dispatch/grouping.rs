@@ -1,6 +1,7 @@
 //! Adds alerts to their aggregation groups, removes them, and enforces the group limit.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::balance::record_outcome;
 use super::group::{AggregationGroup, GroupSlot};
@@ -11,6 +12,10 @@ use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Alert, AlertId, Change, LabelSet, LogEntry, Outcome, Timestamp};
+
+/// How soon an alert that fires again is checked for escalation. The delay lets one check cover a
+/// storm of pushes.
+const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
 impl LocalDelivery {
     /// Passes an alert's merged state to the inhibitor and to the group of every matching route.
@@ -35,13 +40,13 @@ impl LocalDelivery {
             }
             self.dispatcher.set_only_group(store_slot, last.filter(|_| routes.len() == 1));
         }
-        for slot in self.dispatcher.orphans.get(&id).cloned().unwrap_or_default() {
+        for slot in self.dispatcher.unrouted.get(&id).cloned().unwrap_or_default() {
             self.insert(slot, now, id, alert, change);
         }
     }
 
     /// Stores an alert's state in a group. A group that `awaits_change` is scheduled at once.
-    fn insert(
+    pub(super) fn insert(
         &mut self,
         slot: GroupSlot,
         now: Timestamp,
@@ -51,12 +56,22 @@ impl LocalDelivery {
     ) {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         let before = group.members.len();
+        // It may have come due while it was resolved, or restored with an `endsAt` in the past.
+        let needs_check = group.clocks.is_some()
+            && !alert.is_resolved_at(now)
+            && group.member(id).is_some_and(|member| member.alert.is_resolved_at(now))
+            && group.escalation_check().is_none_or(|at| at > now + RECHECK_DELAY);
         group.insert(id, alert, change, &mut self.balance);
         let is_awaited = std::mem::take(&mut group.awaits_change);
         if group.members.len() > before {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
             self.outbox.reports.note_event(now, report);
-            self.dispatcher.orphan_only.remove(&slot);
+            if !group.is_derived() {
+                self.dispatcher.exempt.remove(&slot);
+            }
+        }
+        if needs_check {
+            self.dispatcher.schedule_escalation(slot, Some(now + RECHECK_DELAY));
         }
         if is_awaited {
             self.dispatcher.schedule(slot, Some(now));
@@ -133,7 +148,7 @@ impl LocalDelivery {
     /// that are not admitted do not count.
     #[must_use]
     pub fn holds(&self, id: AlertId, labels: &LabelSet) -> bool {
-        self.dispatcher.orphans.contains_key(&id)
+        self.dispatcher.unrouted.contains_key(&id)
             || self
                 .slots_of(labels)
                 .into_iter()
@@ -159,8 +174,8 @@ impl LocalDelivery {
         outcome: Outcome,
     ) {
         self.forget(id, labels);
-        let orphaned = self.dispatcher.orphans.get(&id).cloned().unwrap_or_default();
-        for slot in self.slots_of(labels).into_iter().chain(orphaned) {
+        let unrouted = self.dispatcher.unrouted.get(&id).cloned().unwrap_or_default();
+        for slot in self.slots_of(labels).into_iter().chain(unrouted) {
             let Some(group) = self.dispatcher.group_mut(slot) else { continue };
             let in_flush = group.flush.iter_mut().flat_map(|flush| &mut flush.batch.alerts);
             for alert in in_flush.filter(|alert| alert.id == id) {
@@ -169,7 +184,7 @@ impl LocalDelivery {
             let Some(member) = group.member(id) else { continue };
             record_outcome(&mut self.balance, outcome, member.pending);
             group.members.retain(|member| member.id != id);
-            self.dispatcher.drop_orphans(slot, [id]);
+            self.dispatcher.drop_unrouted(slot, [id]);
             self.sweep_group(slot, now);
         }
     }
@@ -183,7 +198,7 @@ impl LocalDelivery {
         if gone {
             self.dispatcher.remove(slot);
         }
-        if gone || self.dispatcher.update_orphan_only(slot) {
+        if gone || self.dispatcher.update_exempt(slot) {
             self.admit(now);
         }
     }

@@ -8,6 +8,7 @@ pub(super) mod balance;
 pub(super) mod batch;
 pub(super) mod dispatcher;
 pub(super) mod due;
+pub(super) mod escalation;
 pub(super) mod events;
 pub(super) mod flush;
 pub(super) mod group;

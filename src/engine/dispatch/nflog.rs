@@ -67,6 +67,11 @@ impl Nflog {
             .map(|(_, entry)| entry)
     }
 
+    /// Returns true if any integration has an entry for the group.
+    pub(in crate::engine) fn has_group(&self, group_key: &str) -> bool {
+        self.entries.contains_key(group_key)
+    }
+
     /// Like [`Self::get`], but counted and timed for the metrics.
     pub fn query(&mut self, group_key: &str, integration: &IntegrationId) -> Option<LogEntry> {
         self.queries += 1;

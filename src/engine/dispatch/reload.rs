@@ -52,7 +52,7 @@ impl LocalDelivery {
             self.inhibitor.update(&plan, *id, alert);
         }
         if let Some(old) = old {
-            self.carry_over(&old, &plan);
+            self.carry_over(&old, &plan, now);
         }
         for (id, counts) in &mut self.counts.integrations {
             // A removed integration is never retried, so its failures would stay forever.
@@ -84,6 +84,8 @@ impl LocalDelivery {
             if self.dispatcher.group(slot).is_some_and(is_due) {
                 self.dispatcher.schedule(slot, Some(now));
             }
+            // The rules may have changed.
+            self.dispatcher.schedule_escalation(slot, Some(now));
             self.sweep_group(slot, now);
         }
         self.admit(now);
@@ -136,7 +138,7 @@ impl LocalDelivery {
     }
 
     /// Attaches the groups to their new routes and receivers.
-    fn carry_over(&mut self, old: &Plan, plan: &Plan) {
+    fn carry_over(&mut self, old: &Plan, plan: &Plan, now: Timestamp) {
         let old_identities: BTreeMap<usize, RouteIdentity> = route_identities(old)
             .into_iter()
             .map(|(identity, route_index)| (route_index, identity))
@@ -160,6 +162,14 @@ impl LocalDelivery {
             group.route = None;
             let receiver = plan.receiver(&group.options.receiver).unwrap_or(&removed);
             if group.receiver != *receiver {
+                if let Some(clocks) = &mut group.clocks
+                    && receiver
+                        .integrations
+                        .iter()
+                        .any(|(id, _)| group.receiver.bit_of(id).is_none())
+                {
+                    clocks.integration_added_at = now;
+                }
                 group.change_receiver(receiver, &mut self.balance, &mut self.outbox);
             }
             let flush = group.flush.take();
@@ -207,10 +217,11 @@ impl LocalDelivery {
                 if !is_member && !known.contains(id) && self.grace.is_firing(alert, now) {
                     self.group_alert(plan, route_index, now, *id, alert, None);
                 }
-                groups_by_alert
-                    .entry(*id)
-                    .or_default()
-                    .extend(self.dispatcher.find(route_index, &labels));
+                let derived = plan.routes.derived_from(route);
+                let derived = derived.filter(|(_, route)| route.matchers.matches(&alert.labels));
+                let routes = std::iter::once(route_index).chain(derived.map(|(index, _)| index));
+                let slots = routes.filter_map(|index| self.dispatcher.find(index, &labels));
+                groups_by_alert.entry(*id).or_default().extend(slots);
             }
         }
         groups_by_alert
@@ -234,7 +245,6 @@ impl LocalDelivery {
         }
         let sent = group.flush.as_ref().map(|flush| flush.unconfirmed_alerts()).unwrap_or_default();
         group.remove_unnotified_orphans(&sent, &mut self.balance);
-        let mut ids = Vec::new();
         for member in group.members.iter_mut().filter(|member| member.orphaned) {
             // A pending firing is sent by the alert's new group.
             let obsolete = if member.alert.is_resolved_at(now) {
@@ -244,10 +254,10 @@ impl LocalDelivery {
             };
             record_outcome(&mut self.balance, Outcome::Superseded, obsolete);
             member.pending -= obsolete;
-            ids.push(member.id);
         }
+        let ids = group.unrouted_ids();
         for id in ids {
-            self.dispatcher.add_orphan(id, slot);
+            self.dispatcher.add_unrouted(id, slot);
         }
         changed
     }
@@ -261,7 +271,7 @@ fn identity(route_key: &Arc<str>, options: &RouteOptions, number: usize) -> Rout
 fn route_identities(plan: &Plan) -> Vec<(RouteIdentity, usize)> {
     let mut seen: HashMap<RouteIdentity, usize> = HashMap::new();
     plan.routes
-        .iter()
+        .with_derived()
         .enumerate()
         .map(|(route_index, route)| {
             let count = seen.entry(identity(&route.key, &route.options, 0)).or_default();

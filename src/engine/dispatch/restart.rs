@@ -66,6 +66,15 @@ impl LocalDelivery {
         self.grace = self.grace.after(stopped_at, now);
         self.coverage.iter_mut().for_each(|coverage| coverage.resume(stopped_at, now));
         self.inhibitor.set_grace(self.grace);
+        // A timer fires as of its own time, which must not lie in the downtime.
+        for slot in self.dispatcher.slots() {
+            if let Some(at) =
+                self.dispatcher.group(slot).and_then(AggregationGroup::escalation_check)
+            {
+                let at = at.max(now + Duration::from_nanos(1));
+                self.dispatcher.schedule_escalation(slot, Some(at));
+            }
+        }
     }
 
     /// Reschedules a group whose tick passed during downtime.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::dispatcher::Dispatcher;
 use super::flush::{Flush, Phase, RunState};
-use super::group::GroupSlot;
+use super::group::{AggregationGroup, GroupSlot};
 use super::pipeline::settle;
 use super::timer::{Timer, TimerKind, flush_timers};
 use crate::model::Timestamp;
@@ -23,6 +23,24 @@ impl Dispatcher {
         group.next_flush = at;
         if let Some(at) = at {
             self.timers.insert(timer(at));
+        }
+    }
+
+    /// Sets or clears a source group's next escalation check. Frees its clocks if none is running.
+    pub(crate) fn schedule_escalation(&mut self, slot: GroupSlot, at: Option<Timestamp>) {
+        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
+            return;
+        };
+        let serial = group.serial;
+        let timer = |at| Timer { at, serial, kind: TimerKind::Escalation, slot };
+        let Some(clocks) = &mut group.clocks else { return };
+        if let Some(old) = std::mem::replace(&mut clocks.check_at, at) {
+            self.timers.remove(&timer(old));
+        }
+        if clocks.started.is_empty() {
+            group.clocks = None;
+        } else {
+            self.timers.extend(at.map(timer));
         }
     }
 
@@ -75,10 +93,13 @@ impl Dispatcher {
                 .for_each(|member| member.alert = member.alert.after_clock_step_back(now, by));
             group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
             group.queued_since = group.queued_since.map(|since| since - by);
+            group.clocks.iter_mut().for_each(|clocks| clocks.set_back(by));
         }
         for slot in self.slots() {
             let next = self.group(slot).and_then(|group| group.next_flush);
             self.schedule(slot, next.map(|at| at - by));
+            let check = self.group(slot).and_then(AggregationGroup::escalation_check);
+            self.schedule_escalation(slot, check.map(|at| at - by));
             self.change_flush(slot, |flush| {
                 let content = &mut flush.batch;
                 content.at = content.at - by;

@@ -33,6 +33,7 @@ impl LocalDelivery {
             self.dispatcher.schedule(slot, Some(held_until));
             return;
         }
+        self.adopt_for(slot, at);
         let with_orphans = self.are_orphans_due(slot, at);
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         if group.flush.is_some() {
@@ -41,13 +42,14 @@ impl LocalDelivery {
         }
         group.has_flushed = true;
         group.awaits_change = false;
-        // No Alertmanager can resolve a fallback incident, so tocsin does, even under a silence.
-        let is_fallback = group.options.fallback.is_some();
-        if is_fallback {
+        // No Alertmanager can resolve a fallback incident or an escalation, so tocsin does, even
+        // under a silence.
+        let is_own_incident = group.options.fallback.is_some() || group.is_derived();
+        if is_own_incident {
             group.mark_logged(&self.nflog);
         }
         let mut alerts = group.take_alerts(with_orphans, at, self.grace);
-        if is_fallback || self.coverage.is_some() || plan.options().resolve_when_muted {
+        if is_own_incident || self.coverage.is_some() || plan.options().resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.restored) {
                 alert.unmutable |= group.member(alert.id).is_some_and(GroupMember::is_known);
             }
@@ -121,6 +123,8 @@ impl LocalDelivery {
         event: FlushEvent,
         now: Timestamp,
     ) {
+        let is_start = matches!(event, FlushEvent::Start);
+        let due = self.due_for(slot, now);
         let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(slot)) else {
             return;
         };
@@ -138,11 +142,15 @@ impl LocalDelivery {
                 silences: &mut self.silences,
                 nflog: &mut self.nflog,
                 coverage: self.coverage.as_ref(),
+                due: due.as_deref(),
                 counts: &mut self.counts,
                 balance: &mut self.balance,
                 outbox: &mut self.outbox,
             },
         );
+        if is_start {
+            self.escalate_after_flush(slot, now);
+        }
         if flush.is_done() {
             self.end_flush(slot, &flush, now);
         } else {
@@ -186,12 +194,15 @@ impl LocalDelivery {
             }));
         }
         group.remove_unnotified_orphans(&HashSet::new(), &mut self.balance);
+        if group.is_derived() {
+            group.remove_unescalated(flush, &mut self.balance);
+        }
         let missed = flush.is_stale || group.next_flush.is_none();
         if missed && group.admitted && !group.members.is_empty() {
             // Make up for a tick that was missed during this flush, or replace an outdated batch.
             self.dispatcher.schedule(slot, Some(now));
         }
-        self.dispatcher.drop_orphans(slot, flush.batch.alerts.iter().map(|alert| alert.id));
+        self.dispatcher.drop_unrouted(slot, flush.batch.alerts.iter().map(|alert| alert.id));
         self.sweep_group(slot, now);
     }
 }

@@ -1,7 +1,7 @@
-//! The timers of a group: its tick, and the waits and deadline of its flush.
+//! The timers of a group: its tick, its escalation check, and the waits and deadline of its flush.
 
 use super::flush::{Flush, Phase, RunState};
-use super::group::GroupSlot;
+use super::group::{AggregationGroup, GroupSlot};
 use crate::model::Timestamp;
 
 /// Ordered by time, then by the group's age, then by kind.
@@ -24,6 +24,20 @@ pub(crate) enum TimerKind {
     /// The backoff of the run with this index ends.
     Retry(u8),
     Tick,
+    /// An alert may be due for escalation.
+    Escalation,
+}
+
+/// The timers of a group, apart from those of its flush.
+pub(super) fn group_timers(
+    slot: GroupSlot,
+    group: &AggregationGroup,
+) -> impl Iterator<Item = Timer> {
+    let timers =
+        [(group.next_flush, TimerKind::Tick), (group.escalation_check(), TimerKind::Escalation)];
+    timers
+        .into_iter()
+        .filter_map(move |(at, kind)| Some(Timer { at: at?, serial: group.serial, kind, slot }))
 }
 
 /// The timers that a running flush needs.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::codec::{DecodeError, Reader, Writer};
 use super::legacy::v2;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -29,12 +30,11 @@ pub(super) fn read_groups(
         if group.serial >= delivery.dispatcher.next_serial {
             return Err(DecodeError::Invalid("serial"));
         }
-        let orphans = group.members.iter().filter(|member| member.orphaned);
-        let orphans: Vec<AlertId> = orphans.map(|member| member.id).collect();
+        let unrouted = group.unrouted_ids();
         let requests: Vec<_> = group.flush.iter().flat_map(|flush| in_flight(flush)).collect();
         let slot = delivery.dispatcher.insert(Box::new(group));
-        for id in orphans {
-            delivery.dispatcher.add_orphan(id, slot);
+        for id in unrouted {
+            delivery.dispatcher.add_unrouted(id, slot);
         }
         for (index, id, integration) in requests {
             delivery.outbox.wait_for(id, slot, index, &integration);
@@ -60,7 +60,7 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
         group.admitted,
         (group.has_flushed, group.awaits_change),
         group.next_flush,
-        FlushResidue(group.failing, group.unconfirmed_at, group.queued_since),
+        FlushResidue(group.failing, group.unconfirmed_at, group.queued_since, group.clocks.clone()),
         &group.marker,
     ));
     writer.number(group.members.len() as u64);
@@ -77,9 +77,14 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
 /// The key, id and options of a route that a reload has removed.
 type RemovedRoute = (Arc<str>, Arc<str>, Arc<RouteOptions>);
 
-/// A group's `failing`, `unconfirmed_at` and `queued_since`.
+/// A group's `failing`, `unconfirmed_at`, `queued_since` and `clocks`.
 #[derive(serde::Serialize, serde::Deserialize)]
-struct FlushResidue(IntegrationSet, Timestamp, #[serde(default)] Option<Timestamp>);
+struct FlushResidue(
+    IntegrationSet,
+    Timestamp,
+    #[serde(default)] Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")] Option<Box<Clocks>>,
+);
 
 fn read_group(
     version: u8,
@@ -94,7 +99,7 @@ fn read_group(
         admitted,
         flags,
         next_flush,
-        FlushResidue(failing, unconfirmed_at, queued_since),
+        FlushResidue(failing, unconfirmed_at, queued_since, clocks),
         marker,
     ) = reader.value::<(u64, Result<usize, RemovedRoute>, bool, (bool, bool), _, _, _)>("group")?;
     let (has_flushed, awaits_change) = flags;
@@ -150,6 +155,7 @@ fn read_group(
         awaits_change,
         next_flush,
         flush: flush.map(Box::new),
+        clocks,
     })
 }
 

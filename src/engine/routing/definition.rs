@@ -11,7 +11,9 @@ use smol_str::SmolStr;
 use super::alertmanager_entry::EntryDefinition;
 use super::integration_set::MAX_INTEGRATIONS;
 use super::time_interval::ZoneError;
-use crate::model::{GroupBy, MatchType, Matcher, NamedTimeInterval, RegexError, RelabelError};
+use crate::model::{
+    EscalateWhen, GroupBy, MatchType, Matcher, NamedTimeInterval, RegexError, RelabelError,
+};
 
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct PlanDefinition {
@@ -26,6 +28,9 @@ pub struct PlanDefinition {
     /// The entries of `alertmanagers`, if tocsin is their fallback.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<EntryDefinition>,
+    /// The `escalations` of `tocsin.yml`, in file order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub escalations: Vec<EscalationDefinition>,
     #[serde(default)]
     pub options: Options,
 }
@@ -106,6 +111,19 @@ pub struct InhibitRuleDefinition {
     /// The labels whose values must be the same. A missing label equals an empty one.
     #[serde(default)]
     pub equal: Vec<SmolStr>,
+}
+
+/// An escalation rule. Its receivers need not exist.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EscalationDefinition {
+    pub from: Vec<Arc<str>>,
+    pub to: Arc<str>,
+    pub when: EscalateWhen,
+    pub after: Duration,
+    #[serde(default)]
+    pub matchers: Vec<MatcherDefinition>,
+    pub file: Arc<str>,
+    pub line: u32,
 }
 
 /// The settings that come from flags.
@@ -199,6 +217,11 @@ pub enum PlanError {
          its ancestors; reduce their nesting or size"
     )]
     TooLarge,
+    #[error(
+        "the escalation rules take too much memory: each is copied for every route that leads to a \
+         receiver in its `from`; use fewer rules"
+    )]
+    TooManyEscalations,
     #[error("matcher on label {name:?}: {error}")]
     Matcher { name: String, error: RegexError },
     #[error("unknown matcher operator {0:?}")]

@@ -24,6 +24,7 @@ impl PlanDefinition {
             inhibit_rules: file.inhibit_rules.iter().map(inhibit_rule).collect(),
             time_intervals: intervals.cloned().collect(),
             entries: Vec::new(),
+            escalations: Vec::new(),
             options,
         }
     }

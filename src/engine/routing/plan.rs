@@ -3,14 +3,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::definition::{Options, PlanDefinition, PlanError};
+use super::definition::{EscalationDefinition, Options, PlanDefinition, PlanError};
+use super::escalation::derive_routes;
 use super::inhibit_rule::InhibitRule;
 use super::integration_set::MAX_INTEGRATIONS;
 use super::receiver::PlannedReceiver;
 use super::route::RouteTree;
 use super::time_interval::TimeIntervals;
 use crate::engine::fallback::policy::FallbackPolicy;
-use crate::model::{IntegrationId, LabelSet};
+use crate::model::{Escalation, IntegrationId, LabelSet};
 
 #[derive(Debug)]
 pub struct Plan {
@@ -68,6 +69,9 @@ impl Plan {
                 }
             }
         }
+        for rule in definition.escalations.iter().filter(|rule| receivers.contains_key(&rule.to)) {
+            derive_routes(&mut routes, rule)?;
+        }
         let inhibit_rules =
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
         let fallback = FallbackPolicy::new(&definition)?;
@@ -87,6 +91,19 @@ impl Plan {
     #[must_use]
     pub fn receiver(&self, name: &str) -> Option<&Arc<PlannedReceiver>> {
         self.receivers.get(name)
+    }
+
+    /// The escalations that routes lead to. One may appear several times.
+    pub fn escalations(&self) -> impl Iterator<Item = &Arc<Escalation>> {
+        self.routes.with_derived().filter_map(|route| route.options.escalation.as_ref())
+    }
+
+    /// The escalation rules that name a receiver that does not exist, each with that name.
+    pub fn broken_escalations(&self) -> impl Iterator<Item = (&EscalationDefinition, &Arc<str>)> {
+        self.definition.escalations.iter().filter_map(|rule| {
+            let mut names = std::iter::once(&rule.to).chain(&rule.from);
+            Some((rule, names.find(|name| self.receiver(name).is_none())?))
+        })
     }
 
     pub(in crate::engine) fn has_integration(&self, integration: &IntegrationId) -> bool {

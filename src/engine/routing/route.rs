@@ -14,7 +14,9 @@ use smol_str::SmolStr;
 
 use super::definition::{PlanError, RouteDefinition, compile};
 use super::matcher_index::MatcherIndex;
-use crate::model::{GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, format_label_set};
+use crate::model::{
+    Escalation, GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, format_label_set,
+};
 
 /// A route's options, including the inherited ones.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -31,6 +33,9 @@ pub struct RouteOptions {
     /// The value of the group label `tocsin` that marks fallback notifications: `fallback:NAME`.
     #[serde(default)]
     pub fallback: Option<Arc<str>>,
+    /// The rule behind a derived route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub escalation: Option<Arc<Escalation>>,
 }
 
 impl RouteOptions {
@@ -59,7 +64,7 @@ impl RouteOptions {
     }
 }
 
-/// A node of the tree.
+/// A node of the tree, or a route that an escalation rule derives from one.
 #[derive(Debug)]
 pub struct Route {
     /// Sorted as Alertmanager prints them.
@@ -75,9 +80,34 @@ pub struct Route {
     pub children: Vec<usize>,
     /// Yields indices into `children`. Only built for many children.
     index: Option<MatcherIndex>,
+    /// The indices of the routes that are derived from this one.
+    pub(in crate::engine) derived: Vec<usize>,
+    /// The index of the route that this one is derived from.
+    pub source: Option<usize>,
 }
 
 impl Route {
+    /// Derives a route from this one, whose index is `source`.
+    pub(super) fn derive(
+        &self,
+        source: usize,
+        suffix: &str,
+        matchers: Matchers,
+        options: RouteOptions,
+    ) -> Self {
+        Self {
+            matchers,
+            continues: false,
+            key: Arc::from(format!("{}{suffix}", self.key)),
+            id: Arc::from(format!("{}{suffix}", self.id)),
+            options: Arc::new(options),
+            children: Vec::new(),
+            index: None,
+            derived: Vec::new(),
+            source: Some(source),
+        }
+    }
+
     /// The approximate size of the data that each child copies.
     fn inherited_bytes(&self) -> usize {
         let group_by = match &self.options.group_by {
@@ -94,9 +124,15 @@ impl Route {
 const MAX_TREE_BYTES: usize = 64 << 20;
 const MIN_INDEXED_CHILDREN: usize = 9;
 
-/// The routes of a plan. A route has the same index as its definition.
+/// The routes of a plan. A route has the same index as its definition. Derived routes follow.
 #[derive(Debug)]
-pub struct RouteTree(Vec<Route>);
+pub struct RouteTree {
+    routes: Vec<Route>,
+    /// How many routes are not derived.
+    defined: usize,
+    /// The memory that counts against `MAX_TREE_BYTES`.
+    bytes: usize,
+}
 
 impl RouteTree {
     pub fn new(definitions: &[RouteDefinition]) -> Result<Self, PlanError> {
@@ -135,25 +171,51 @@ impl RouteTree {
                 routes[route_index].index = Some(index);
             }
         }
-        Ok(Self(routes))
+        Ok(Self { defined: routes.len(), routes, bytes })
+    }
+
+    pub(super) fn add_derived(&mut self, route: Route) -> Result<(), PlanError> {
+        self.bytes += size_of::<Route>() + route.inherited_bytes();
+        if self.bytes > MAX_TREE_BYTES {
+            return Err(PlanError::TooManyEscalations);
+        }
+        let index = self.routes.len();
+        if let Some(source) = route.source.and_then(|source| self.routes.get_mut(source)) {
+            source.derived.push(index);
+        }
+        self.routes.push(route);
+        Ok(())
+    }
+
+    /// The routes that are derived from `source`, with their indices.
+    pub fn derived_from<'a>(
+        &'a self,
+        source: &'a Route,
+    ) -> impl Iterator<Item = (usize, &'a Route)> {
+        source.derived.iter().filter_map(|index| Some((*index, self.get(*index)?)))
+    }
+
+    /// Like [`Self::iter`], followed by the derived routes.
+    pub(in crate::engine) fn with_derived(&self) -> impl Iterator<Item = &Route> {
+        self.routes.iter()
     }
 
     /// Marks the notifications of every route as those of the fallback called `name`.
     pub(super) fn mark_as_fallback(&mut self, name: &str) {
         let mark: Arc<str> = Arc::from(format!("fallback:{name}"));
-        for route in &mut self.0 {
+        for route in &mut self.routes {
             Arc::make_mut(&mut route.options).fallback = Some(Arc::clone(&mark));
         }
     }
 
     #[must_use]
     pub fn get(&self, route_index: usize) -> Option<&Route> {
-        self.0.get(route_index)
+        self.routes.get(route_index)
     }
 
-    /// All routes, parents before their children.
+    /// The routes of the tree, parents before their children.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Route> {
-        self.0.iter()
+        self.routes[..self.defined].iter()
     }
 
     /// The indices of the routes that `labels` match, in search order.
@@ -165,7 +227,7 @@ impl RouteTree {
     }
 
     fn search(&self, route_index: usize, labels: &LabelSet, found: &mut Vec<usize>) -> bool {
-        let Some(route) = self.0.get(route_index) else { return false };
+        let Some(route) = self.routes.get(route_index) else { return false };
         if !route.matchers.matches(labels) {
             return false;
         }
@@ -176,14 +238,14 @@ impl RouteTree {
             for candidate in candidates {
                 if let Some(child) = route.children.get(candidate as usize)
                     && self.search(*child, labels, found)
-                    && !self.0[*child].continues
+                    && !self.routes[*child].continues
                 {
                     break;
                 }
             }
         } else {
             for child in &route.children {
-                if self.search(*child, labels, found) && !self.0[*child].continues {
+                if self.search(*child, labels, found) && !self.routes[*child].continues {
                     break;
                 }
             }
@@ -224,6 +286,7 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
         active_time_intervals: Vec::new(),
         labels: Arc::default(),
         fallback: None,
+        escalation: None,
     };
     let text: Arc<str> = Arc::from("{}");
     Ok(Route {
@@ -234,6 +297,8 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
         options: Arc::new(inherit(&defaults, definition)),
         children: Vec::new(),
         index: None,
+        derived: Vec::new(),
+        source: None,
     })
 }
 
@@ -250,6 +315,8 @@ fn child(definition: &RouteDefinition, parent: &Route) -> Result<Route, PlanErro
         options: Arc::new(inherit(&parent.options, definition)),
         children: Vec::new(),
         index: None,
+        derived: Vec::new(),
+        source: None,
     })
 }
 
@@ -271,5 +338,6 @@ fn inherit(parent: &RouteOptions, own: &RouteDefinition) -> RouteOptions {
         active_time_intervals: own.active_time_intervals.clone(),
         labels,
         fallback: None,
+        escalation: None,
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the engine in virtual time.
 
 mod dispatcher;
+mod escalation;
 mod fallback;
 mod golden;
 mod inhibition;

@@ -41,6 +41,7 @@ pub struct GroupView {
     pub labels: LabelSet,
     pub receiver: Arc<str>,
     pub route_id: Arc<str>,
+    pub options: Arc<RouteOptions>,
     /// Unexpanded templates.
     pub route_labels: Arc<BTreeMap<SmolStr, String>>,
     /// In order of arrival, including resolved alerts.
@@ -116,7 +117,9 @@ impl DeliveryView {
         Some((names, minutes.find(|at| self.muted_by(options, *at).is_none())))
     }
 
-    fn muted_by(&self, options: &RouteOptions, at: Timestamp) -> Option<Vec<Arc<str>>> {
+    /// The time intervals that mute a route at `at`.
+    #[must_use]
+    pub fn muted_by(&self, options: &RouteOptions, at: Timestamp) -> Option<Vec<Arc<str>>> {
         let RouteOptions { mute_time_intervals: mute, active_time_intervals: active, .. } = options;
         let intervals = &self.plan.time_intervals;
         let muting = intervals.containing(mute, at);
@@ -164,16 +167,19 @@ impl LocalDelivery {
         })
     }
 
-    /// The admitted, non-empty groups, oldest first.
+    /// The admitted, non-empty groups, oldest first. Derived groups are hidden.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupView> {
-        let groups =
-            self.dispatcher().groups().filter(|group| group.admitted && !group.members.is_empty());
+        let groups = self
+            .dispatcher()
+            .groups()
+            .filter(|group| group.admitted && !group.members.is_empty() && !group.is_derived());
         groups
             .map(|group| GroupView {
                 labels: group.labels().clone(),
                 receiver: Arc::clone(&group.options().receiver),
                 route_id: Arc::clone(group.route_id()),
+                options: Arc::clone(group.options()),
                 route_labels: Arc::clone(&group.options().labels),
                 alerts: (group.members.iter().filter(|member| !member.orphaned))
                     .map(|member| self.alert_view(member.id, &member.alert))

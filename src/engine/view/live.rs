@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::delivery::DeliveryView;
+use super::escalation::{NextEscalation, NextEscalations};
 use super::live_alert::LiveAlert;
 use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 use crate::engine::engine::Engine;
@@ -34,6 +35,7 @@ pub struct StatusView {
     /// Whether tocsin is a fallback with nothing to do: no alert is stranded, and an Alertmanager
     /// is up.
     pub is_idle: bool,
+    escalations: NextEscalations,
 }
 
 /// The status of a firing alert at one Alertmanager.
@@ -117,6 +119,7 @@ impl Engine {
             timed_out,
             groups: groups.filter_map(|group| self.delivery.live_group(group, now)).collect(),
             is_idle: self.delivery.is_idle(),
+            escalations: NextEscalations::new(&self.delivery, now),
             rejections: rejections.collect(),
             alertmanagers,
         }
@@ -203,6 +206,21 @@ impl StatusView {
     #[must_use]
     pub fn acknowledgements(&self, alert: &LiveAlert) -> Vec<&Arc<Silence>> {
         self.matching(alert, |stored| stored.acknowledges(alert.starts_at, self.at))
+    }
+
+    /// An alert's next escalations, earliest first: one per group and condition.
+    #[must_use]
+    pub fn next_escalations(&self, alert: &LiveAlert) -> Vec<&NextEscalation> {
+        let mut next: Vec<&NextEscalation> = self.escalations.of(alert).collect();
+        // The clocks run on until the group's next flush.
+        if !next.is_empty()
+            && (alert.is_covered
+                || self.acknowledgement(alert).is_some()
+                || self.mute_reason(alert).is_some())
+        {
+            next.clear();
+        }
+        next
     }
 
     /// The active silences that match an alert.

@@ -2,6 +2,7 @@
 //! the engine.
 
 pub(super) mod delivery;
+pub(super) mod escalation;
 pub(super) mod live;
 pub(super) mod live_alert;
 pub(super) mod notify_status;

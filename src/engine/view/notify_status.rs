@@ -29,7 +29,7 @@ pub struct LiveGroup {
     integrations: Vec<LiveIntegration>,
     /// `None` while the group is not admitted, or has missed a tick during its flush.
     next_flush: Option<Timestamp>,
-    /// Whether every firing alert is acknowledged or covered, so that no notification is repeated.
+    /// Whether no firing alert causes repeats, for example because all are acknowledged.
     is_quiet: bool,
     /// When the reminders of its stranded alerts are due.
     reminders: Vec<Timestamp>,
@@ -85,7 +85,9 @@ impl LocalDelivery {
     pub(super) fn live_group(&self, group: &AggregationGroup, now: Timestamp) -> Option<LiveGroup> {
         let mut firing = firing(group, self.grace, now).peekable();
         firing.peek()?;
+        let due = self.due_ids(group, now);
         let mut repeating = firing
+            .filter(|member| due.as_ref().is_none_or(|due| due.binary_search(&member.id).is_ok()))
             .filter(|member| !self.is_covered(member.id))
             .filter(|member| !self.silences.is_acknowledged(member.id, member.alert.starts_at, now))
             .peekable();

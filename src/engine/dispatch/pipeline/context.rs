@@ -26,6 +26,8 @@ pub(crate) struct FlushContext<'a> {
     pub(crate) nflog: &'a mut Nflog,
     /// `None` unless tocsin is a fallback.
     pub(crate) coverage: Option<&'a Coverage>,
+    /// The alerts that are due for escalation, sorted by id. `None` unless the group is derived.
+    pub(crate) due: Option<&'a [AlertId]>,
     pub(crate) counts: &'a mut PipelineCounts,
     pub(crate) balance: &'a mut Balance,
     pub(crate) outbox: &'a mut Outbox,
@@ -35,6 +37,11 @@ impl FlushContext<'_> {
     /// Returns true if tocsin is a fallback and an Alertmanager covers the alert.
     pub(super) fn is_covered(&self, id: AlertId) -> bool {
         self.coverage.is_some_and(|coverage| !coverage.is_stranded(id))
+    }
+
+    /// Returns true if the group is derived and its rule does not apply to the alert at present.
+    pub(super) fn is_not_due(&self, id: AlertId) -> bool {
+        self.due.is_some_and(|due| due.binary_search(&id).is_err())
     }
 
     pub(super) fn counts_of(&mut self, integration: &IntegrationId) -> &mut IntegrationCounts {

@@ -22,7 +22,7 @@ pub(super) fn dedup(
     batch: &mut FlushBatch,
     context: &mut FlushContext<'_>,
 ) {
-    // The fallback stage or a reload has dropped every alert. That does not resolve what the log
+    // A stage after the wait or a reload has dropped every alert. That does not resolve what the log
     // lists.
     if !batch.has_unmuted() {
         run.state = RunState::Done(true);
@@ -238,10 +238,11 @@ fn with_quiet_alerts(
     LogEntry { firing: entry.firing.iter().copied().chain(forgotten).collect(), ..entry }
 }
 
-/// Returns true if a firing alert causes no repeats: it is acknowledged, or an Alertmanager covers
-/// it.
+/// Returns true if a firing alert causes no repeats: it is acknowledged, an Alertmanager covers it,
+/// or the reason for its escalation has ended.
 fn is_quiet(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
     context.is_covered(alert.id)
+        || context.is_not_due(alert.id)
         || context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
 }
 

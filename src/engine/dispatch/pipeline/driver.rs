@@ -2,6 +2,7 @@
 
 use super::context::FlushContext;
 use super::dedup::dedup;
+use super::escalation::{escalation, has_withdrawn, update_clocks};
 use super::fallback::fallback;
 use super::inhibit::inhibit;
 use super::muting::record_muted;
@@ -26,7 +27,7 @@ pub(super) const BEFORE_WAIT: &[Stage] = &[inhibit, time_active, time_mute, sile
 
 /// These run before each pass of the dedup stage, so possibly several times per flush. Each records
 /// the outcome of the alerts that it drops.
-const AFTER_WAIT: &[Stage] = &[fallback];
+const AFTER_WAIT: &[Stage] = &[fallback, escalation];
 
 /// `Retry` and `Finished` carry an index into `Flush::runs`.
 #[derive(Debug)]
@@ -75,6 +76,7 @@ fn start(flush: &mut Flush, context: &mut FlushContext<'_>) {
         }
     }
     record_muted(&mut flush.batch, context);
+    update_clocks(&flush.batch, context);
     if flush.batch.has_unmuted() {
         let integrations = (0..).zip(&context.group.receiver.integrations);
         flush.runs = integrations
@@ -123,7 +125,7 @@ fn resume(flush: &mut Flush, index: u8, context: &mut FlushContext<'_>) {
         flush.is_stale |= flush.is_done()
             && context.group.members.iter().any(|member| !member.pending.is_empty());
     } else if let Some(run) = flush.runs.get_mut(usize::from(index)) {
-        if retry::is_overtaken(run, &flush.batch, context) {
+        if retry::is_overtaken(run, &flush.batch, context) || has_withdrawn(&flush.batch, context) {
             retry::cancel(run, context);
             flush.is_stale = true;
         } else {

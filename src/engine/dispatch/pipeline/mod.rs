@@ -1,7 +1,8 @@
 //! The notification pipeline, with one file per stage, in Alertmanager's order:
 //!
 //! ```text
-//! once per flush:   settle → inhibit → time_active → time_mute → silence → wait → fallback
+//! once per flush:   settle → inhibit → time_active → time_mute → silence → wait
+//! after the wait:   fallback → escalation
 //! per integration:  dedup → retry → set_notifies
 //! ```
 //!
@@ -14,6 +15,7 @@
 pub(super) mod context;
 pub(crate) mod dedup;
 pub(super) mod driver;
+mod escalation;
 mod fallback;
 mod inhibit;
 mod muting;

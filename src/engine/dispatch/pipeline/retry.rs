@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::context::FlushContext;
+use super::escalation::count_escalated;
 use super::fallback::is_left_to_alertmanagers;
 use super::set_notifies::set_notifies;
 use crate::engine::action::{Action, Notice};
@@ -160,6 +161,7 @@ fn succeed(
     context: &mut FlushContext<'_>,
 ) {
     report(run, RequestStatus::Accepted, batch, context);
+    count_escalated(run.bit, batch, context);
     let receiver_data = receiver_data.or_else(|| run.receiver_data.clone());
     set_notifies(run, NotifiedBy::Us, receiver_data, batch, context);
     if run.attempts > 1 {

@@ -205,6 +205,7 @@ fn with_inhibitor(inhibitor: &Inhibitor, test: impl FnOnce(&mut FlushContext<'_>
         silences: &mut silences,
         nflog: &mut Nflog::default(),
         coverage: None,
+        due: None,
         counts: &mut PipelineCounts::default(),
         balance: &mut Balance::default(),
         outbox: &mut Outbox::default(),
@@ -256,6 +257,7 @@ fn fixture() -> (Plan, Silences) {
     let webhook = Integration { kind: Arc::from("webhook"), index: 0, send_resolved: true };
     let definition = PlanDefinition {
         entries: Vec::new(),
+        escalations: Vec::new(),
         routes: vec![root, child],
         receivers: vec![Receiver { name: Arc::from("team"), integrations: vec![webhook] }],
         inhibit_rules: vec![InhibitRuleDefinition {

@@ -117,6 +117,10 @@ fn delivery_facts() -> Vec<(String, DeliveryRecord)> {
         Waits(12, at(13)),
     );
     let mut all: Vec<_> = facts.into_iter().map(|(name, fact)| (name.to_owned(), fact)).collect();
+    all.push((
+        "Plan/escalations".to_owned(),
+        DeliveryRecord::Plan(values::escalation_plan().encode()),
+    ));
     all.push(("Plan/fallback".to_owned(), DeliveryRecord::Plan(values::fallback_plan().encode())));
     let mut add =
         |name: String, event| all.push((format!("Event/{name}"), DeliveryRecord::Event(event)));

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::values::{self, alert, at, destination, secs};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::dispatch::flush::{Flush, Phase};
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
@@ -168,6 +169,10 @@ fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
         has_flushed: number == 2,
         awaits_change: number == 3,
         next_flush: Some(at(32)),
+        clocks: (number == 0).then(|| {
+            let started = vec![(stored.id, at(47))];
+            Box::new(Clocks { started, integration_added_at: at(48), check_at: Some(at(49)) })
+        }),
     }
 }
 
@@ -187,7 +192,9 @@ fn flush(number: usize, options: &RouteOptions, member: &GroupMember) -> Flush {
     };
     let group_wait = if number == 0 { secs(7) } else { options.group_wait };
     let fallback = (number == 0).then(|| "fallback:eu".into());
-    let options = Arc::new(RouteOptions { group_wait, fallback, ..options.clone() });
+    let escalation =
+        values::escalation_plan().escalations().next().filter(|_| number == 0).cloned();
+    let options = Arc::new(RouteOptions { group_wait, fallback, escalation, ..options.clone() });
     let phases = variants!(Phase: Settling, Waiting(at(33)), Notifying, Cancelled, Settled(at(34)));
     Flush {
         batch: FlushBatch { at: at(35), deadline: at(36), options, alerts: vec![alert] },

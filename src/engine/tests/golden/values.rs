@@ -9,12 +9,14 @@ use std::time::Duration;
 use crate::engine::routing::definition::{
     InhibitRuleDefinition, Integration, MatcherDefinition, Options, Receiver,
 };
-use crate::engine::{Cluster, EntryDefinition, Plan, PlanDefinition, RouteDefinition};
+use crate::engine::{
+    Cluster, EntryDefinition, EscalationDefinition, Plan, PlanDefinition, RouteDefinition,
+};
 use crate::model::{
-    Alert, Destination, FailureReason, GroupBy, IntegrationId, LabelSet, LogEntry, LogKey,
-    MatchType, NameValidation, NamedTimeInterval, NotifiedBy, Range, ReceiverData, ReceiverValue,
-    Regex, RelabelAction, RelabelConfig, Silence, SilenceMatcher, Suppression, TimeInterval,
-    TimeRange, Timestamp,
+    Alert, Destination, EscalateWhen, FailureReason, GroupBy, IntegrationId, LabelSet, LogEntry,
+    LogKey, MatchType, NameValidation, NamedTimeInterval, NotifiedBy, Range, ReceiverData,
+    ReceiverValue, Regex, RelabelAction, RelabelConfig, Silence, SilenceMatcher, Suppression,
+    TimeInterval, TimeRange, Timestamp,
 };
 
 pub(super) type Named<T> = Vec<(&'static str, T)>;
@@ -171,6 +173,24 @@ pub(super) fn fallback_plan() -> Plan {
     Plan::new(definition).unwrap()
 }
 
+/// [`plan`] with an escalation rule of each kind.
+pub(super) fn escalation_plan() -> Plan {
+    let mut definition = plan().definition().clone();
+    definition.receivers.push(Receiver { name: "lead".into(), integrations: Vec::new() });
+    let rule = |(_, when)| EscalationDefinition {
+        from: vec!["team".into()],
+        to: "lead".into(),
+        when,
+        after: secs(900),
+        matchers: matchers("="),
+        file: "tocsin.yml".into(),
+        line: 6,
+    };
+    let conditions = variants!(EscalateWhen: Undelivered, Unacknowledged);
+    definition.escalations = conditions.into_iter().map(rule).collect();
+    Plan::new(definition).unwrap()
+}
+
 pub(super) fn plan() -> Plan {
     let integration = Integration { kind: "webhook".into(), index: 1, send_resolved: true };
     let definition = PlanDefinition {
@@ -184,6 +204,7 @@ pub(super) fn plan() -> Plan {
         }],
         time_intervals: vec![time_interval("night"), time_interval("day")],
         entries: Vec::new(),
+        escalations: Vec::new(),
         options: Options {
             max_aggregation_groups: 100,
             start_delay: secs(1),

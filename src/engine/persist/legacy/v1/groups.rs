@@ -40,7 +40,7 @@ impl Notified {
             let Some(group) = delivery.dispatcher.group_mut(slot) else { continue };
             self.apply_to(group, &mut delivery.balance, now);
             let removed = remove_resolved(group, &mut delivery.balance, now);
-            delivery.dispatcher.drop_orphans(slot, removed);
+            delivery.dispatcher.drop_unrouted(slot, removed);
             delivery.sweep_group(slot, now);
         }
     }

@@ -1,0 +1,193 @@
+//! Adds alerts to derived groups: those that are due, and those that a peer has escalated.
+//!
+//! Mutes and acknowledgements are left to the derived group's flush. Looking them up here would
+//! bypass the work budget for silences.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use crate::engine::dispatch::flush::Phase;
+use crate::engine::dispatch::group::GroupSlot;
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::routing::plan::Plan;
+use crate::engine::routing::route::Route;
+use crate::model::{Alert, AlertId, Change, EscalateWhen, Timestamp};
+
+impl LocalDelivery {
+    /// Follows the muting stages of any group, which have just updated its clocks.
+    pub(in crate::engine::dispatch) fn escalate_after_flush(
+        &mut self,
+        source: GroupSlot,
+        now: Timestamp,
+    ) {
+        if let Some((plan, route_index)) = self.source_route(source) {
+            for derived in plan.routes.get(route_index).into_iter().flat_map(|route| &route.derived)
+            {
+                self.adopt(&plan, source, *derived, now);
+            }
+        }
+        self.escalate_due(source, now);
+    }
+
+    /// Escalates a source group's due alerts, and schedules its next check.
+    pub(in crate::engine::dispatch) fn escalate_due(&mut self, source: GroupSlot, now: Timestamp) {
+        if self.dispatcher.group(source).is_none_or(|group| group.clocks.is_none()) {
+            return;
+        }
+        let mut next = None;
+        if let Some((plan, route_index)) = self.source_route(source) {
+            let route = plan.routes.get(route_index);
+            for (index, derived) in
+                route.into_iter().flat_map(|route| plan.routes.derived_from(route))
+            {
+                let (due, later) = self.due_alerts(source, derived, now);
+                self.join(&plan, (source, index), due, Some(Change::Firing), now);
+                next = next.into_iter().chain(later).min();
+            }
+        }
+        self.dispatcher.schedule_escalation(source, next);
+    }
+
+    /// The alerts that are due for a derived group, sorted by id. `None` for any other group.
+    pub(in crate::engine::dispatch) fn due_for(
+        &mut self,
+        slot: GroupSlot,
+        now: Timestamp,
+    ) -> Option<Vec<AlertId>> {
+        self.dispatcher.group(slot)?.options.escalation.as_ref()?;
+        let due = self.source_of(slot).and_then(|(plan, source, index)| {
+            Some(self.due_alerts(source, plan.routes.get(index)?, now).0)
+        });
+        Some(due.unwrap_or_default())
+    }
+
+    /// Completes a derived group with the alerts that a peer has escalated. Without them, its flush
+    /// could report as resolved an incident that is still open.
+    pub(in crate::engine::dispatch) fn adopt_for(&mut self, slot: GroupSlot, now: Timestamp) {
+        if let Some((plan, source, index)) = self.source_of(slot) {
+            self.adopt(&plan, source, index, now);
+        }
+    }
+
+    /// The plan and the index of a group's route, if that route has rules.
+    fn source_route(&self, slot: GroupSlot) -> Option<(Arc<Plan>, usize)> {
+        let (plan, index) = (self.plan.as_ref()?, self.dispatcher.group(slot)?.route?);
+        (!plan.routes.get(index)?.derived.is_empty()).then(|| (Arc::clone(plan), index))
+    }
+
+    /// The plan, the source group and the derived route of a derived group.
+    fn source_of(&self, slot: GroupSlot) -> Option<(Arc<Plan>, GroupSlot, usize)> {
+        let (plan, group) = (self.plan.as_ref()?, self.dispatcher.group(slot)?);
+        let index = group.route?;
+        let source = self.dispatcher.find(plan.routes.get(index)?.source?, &group.labels)?;
+        Some((Arc::clone(plan), source, index))
+    }
+
+    /// The alerts of a source group that are due for a derived route, and when the next one is.
+    fn due_alerts(
+        &mut self,
+        source: GroupSlot,
+        route: &Route,
+        now: Timestamp,
+    ) -> (Vec<AlertId>, Option<Timestamp>) {
+        let (mut due, mut next) = (Vec::new(), None);
+        let (Some(group), Some(rule)) =
+            (self.dispatcher.group_mut(source), &route.options.escalation)
+        else {
+            return (due, next);
+        };
+        if rule.when == EscalateWhen::Undelivered && group.deadlines(route).any(|(_, at)| at <= now)
+        {
+            // A peer may have delivered it.
+            group.mark_logged(&self.nflog);
+        }
+        for (member, at) in group.deadlines(route) {
+            if at > now {
+                next = next.into_iter().chain([at]).min();
+            } else if !member.alert.is_resolved_at(now) {
+                // As for any first notification, a restored alert's own `endsAt` counts.
+                due.push(member.id);
+            }
+        }
+        (due, next)
+    }
+
+    /// Adds the alerts that the log lists as firing under a derived route. Their resolve then
+    /// reaches the receiver even if the peer that escalated them is gone.
+    fn adopt(&mut self, plan: &Plan, source: GroupSlot, route_index: usize, now: Timestamp) {
+        let (Some(group), Some(route)) =
+            (self.dispatcher.group(source), plan.routes.get(route_index))
+        else {
+            return;
+        };
+        let mut members = group
+            .members
+            .iter()
+            .filter(|member| !member.orphaned && route.matchers.matches(&member.alert.labels))
+            .peekable();
+        if members.peek().is_none() {
+            return;
+        }
+        let key = [&*route.key, &group.key[group.route_key.len()..]].concat();
+        if !self.nflog.has_group(&key) {
+            return;
+        }
+        let integrations = plan
+            .receiver(&route.options.receiver)
+            .into_iter()
+            .flat_map(|receiver| &receiver.integrations);
+        let entries = integrations.filter_map(|(id, _)| self.nflog.get(&key, id));
+        let logged: HashSet<u64> = entries.flat_map(|entry| entry.firing.iter().copied()).collect();
+        let ids = members
+            .filter(|member| logged.contains(&member.hash))
+            .map(|member| member.id)
+            .collect();
+        if let Some(slot) = self.join(plan, (source, route_index), ids, None, now) {
+            self.abandon_wait(slot);
+        }
+    }
+
+    /// Ends a flush that is waiting for peers, so that a complete one can replace it.
+    fn abandon_wait(&mut self, slot: GroupSlot) {
+        let flush = self.dispatcher.group(slot).and_then(|group| group.flush.as_ref());
+        if flush.is_some_and(|flush| matches!(flush.phase, Phase::Waiting(_)))
+            && let Some(mut flush) = self.dispatcher.take_flush(slot)
+            && let Some(group) = self.dispatcher.group_mut(slot)
+        {
+            // No run has started, so none has failed.
+            flush.runs.clear();
+            group.absorb_flush(&flush, &mut self.balance);
+        }
+    }
+
+    /// Copies alerts from a source group to its group under a derived route, and schedules that
+    /// group at once. Returns it if any alert was new.
+    fn join(
+        &mut self,
+        plan: &Plan,
+        (source, route_index): (GroupSlot, usize),
+        ids: Vec<AlertId>,
+        change: Option<Change>,
+        now: Timestamp,
+    ) -> Option<GroupSlot> {
+        let group = self.dispatcher.group(source).filter(|_| !ids.is_empty())?;
+        let labels = group.labels.clone();
+        let found = self.dispatcher.find(route_index, &labels);
+        let derived = found.and_then(|slot| self.dispatcher.group(slot));
+        let new: Vec<(AlertId, Arc<Alert>)> = ids
+            .into_iter()
+            .filter(|id| derived.is_none_or(|derived| derived.member(*id).is_none()))
+            .filter_map(|id| Some((id, Arc::clone(&group.member(id)?.alert))))
+            .collect();
+        if new.is_empty() {
+            return None;
+        }
+        let slot = found.or_else(|| self.dispatcher.create(plan, route_index, labels))?;
+        for (id, alert) in new {
+            self.insert(slot, now, id, &alert, change);
+            self.dispatcher.add_unrouted(id, slot);
+        }
+        self.dispatcher.schedule(slot, Some(now));
+        Some(slot)
+    }
+}

@@ -1,0 +1,75 @@
+//! Escalation stage: in a derived group, drops the alerts that stopped being due before the
+//! receiver was notified. In a source group, the muting stages start and clear the clocks.
+//! Alertmanager has no such stage.
+
+use std::sync::Arc;
+
+use super::context::FlushContext;
+use crate::engine::dispatch::balance::record_outcome;
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::member::GroupMember;
+use crate::model::{AlertId, Outcome, Suppression};
+
+/// Keeps the due alerts, and those that tocsin or a peer has escalated.
+pub(super) fn escalation(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
+    if context.due.is_none() {
+        return;
+    }
+    context.group.mark_logged(context.nflog);
+    for alert in batch.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
+        if is_withdrawn(alert, context) {
+            alert.muted = Some(Suppression::NothingNew);
+            record_outcome(
+                context.balance,
+                Outcome::Superseded,
+                std::mem::take(&mut alert.pending),
+            );
+        }
+    }
+}
+
+/// Returns true if a retry would escalate an alert that has stopped being due.
+pub(super) fn has_withdrawn(batch: &FlushBatch, context: &mut FlushContext<'_>) -> bool {
+    context.due.is_some() && batch.unmuted().any(|alert| is_withdrawn(alert, context))
+}
+
+/// Mutes are looked up again, because they may have begun since the muting stages ran.
+fn is_withdrawn(alert: &FlushAlert, context: &mut FlushContext<'_>) -> bool {
+    if context.group.member(alert.id).is_some_and(GroupMember::is_known) {
+        return false;
+    }
+    let (labels, now) = (&alert.alert.labels, context.now);
+    context.is_not_due(alert.id)
+        || context.inhibitor.muted_by(context.plan, labels, now, &mut Vec::new()).is_some()
+        || context.silences.muted_by(alert.id, labels, now).is_some()
+        || context.silences.is_acknowledged(alert.id, alert.alert.starts_at, now)
+}
+
+/// Runs a clock for each alert that the muting stages found firing, unmuted and unacknowledged.
+pub(super) fn update_clocks(batch: &FlushBatch, context: &mut FlushContext<'_>) {
+    let route = context.group.route.and_then(|index| context.plan.routes.get(index));
+    let has_rules = route.is_some_and(|route| !route.derived.is_empty());
+    if !has_rules && context.group.clocks.is_none() {
+        return;
+    }
+    let is_running = |alert: &&FlushAlert| {
+        has_rules
+            && !alert.resolved
+            && !context.is_covered(alert.id)
+            && !context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
+    };
+    let ids: Vec<AlertId> = batch.unmuted().filter(is_running).map(|alert| alert.id).collect();
+    context.group.clocks.get_or_insert_default().keep_running(ids, context.now);
+}
+
+/// Counts the alerts that a delivered notification has escalated. Call it before they are marked
+/// as notified.
+pub(super) fn count_escalated(bit: u8, batch: &FlushBatch, context: &mut FlushContext<'_>) {
+    let Some(rule) = &batch.options.escalation else { return };
+    let is_first = |alert: &&FlushAlert| {
+        context.group.member(alert.id).is_some_and(|member| member.notified.is_empty())
+    };
+    let count = batch.firing(bit).filter(is_first).count() as u64;
+    let key = (Arc::clone(&rule.from), Arc::clone(&rule.to), rule.when);
+    *context.counts.escalations.entry(key).or_default() += count;
+}
