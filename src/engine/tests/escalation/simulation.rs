@@ -345,7 +345,10 @@ fn run_seeds(seeds: u64) {
     }
     assert_eq!(failed, [0_u64; 0], "these seeds fail");
     for (to, ..) in RULES {
-        assert!(required[to] >= seeds / 6, "too few runs require an escalation to {to}: {required:?}");
+        assert!(
+            required[to] >= seeds / 6,
+            "too few runs require an escalation to {to}: {required:?}"
+        );
     }
 }
 
