@@ -16,7 +16,7 @@ use crate::config::{AlertmanagerFile, Config};
 use crate::daemon::{load_templates, matcher_mode};
 use crate::model::{MatcherMode, Timestamp, printable};
 use crate::notify::{
-    Delivered, Failure, Integration, Metrics, NotifyContext, Sample, SeriesLabels,
+    Delivered, Failure, Integration, Metrics, NotifyContext, Sample, SeriesLabels, WarningKind,
     build_receiver_integrations,
 };
 use crate::template::Zone;
@@ -161,7 +161,7 @@ impl Test {
 
 impl TestReport {
     fn add(&mut self, integration: &Integration, result: Option<Result<Delivered, Failure>>) {
-        let outcome = match result {
+        let outcome = match &result {
             None => "skipped: send_resolved is false".to_owned(),
             Some(Ok(delivered)) => match delivered.response_text() {
                 response if response.is_empty() => "delivered".to_owned(),
@@ -169,13 +169,19 @@ impl TestReport {
             },
             Some(Err(Failure { retry, error, .. })) => {
                 self.failed = true;
-                let retryability = if retry { "retryable" } else { "permanent" };
+                let retryability = if *retry { "retryable" } else { "permanent" };
                 format!("FAILED ({retryability}): {error}")
             }
         };
         self.line(&format!("{}: {outcome}", integration.id()));
         for failed in integration.failing_templates() {
             self.line(&format!("  template error in {}: {}", failed.field, failed.error));
+        }
+        let warnings =
+            result.and_then(Result::ok).map(|delivered| delivered.warnings).unwrap_or_default();
+        for warning in warnings.iter().filter(|warning| warning.kind != WarningKind::TemplateFailed)
+        {
+            self.line(&format!("  warning: {}", warning.text));
         }
     }
 

@@ -1,19 +1,27 @@
-//! One attempt to send a notification: its template data, its template errors and the secrets to
-//! redact.
+//! One attempt to send a notification: its template data, its warnings and the secrets to redact.
 
+mod excerpt;
+mod fit;
+mod render;
+mod repair;
+mod view;
+
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use self::excerpt::{Excerpt, Reduction};
+use self::view::View;
 use super::context::NotifyContext;
 use super::data::{self, key_hash};
 use super::failure::Failure;
-use super::field::{Field, SecretField, TemplateError};
-use super::plain;
+use super::field::{SecretField, TemplateError};
 use super::truncate;
+use super::warning::{Warning, WarningKind};
 use crate::config::{HttpClientConfig, Secret};
-use crate::model::{Notification, Timestamp};
+use crate::model::{Notification, Timestamp, hash_labels};
 use crate::net::Redactor;
 use crate::template::{Data, Environment};
 
@@ -29,7 +37,16 @@ pub(super) fn deadline(notification: &Notification, context: &NotifyContext) -> 
 #[derive(Debug)]
 pub struct Attempt {
     notification: Notification,
-    data: Arc<Data>,
+    whole: View,
+    /// Set if the message is too large for the whole data, and in the last resort.
+    excerpt: Option<Excerpt>,
+    /// The keys of the optional fields that are long enough to shrink with the message.
+    long_fields: Vec<Arc<str>>,
+    /// The size of the message as a fraction of the tightest limit.
+    usage: f64,
+    /// The error that led to the last resort.
+    rejection: String,
+    warnings: Vec<Warning>,
     environment: Environment,
     deadline: Instant,
     template_errors: Vec<TemplateError>,
@@ -48,7 +65,12 @@ impl Attempt {
         let data = data::data(&notification, max_alerts, context, &environment);
         Self {
             notification,
-            data,
+            whole: View::new(data),
+            excerpt: None,
+            long_fields: Vec::new(),
+            usage: 0.0,
+            rejection: String::new(),
+            warnings: Vec::new(),
             environment,
             deadline,
             template_errors: Vec::new(),
@@ -60,19 +82,70 @@ impl Attempt {
         &self.notification
     }
 
-    /// The data passed to templates.
+    /// The template data of the whole group, up to `max_alerts`.
     pub(super) fn data(&self) -> &Arc<Data> {
-        &self.data
+        &self.whole.data
+    }
+
+    /// The template data that fits into the message.
+    pub(super) fn shown_data(&self) -> &Arc<Data> {
+        self.excerpt.as_ref().map_or(&self.whole.data, |excerpt| &excerpt.view.data)
     }
 
     /// The number of alerts omitted from the message.
     pub(super) fn truncated_alerts(&self) -> usize {
-        self.notification.alerts.len().saturating_sub(self.data.alerts.len())
+        self.notification.alerts.len().saturating_sub(self.shown_data().alerts.len())
+    }
+
+    /// The label hashes of the alerts omitted from the message.
+    pub(super) fn omitted_alerts(&self) -> Vec<u64> {
+        if self.truncated_alerts() == 0 {
+            return Vec::new();
+        }
+        let shown: HashSet<&[u8]> =
+            self.shown_data().alerts.iter().map(|alert| &*alert.fingerprint).collect();
+        let alerts = self.notification.alerts.iter();
+        let omitted =
+            alerts.filter(|alert| !shown.contains(alert.fingerprint().to_string().as_bytes()));
+        omitted.map(|alert| hash_labels(&alert.labels)).collect()
+    }
+
+    /// Returns true if alerts or text are left out to fit the service's limits.
+    pub(super) fn is_shortened(&self) -> bool {
+        self.excerpt.is_some()
+    }
+
+    /// Returns true if the message must be minimal plain text.
+    pub(super) fn is_last_resort(&self) -> bool {
+        self.reduction() == Some(Reduction::Minimal)
+    }
+
+    /// The error with which the service rejected the full message. Empty if it did not.
+    pub(super) fn rejection(&self) -> &str {
+        &self.rejection
+    }
+
+    /// Records a warning for the log, the metrics and the history, which get it redacted.
+    pub(super) fn warn(&mut self, kind: WarningKind, text: String) {
+        let warning = Warning { kind, text };
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
+
+    /// The warnings so far, followed by the template errors. All are redacted.
+    pub(super) fn warnings(&self) -> Vec<Warning> {
+        let templates = self.template_errors.iter().map(|TemplateError { field, error }| Warning {
+            kind: WarningKind::TemplateFailed,
+            text: format!("the template of {field} failed: {error}"),
+        });
+        let all = self.warnings.iter().cloned().chain(templates);
+        all.map(|warning| Warning { text: self.error_text(warning.text), ..warning }).collect()
     }
 
     /// Returns true if any included alert is firing.
     pub(super) fn is_firing(&self) -> bool {
-        self.data.status.as_ref() == b"firing"
+        self.data().status.as_ref() == b"firing"
     }
 
     /// The hash of the group key. See [`key_hash`].
@@ -103,74 +176,22 @@ impl Attempt {
         &self.template_errors
     }
 
-    /// Renders an optional field. Returns an empty string if the template fails.
-    pub(super) fn render(&mut self, field: &Field) -> String {
-        self.try_render(field).unwrap_or_default()
-    }
-
-    /// Renders a field. If the template fails, records the error and returns `None`.
-    pub(super) fn try_render(&mut self, field: &Field) -> Option<String> {
-        let error = match field.render(&self.data, &self.environment) {
-            Ok(text) => return Some(text),
-            Err(error) => error.to_string(),
-        };
-        self.template_errors.push(TemplateError { field: Arc::clone(&field.key), error });
-        None
-    }
-
-    /// Renders a title. If the template fails, returns the firing count and the group labels.
-    pub(super) fn render_title(&mut self, field: &Field) -> String {
-        let text = self.try_render(field);
-        text.unwrap_or_else(|| self.escape_for(field, plain::headline(&self.data)))
-    }
-
-    /// Renders the message body. If its template fails, returns the plain-text message. Errors of
-    /// other fields are appended, so call this after rendering them.
-    pub(super) fn render_message(&mut self, field: &Field) -> String {
-        let text = self.try_render(field);
-        if self.template_errors.is_empty() {
-            return text.unwrap_or_default();
-        }
-        match text.filter(|text| !text.trim().is_empty()) {
-            Some(text) => format!(
-                "{text}\n\n{}",
-                self.escape_for(field, plain::template_errors(&self.template_errors))
-            ),
-            None => self.escape_for(field, self.plain_message()),
-        }
-    }
-
-    /// A plain-text list of the alerts and the template errors.
-    pub(super) fn plain_message(&self) -> String {
-        plain::message(&self.data, &self.template_errors)
-    }
-
     /// Records that the template of the secret at `key` failed. `error` must not contain the
     /// secret.
     pub(super) fn record_template_error(&mut self, key: &str, error: String) {
         self.template_errors.push(TemplateError { field: Arc::from(key), error });
     }
 
-    /// Renders a field that the request cannot do without, such as a channel. A template error is a
-    /// permanent failure.
-    pub(super) fn render_required(&self, field: &Field) -> Result<String, Failure> {
-        let error = match field.render(&self.data, &self.environment) {
-            Ok(text) => return Ok(text),
-            Err(error) => error,
-        };
-        Err(Failure::permanent(format!("{}: {error}", field.key)))
-    }
-
     /// Resolves a secret and registers it for redaction.
     pub(super) async fn secret(&mut self, field: &SecretField) -> Result<Secret, Failure> {
-        let secret = field.reveal(&self.data, &self.environment).await?;
+        let secret = field.reveal(self.data(), &self.environment).await?;
         self.add_secret(&secret);
         Ok(secret)
     }
 
     /// Resolves a secret URL and registers it and its parts for redaction.
     pub(super) async fn secret_url(&mut self, field: &SecretField) -> Result<Secret, Failure> {
-        let secret = field.reveal(&self.data, &self.environment).await?;
+        let secret = field.reveal(self.data(), &self.environment).await?;
         self.redactor.add_url(&secret);
         Ok(secret)
     }
@@ -197,7 +218,7 @@ impl Attempt {
         truncate::chars(&self.redact(error), MAX_ERROR_CHARS)
     }
 
-    fn escape_for(&self, field: &Field, text: String) -> String {
-        if field.is_html { plain::escape_html(&text) } else { text }
+    fn reduction(&self) -> Option<Reduction> {
+        self.excerpt.as_ref().map(|excerpt| excerpt.reduction)
     }
 }

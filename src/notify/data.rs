@@ -78,16 +78,6 @@ fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
         all += bytes;
         all <= MAX_JSON_BYTES
     });
-    if all > MAX_JSON_BYTES {
-        let receiver = &*notification.integration.receiver;
-        let left_out = notification.alerts.len() - ranked.len();
-        tracing::warn!(
-            component = "notify",
-            receiver,
-            left_out,
-            "A notification is too large for all of its alerts: group by more labels"
-        );
-    }
     ranked.sort_unstable_by_key(|(.., index)| *index);
     ranked.into_iter().map(|(.., index)| &*notification.alerts[index]).collect()
 }

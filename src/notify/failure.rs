@@ -1,11 +1,8 @@
-//! Failed attempts and the classification of HTTP statuses.
+//! Failed attempts.
 
 use std::time::Duration;
 
-use ::http::StatusCode;
-
 use crate::model::{DeliveryOutcome, FailureReason};
-use crate::net::Response;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
@@ -20,6 +17,17 @@ pub struct Failure {
     pub error: String,
     /// How long the service asks to wait (`Retry-After`).
     pub retry_after: Option<Duration>,
+    pub(super) cause: Cause,
+}
+
+/// The failures that `Integration::attempt` treats specially.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// The service rejected the message itself, so a simpler one may get through.
+    Content,
+    /// A 2xx response had a body that neither confirms nor denies the delivery.
+    Unreadable,
+    Other,
 }
 
 impl Failure {
@@ -31,12 +39,28 @@ impl Failure {
             unconfirmed: false,
             error: error.into(),
             retry_after: None,
+            cause: Cause::Other,
         }
     }
 
     /// A failure that persists until the config changes.
     pub(super) fn permanent(error: impl Into<String>) -> Self {
         Self { retry: false, ..Self::retryable(error) }
+    }
+
+    /// A 2xx response whose body is not in the service's format.
+    pub(super) fn unreadable(error: impl Into<String>) -> Self {
+        Self { cause: Cause::Unreadable, ..Self::retryable(error).unconfirmed() }
+    }
+
+    /// Marks a permanent failure as a rejection of the message, which calls for the last resort.
+    pub(super) fn content_rejected(self) -> Self {
+        Self { cause: Cause::Content, ..self }
+    }
+
+    /// Rules out the last resort, for a request that has no simpler form.
+    pub(super) fn without_last_resort(self) -> Self {
+        if self.cause == Cause::Content { Self { cause: Cause::Other, ..self } } else { self }
     }
 
     pub(super) fn with_reason(self, reason: FailureReason) -> Self {
@@ -56,104 +80,11 @@ impl Failure {
 
 impl From<Failure> for DeliveryOutcome {
     fn from(failure: Failure) -> Self {
-        let Failure { retry, reason, unconfirmed, error, retry_after: after } = failure;
+        let Failure { retry, reason, unconfirmed, error, retry_after: after, .. } = failure;
         if retry {
             Self::Retry { error, reason, unconfirmed, after }
         } else {
             Self::Failed { error, reason, unconfirmed }
-        }
-    }
-}
-
-/// How an integration classifies HTTP statuses. 2xx is always success; 429 and 5xx are always
-/// retried.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct StatusPolicy {
-    /// Additional statuses to retry.
-    pub(super) retried: &'static [u16],
-    /// Extracts the error details from a response.
-    pub(super) details: fn(&Response) -> String,
-}
-
-impl Default for StatusPolicy {
-    /// Retries no additional status and quotes the whole body.
-    fn default() -> Self {
-        Self { retried: &[], details: body_text }
-    }
-}
-
-impl StatusPolicy {
-    /// Returns a failure unless the status is 2xx.
-    pub(super) fn check(&self, response: &Response) -> Result<(), Failure> {
-        if response.status.is_success() {
-            return Ok(());
-        }
-        let code = response.status.as_u16();
-        let mut error = format!("unexpected status code {code}");
-        let details = (self.details)(response);
-        if !details.is_empty() {
-            error.push_str(": ");
-            error.push_str(&details);
-        }
-        let retry =
-            code == 429 || response.status.is_server_error() || self.retried.contains(&code);
-        // On 504, the proxy has already forwarded the request.
-        let unconfirmed = response.status == StatusCode::GATEWAY_TIMEOUT;
-        Err(Failure {
-            retry,
-            reason: failure_reason(response.status),
-            unconfirmed,
-            error,
-            retry_after: None,
-        })
-    }
-}
-
-pub(super) fn body_text(response: &Response) -> String {
-    String::from_utf8_lossy(&response.body).into_owned()
-}
-
-/// The `reason` metric label for a status.
-pub(super) fn failure_reason(status: StatusCode) -> FailureReason {
-    match status.as_u16() {
-        401 | 403 => FailureReason::AuthError,
-        429 => FailureReason::RateLimited,
-        400..=499 => FailureReason::ClientError,
-        500..=599 => FailureReason::ServerError,
-        _ => FailureReason::Other,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn statuses_are_classified() {
-        let policy = |status: u16, retried: &'static [u16]| {
-            let response = Response {
-                status: StatusCode::from_u16(status).unwrap(),
-                headers: ::http::HeaderMap::new(),
-                body: "why".into(),
-                truncated: false,
-            };
-            let result = StatusPolicy { retried, ..StatusPolicy::default() }.check(&response);
-            result.map_err(|failure| (failure.retry, failure.reason, failure.error))
-        };
-        use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
-        assert_eq!(policy(200, &[]), Ok(()));
-        assert_eq!(policy(299, &[]), Ok(()));
-        for (status, retried, retry, reason) in [
-            (301, &[][..], false, Other),
-            (400, &[], false, ClientError),
-            (401, &[], false, AuthError),
-            (403, &[403], true, AuthError),
-            (429, &[], true, RateLimited),
-            (500, &[], true, ServerError),
-            (599, &[], true, ServerError),
-        ] {
-            let error = format!("unexpected status code {status}: why");
-            assert_eq!(policy(status, retried), Err((retry, reason, error)));
         }
     }
 }

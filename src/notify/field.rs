@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::failure::Failure;
-use crate::config::{Secret, SecretUrl, Source};
+use super::markup::{Escaped, Markup};
+use crate::config::{Secret, SecretUrl, Source, text_file};
 use crate::template::{Data, Environment, Error, Template, TemplateSet};
 
 /// A template that failed to parse or render.
@@ -24,6 +25,10 @@ pub(super) struct Field {
     pub(super) key: Arc<str>,
     /// Whether it is rendered with HTML escaping.
     pub(super) is_html: bool,
+    /// How the service interprets the output.
+    pub(super) markup: Markup,
+    /// The data that is escaped for `markup` before rendering.
+    pub(super) escaped: Escaped,
     /// If set, errors show only a position and none of the source.
     is_secret: bool,
     body: Body,
@@ -54,17 +59,7 @@ impl Field {
         } else {
             Body::Literal(Arc::from(source))
         };
-        Self { key: Arc::from(key), is_html: false, is_secret: false, body }
-    }
-
-    /// A field that is never treated as a template.
-    pub(super) fn literal(key: &str, text: &str) -> Self {
-        Self {
-            key: Arc::from(key),
-            is_html: false,
-            is_secret: false,
-            body: Body::Literal(Arc::from(text)),
-        }
+        Self::new(key, body)
     }
 
     pub(super) fn html(templates: &TemplateSet, key: &str, source: &str) -> Self {
@@ -73,7 +68,16 @@ impl Field {
         } else {
             Body::new(templates.html(source))
         };
-        Self { key: Arc::from(key), is_html: true, is_secret: false, body }
+        Self { is_html: true, ..Self::new(key, body) }
+    }
+
+    fn new(key: &str, body: Body) -> Self {
+        let (markup, escaped) = (Markup::Plain, Escaped::Nothing);
+        Self { key: Arc::from(key), is_html: false, markup, escaped, is_secret: false, body }
+    }
+
+    pub(super) fn with_markup(self, markup: Markup, escaped: Escaped) -> Self {
+        Self { markup, escaped, ..self }
     }
 
     /// Returns true if the configured value is empty.
@@ -90,6 +94,13 @@ impl Field {
             Body::Literal(text) => Ok(text.as_ref().to_owned()),
             Body::Template(template) => template.render(data, environment),
             Body::Broken(error) => Err(error.clone()),
+        }
+    }
+
+    pub(super) fn template(&self) -> Option<&Template> {
+        match &self.body {
+            Body::Template(template) => Some(template),
+            Body::Literal(_) | Body::Broken(_) => None,
         }
     }
 
@@ -178,7 +189,7 @@ impl SecretField {
                 field.render(data, environment).map_err(|error| (&field.key, error))
             }
             Self::File { key, path, templates } => {
-                let content = tokio::fs::read_to_string(path).await;
+                let content = text_file::read_async(path).await;
                 let content = content.map_err(|error| {
                     Failure::retryable(format!("{key}: could not read {}: {error}", path.display()))
                 })?;

@@ -8,19 +8,21 @@ use tokio::time::Instant;
 use super::attempt::{self, Attempt};
 use super::context::NotifyContext;
 use super::data::data;
-use super::failure::Failure;
+use super::failure::{Cause, Failure};
 use super::field::{Field, TemplateError};
 use super::integrations::KINDS;
 use super::metrics::Metrics;
 use super::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use super::sample::Sample;
 use super::start_limiter::StartLimiter;
+use super::warning::{Warning, WarningKind};
 use crate::config::Position;
 #[cfg(test)]
 use crate::config::alertmanager::Integration as Settings;
 use crate::config::alertmanager::{IntegrationConfig, ReceiverConfig};
 use crate::model::{DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt};
 use crate::net::NetError;
+use crate::template::Template;
 
 /// An integration that is ready to notify.
 #[derive(Debug)]
@@ -120,6 +122,11 @@ impl Integration {
         self.broken.as_deref()
     }
 
+    /// The key and the parsed template of each templated field.
+    pub fn templates(&self) -> impl Iterator<Item = (&str, &Template)> {
+        self.fields.iter().filter_map(|field| Some((&*field.key, field.template()?)))
+    }
+
     /// The fields whose templates do not parse or call an undefined template.
     #[must_use]
     pub fn broken_templates(&self) -> Vec<TemplateError> {
@@ -151,18 +158,55 @@ impl Integration {
         notification: Notification,
         metrics: &Metrics,
     ) -> Result<Delivered, Failure> {
+        let (result, attempt) = self.run(notification, metrics).await;
+        let warnings = self.report(&attempt, metrics);
+        result.map(|delivered| Delivered { warnings, ..delivered })
+    }
+
+    /// Like [`Self::attempt`], with the result for the engine and the history.
+    pub async fn notify(
+        &self,
+        notification: Notification,
+        metrics: &Metrics,
+    ) -> (DeliveryOutcome, Receipt) {
+        let started = Instant::now();
+        let (result, attempt) = self.run(notification, metrics).await;
+        let warnings = self.report(&attempt, metrics).into_iter().map(|warning| warning.text);
+        let (response, omitted, outcome) = match result {
+            Ok(delivered) => (
+                delivered.response_text(),
+                attempt.omitted_alerts(),
+                DeliveryOutcome::Delivered(delivered.receiver_data.map(Arc::new)),
+            ),
+            Err(failure) => (String::new(), Vec::new(), failure.into()),
+        };
+        let receipt = Receipt::new(response, started.elapsed()).with_warnings(warnings.collect());
+        (outcome, Receipt { omitted, ..receipt })
+    }
+
+    async fn run(
+        &self,
+        notification: Notification,
+        metrics: &Metrics,
+    ) -> (Result<Delivered, Failure>, Attempt) {
         let deadline = attempt::deadline(&notification, &self.context);
         let max_alerts = self.notifier.max_alerts();
         let mut attempt = Attempt::new(notification, max_alerts, deadline, &self.context);
+        if attempt.truncated_alerts() > 0 {
+            let (kept, all) = (attempt.data().alerts.len(), attempt.notification().alerts.len());
+            let limit = if kept == max_alerts { "max_alerts" } else { "the 64 MiB size limit" };
+            attempt.warn(
+                WarningKind::Truncated,
+                format!("{limit} left out {} of {all} alerts", all - kept),
+            );
+        }
         // Secret files can rotate during the attempt, so they are read both before and after it.
         attempt.add_client_secrets(self.config.http_config.as_ref()).await;
         let timer = metrics.latency(&self.id).start_timer();
-        let notified =
-            tokio::time::timeout_at(attempt.deadline(), self.notifier.notify(&mut attempt)).await;
+        let sent = tokio::time::timeout_at(attempt.deadline(), self.send(&mut attempt)).await;
         timer.observe_duration();
         attempt.add_client_secrets(self.config.http_config.as_ref()).await;
-        self.report(&attempt, metrics);
-        match notified {
+        let result = match sent {
             Ok(Ok(delivered)) => {
                 Ok(Delivered { body: attempt.redact(delivered.body), ..delivered })
             }
@@ -172,39 +216,75 @@ impl Integration {
             Err(_elapsed) => Err(Failure::retryable("no response in time")
                 .with_reason(FailureReason::ContextDeadlineExceeded)
                 .unconfirmed()),
-        }
+        };
+        (result, attempt)
     }
 
-    /// Calls [`Self::attempt`] and converts the result for the engine.
-    pub async fn notify(
-        &self,
-        notification: Notification,
-        metrics: &Metrics,
-    ) -> (DeliveryOutcome, Receipt) {
-        let started = Instant::now();
-        match self.attempt(notification, metrics).await {
-            Ok(delivered) => {
-                let receipt = Receipt::new(delivered.response_text(), started.elapsed());
-                (DeliveryOutcome::Delivered(delivered.receiver_data.map(Arc::new)), receipt)
+    /// Sends the message, and a minimal one if the service rejects its content.
+    async fn send(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let result = match self.notifier.notify(attempt).await {
+            Err(rejection)
+                if rejection.cause == Cause::Content
+                    && !rejection.retry
+                    && !attempt.is_last_resort() =>
+            {
+                attempt.begin_last_resort(rejection.error.clone());
+                let warning =
+                    format!("tried a minimal message after a rejection: {}", rejection.error);
+                attempt.warn(WarningKind::LastResort, warning);
+                // If that is rejected too, the first error is the one to fix.
+                let result = self.notifier.notify(attempt).await;
+                result.map_err(|failure| if failure.retry { failure } else { rejection })
             }
-            Err(failure) => (failure.into(), Receipt::new(String::new(), started.elapsed())),
+            result => result,
+        };
+        match result {
+            // One retry covers a glitch. More would repeat the message without end.
+            Err(failure)
+                if failure.cause == Cause::Unreadable && attempt.notification().attempt > 1 =>
+            {
+                let warning =
+                    format!("counted as delivered by its 2xx status alone: {}", failure.error);
+                attempt.warn(WarningKind::UnreadableResponse, warning);
+                Ok(Delivered::default())
+            }
+            result => result,
         }
     }
 
-    fn report(&self, attempt: &Attempt, metrics: &Metrics) {
+    /// Logs, counts and returns the attempt's warnings.
+    fn report(&self, attempt: &Attempt, metrics: &Metrics) -> Vec<Warning> {
+        let receiver = &*self.id.receiver;
+        let integration = || format!("{}[{}]", self.id.kind, self.id.index);
+        let aggr_group = &attempt.notification().group_key;
         for TemplateError { field, error } in attempt.template_errors() {
-            metrics.template_failed(&self.id.kind);
             let err = attempt.redact(error.clone());
             tracing::error!(
                 component = "notify",
-                receiver = %self.id.receiver,
-                integration = format!("{}[{}]", self.id.kind, self.id.index),
-                aggr_group = %attempt.notification().group_key,
+                receiver,
+                integration = integration(),
+                aggr_group = %aggr_group,
                 field = %field,
                 err,
                 "Template failed; falling back to a plain-text message"
             );
         }
+        let warnings = attempt.warnings();
+        for Warning { kind, text } in &warnings {
+            metrics.count_warning(&self.id.kind, *kind);
+            if *kind != WarningKind::TemplateFailed {
+                tracing::warn!(
+                    component = "notify",
+                    receiver,
+                    integration = integration(),
+                    aggr_group = %aggr_group,
+                    kind = kind.as_str(),
+                    warning = text.as_str(),
+                    "Notification warning"
+                );
+            }
+        }
+        warnings
     }
 }
 

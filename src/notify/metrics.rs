@@ -3,6 +3,7 @@
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 
 use super::integrations::KINDS;
+use super::warning::WarningKind;
 use crate::model::IntegrationId;
 
 /// The labels on notification metrics.
@@ -35,6 +36,7 @@ pub struct Metrics {
     labels: SeriesLabels,
     latency: HistogramVec,
     template_failures: IntCounterVec,
+    warnings: IntCounterVec,
 }
 
 impl Metrics {
@@ -59,7 +61,14 @@ impl Metrics {
             ),
             &["integration"],
         )?;
-        Ok(Self { labels, latency, template_failures })
+        let warnings = IntCounterVec::new(
+            Opts::new(
+                "tocsin_notification_warnings_total",
+                "Problems that changed a notification instead of stopping it, such as a truncated message or a repaired field.",
+            ),
+            &["integration", "kind"],
+        )?;
+        Ok(Self { labels, latency, template_failures, warnings })
     }
 
     /// Creates and registers the metrics.
@@ -74,6 +83,7 @@ impl Metrics {
         let metrics = Self::new(labels)?;
         registry.register(Box::new(metrics.latency.clone()))?;
         registry.register(Box::new(metrics.template_failures.clone()))?;
+        registry.register(Box::new(metrics.warnings.clone()))?;
         Ok(metrics)
     }
 
@@ -85,6 +95,9 @@ impl Metrics {
                 self.latency.with_label_values(&[kind.name]);
             }
             self.template_failures.with_label_values(&[kind.name]);
+            for warning in WarningKind::ALL {
+                self.warnings.with_label_values(&[kind.name, warning.as_str()]);
+            }
         }
     }
 
@@ -92,8 +105,11 @@ impl Metrics {
         self.latency.with_label_values(&self.labels.values(id))
     }
 
-    pub(super) fn template_failed(&self, kind: &str) {
-        self.template_failures.with_label_values(&[kind]).inc();
+    pub(super) fn count_warning(&self, integration: &str, kind: WarningKind) {
+        self.warnings.with_label_values(&[integration, kind.as_str()]).inc();
+        if kind == WarningKind::TemplateFailed {
+            self.template_failures.with_label_values(&[integration]).inc();
+        }
     }
 }
 

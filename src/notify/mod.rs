@@ -11,6 +11,8 @@
 //! - An attempt ends by its notification's deadline.
 //! - If a template fails, a plain-text message goes out with the error. The attempt fails only if
 //!   the destination or a credential cannot be rendered.
+//! - A message is made to fit the service's limits, and an invalid field is repaired. If the service
+//!   still rejects the content, a minimal message follows. Each such change is a [`Warning`].
 //! - Errors contain no secrets: URLs are omitted and responses are redacted.
 //! - A response is read up to 64 KiB plus four times the request size. An error is truncated to
 //!   1,024 characters.
@@ -22,9 +24,12 @@ mod failure;
 mod field;
 mod integration;
 mod integrations;
+mod limit;
+mod markup;
 mod metrics;
 mod notifier;
 mod plain;
+mod response;
 mod runner;
 mod sample;
 mod service;
@@ -33,6 +38,7 @@ mod structured;
 #[cfg(test)]
 mod testing;
 mod truncate;
+mod warning;
 mod webhook_message;
 
 pub use context::NotifyContext;
@@ -44,3 +50,4 @@ pub use metrics::{Metrics, SeriesLabels};
 pub use notifier::Delivered;
 pub use runner::{AttemptResult, Runner};
 pub use sample::Sample;
+pub use warning::{Warning, WarningKind};

@@ -3,20 +3,26 @@
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use url::Url;
 
 use super::attempt::Attempt;
 use super::context::NotifyContext;
-use super::failure::{Failure, StatusPolicy};
+use super::data::data;
+use super::failure::Failure;
 use super::field::{Field, SecretField};
+use super::markup::{Escaped, Markup};
+use super::response::ResponsePolicy;
+use super::sample::Sample;
 use super::service::{Service, USER_AGENT};
+use super::warning::Warning;
 use crate::config::alertmanager::IntegrationConfig;
 use crate::config::{HttpClientConfig, Position, Secret, SecretUrl, ServiceUrl, Source};
-use crate::model::ReceiverData;
+use crate::model::{IntegrationId, ReceiverData};
 use crate::net::{ClientOptions, HttpClient, NetError, Response};
+use crate::template::TemplateSet;
 
 /// The return type of async methods on trait objects.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -42,6 +48,8 @@ pub struct Delivered {
     pub(super) status: Option<String>,
     /// The response body. `Integration::attempt` redacts it.
     pub(super) body: String,
+    /// How the message differs from what the config asks for.
+    pub warnings: Vec<Warning>,
 }
 
 impl Delivered {
@@ -64,7 +72,7 @@ impl Delivered {
 impl From<Response> for Delivered {
     fn from(response: Response) -> Self {
         let body = String::from_utf8_lossy(&response.body).into_owned();
-        Self { receiver_data: None, status: Some(response.status_text()), body }
+        Self { status: Some(response.status_text()), body, ..Self::default() }
     }
 }
 
@@ -102,6 +110,15 @@ impl Build<'_> {
         self.keep(Field::text(&self.context.templates, key, source))
     }
 
+    /// Parses the text template at `key`, whose output the service interprets as `markup`. If it
+    /// is Alertmanager's default template, it gets escaped labels.
+    pub(super) fn markup(&mut self, key: &str, source: &str, markup: Markup) -> Field {
+        let field = self.text(key, source);
+        let escaped =
+            if self.is_default(source, &field) { Escaped::Labels } else { Escaped::Nothing };
+        field.with_markup(markup, escaped)
+    }
+
     /// Parses the HTML template at `key`.
     pub(super) fn html(&mut self, key: &str, source: &str) -> Field {
         self.keep(Field::html(&self.context.templates, key, source))
@@ -134,7 +151,7 @@ impl Build<'_> {
     }
 
     /// Builds a [`Service`] from the integration's `http_config`.
-    pub(super) fn service(&self, policy: StatusPolicy) -> Result<Service, NetError> {
+    pub(super) fn service(&self, policy: ResponsePolicy) -> Result<Service, NetError> {
         self.service_with(policy, Duration::ZERO)
     }
 
@@ -142,7 +159,7 @@ impl Build<'_> {
     /// applies.
     pub(super) fn service_with(
         &self,
-        policy: StatusPolicy,
+        policy: ResponsePolicy,
         timeout: Duration,
     ) -> Result<Service, NetError> {
         let client = self.client(ClientOptions {
@@ -158,6 +175,25 @@ impl Build<'_> {
             Some(config) => HttpClient::new(config, options),
             None => HttpClient::new(&HttpClientConfig::default(), options),
         }
+    }
+
+    /// Returns true if `source` only calls a default template, and the config's template files do
+    /// not redefine that template or one that it calls.
+    fn is_default(&self, source: &str, field: &Field) -> bool {
+        static BUILT_IN: LazyLock<TemplateSet> =
+            LazyLock::new(|| TemplateSet::with_defaults().unwrap_or_default());
+        let name =
+            source.strip_prefix("{{ template \"").and_then(|rest| rest.strip_suffix("\" . }}"));
+        if !name.is_some_and(|name| name.contains(".default.") && !name.contains('"')) {
+            return false;
+        }
+        let id =
+            IntegrationId { receiver: "sample".into(), kind: self.config.kind.into(), index: 0 };
+        let environment = self.context.environment();
+        let sample = Sample::Mixed.notification(id, (self.context.clock)());
+        let sample = data(&sample, 0, self.context, &environment);
+        let built_in = Field::text(&BUILT_IN, &field.key, source);
+        built_in.render(&sample, &environment) == field.render(&sample, &environment)
     }
 
     fn keep(&mut self, field: Field) -> Field {

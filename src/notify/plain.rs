@@ -1,6 +1,8 @@
-//! The plain-text message that replaces a failed template, so that a typo cannot lose a page.
+//! Plain text that stands in for a failed template, an empty field or a rejected message.
 
 use std::fmt::Write as _;
+
+use url::form_urlencoded;
 
 use super::field::TemplateError;
 use super::truncate;
@@ -11,16 +13,38 @@ const MAX_ALERTS: usize = 20;
 /// The limit for each label or annotation value.
 const MAX_VALUE_CHARS: usize = 300;
 const MAX_ERROR_CHARS: usize = 500;
+/// The limit for the headline, which must fit into every service's title.
+const MAX_HEADLINE_CHARS: usize = 99;
 
-/// One line with the firing count and the group label values.
-pub(super) fn headline(data: &Data) -> String {
+/// `[FIRING:3]` or `[RESOLVED]`, as in the default title.
+pub(super) fn status(data: &Data) -> String {
     let firing = data.alerts.iter().filter(|alert| is_firing(alert)).count();
-    let mut line = if firing > 0 { format!("[FIRING:{firing}]") } else { "[RESOLVED]".to_owned() };
-    for (_, value) in data.group_labels.pairs() {
+    if firing > 0 { format!("[FIRING:{firing}]") } else { "[RESOLVED]".to_owned() }
+}
+
+/// One short line with the firing count and the group label values, or the first alert's name if
+/// there are none.
+pub(super) fn headline(data: &Data) -> String {
+    let first = data.alerts.first().filter(|_| data.group_labels.is_empty());
+    let name = first.and_then(|alert| alert.labels.get(b"alertname"));
+    let mut line = status(data);
+    for value in data.group_labels.pairs().map(|(_, value)| value).chain(name) {
         line.push(' ');
         line.push_str(&value.lossy());
     }
-    line
+    one_line(&line, MAX_HEADLINE_CHARS)
+}
+
+/// The headline, the first alert's labels and a link.
+pub(super) fn minimal(data: &Data, omitted: usize) -> String {
+    let first = data.alerts.first().map(|alert| pairs(&alert.labels)).unwrap_or_default();
+    let last = if omitted > 0 { more(data, omitted) } else { link(data) };
+    format!("{}\n{}\n{last}", headline(data), one_line(&first, MAX_VALUE_CHARS))
+}
+
+/// The notice for alerts that a message leaves out.
+pub(super) fn more(data: &Data, omitted: usize) -> String {
+    format!("and {omitted} more: {}", link(data))
 }
 
 /// Lists the alerts and the template errors.
@@ -55,6 +79,16 @@ pub(super) fn escape_html(text: &str) -> String {
         .replace('>', "&gt;")
         .replace('"', "&#34;")
         .replace('\'', "&#39;")
+}
+
+/// The receiver's alerts in the web UI.
+fn link(data: &Data) -> String {
+    let receiver: String = form_urlencoded::byte_serialize(&data.receiver).collect();
+    format!("{}/#/alerts?receiver={receiver}", data.external_url)
+}
+
+fn one_line(text: &str, max_chars: usize) -> String {
+    truncate::chars(text, max_chars).replace(char::is_control, " ")
 }
 
 fn push_alert(text: &mut String, alert: &Alert) {

@@ -9,19 +9,20 @@ use serde::Serialize;
 use url::Url;
 
 use super::attempt::Attempt;
-use super::failure::{Failure, StatusPolicy};
+use super::failure::Failure;
+use super::response::ResponsePolicy;
 use crate::config::Secret;
 use crate::model::{FailureReason, format_duration, write_json};
 use crate::net::{HttpClient, Request, Response, SendError, authority};
 
 /// Services and proxies recognize Alertmanager by this user agent.
-pub(super) const USER_AGENT: &str = "Alertmanager/0.34.0";
+pub(super) const USER_AGENT: &str = "Alertmanager/0.35.0";
 
-/// An integration's HTTP client and status policy.
+/// An integration's HTTP client and response policy.
 #[derive(Debug)]
 pub(super) struct Service {
     pub(super) client: HttpClient,
-    pub(super) policy: StatusPolicy,
+    pub(super) policy: ResponsePolicy,
     /// The integration's name in timeout errors.
     pub(super) name: &'static str,
     /// The configured `timeout`, or zero for none.
@@ -29,7 +30,7 @@ pub(super) struct Service {
 }
 
 impl Service {
-    /// Posts `value` as JSON and checks the response status.
+    /// Posts `value` as JSON and checks the response.
     pub(super) async fn post_json<T: Serialize + ?Sized>(
         &self,
         attempt: &Attempt,
@@ -40,26 +41,22 @@ impl Service {
         self.send(attempt, request).await
     }
 
-    /// Sends a request and checks the response status.
+    /// Sends a request and checks the response.
     pub(super) async fn send(
         &self,
         attempt: &Attempt,
         request: Request,
     ) -> Result<Response, Failure> {
         let response = self.exchange(attempt, request).await?;
-        self.check_status(attempt, &response)?;
+        self.check(attempt, &response)?;
         Ok(response)
     }
 
-    /// Checks the response status and reads `Retry-After`.
-    pub(super) fn check_status(
-        &self,
-        attempt: &Attempt,
-        response: &Response,
-    ) -> Result<(), Failure> {
+    /// Checks the response and reads `Retry-After`.
+    pub(super) fn check(&self, attempt: &Attempt, response: &Response) -> Result<(), Failure> {
         let checked = self.policy.check(response);
         checked.map_err(|failure| Failure {
-            retry_after: response.retry_after(attempt.now()),
+            retry_after: failure.retry_after.or_else(|| response.retry_after(attempt.now())),
             ..failure
         })
     }
@@ -76,6 +73,8 @@ impl Service {
         let uses_own_timeout = !timeout.is_zero() && timeout < left;
         request.timeout = if uses_own_timeout { timeout } else { left };
         request.headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
+        // A broken body must not hide the status.
+        request.body_is_optional = true;
         // Some services echo the message several times, with extra escaping.
         request.max_response_bytes += 4 * request.body.len();
         // Errors show only the host, because the rest of the URL may be secret.
@@ -114,7 +113,16 @@ pub(super) fn json_request<T: Serialize + ?Sized>(
     url: &str,
     value: &T,
 ) -> Result<Request, Failure> {
-    let mut request = request(method, url, json_body(value)?)?;
+    encoded_json_request(method, url, json_body(value)?)
+}
+
+/// Builds a request with a body that is already JSON.
+pub(super) fn encoded_json_request(
+    method: Method,
+    url: &str,
+    json: Vec<u8>,
+) -> Result<Request, Failure> {
+    let mut request = request(method, url, json)?;
     request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     Ok(request)
 }

@@ -15,8 +15,6 @@ use crate::config::yaml::reinterpret;
 #[derive(Debug)]
 pub(super) enum Structured {
     Text(Field),
-    /// A template whose output is not parsed as YAML.
-    Verbatim(Field),
     List(Vec<Self>),
     Map(Vec<(Field, Self)>),
     /// A number, a boolean or null.
@@ -47,46 +45,13 @@ impl Structured {
         }
     }
 
-    /// Parses a value whose strings stay strings and whose keys are literal. Fields named in `html`
-    /// are rendered with HTML escaping.
-    pub(super) fn verbatim(build: &mut Build<'_>, key: &str, value: &Value, html: &[&str]) -> Self {
-        match value {
-            Value::String(text) => Self::Verbatim(build.text(key, text)),
-            Value::Array(items) => {
-                let items = items.iter().enumerate();
-                let items = items.map(|(index, item)| {
-                    Self::verbatim(build, &format!("{key}[{index}]"), item, html)
-                });
-                Self::List(items.collect())
-            }
-            Value::Object(fields) => {
-                let fields = fields.iter().map(|(name, value)| {
-                    let path = format!("{key}.{name}");
-                    let nested = match value {
-                        Value::String(text) if html.contains(&name.as_str()) => {
-                            Self::Verbatim(build.html(&path, text))
-                        }
-                        _ => Self::verbatim(build, &path, value, html),
-                    };
-                    (Field::literal(&path, name), nested)
-                });
-                Self::Map(fields.collect())
-            }
-            Value::Null | Value::Bool(_) | Value::Number(_) => Self::Plain(value.clone()),
-        }
-    }
-
     /// Renders the value. A failed template yields the plain-text message.
     pub(super) fn render(&self, attempt: &mut Attempt) -> Value {
         match self {
-            Self::Text(field) => match attempt.try_render(field) {
+            Self::Text(field) => match attempt.try_render_content(field) {
                 Some(text) => reinterpret(text),
                 None => Value::String(attempt.plain_message()),
             },
-            Self::Verbatim(field) => {
-                let text = attempt.try_render(field);
-                Value::String(text.unwrap_or_else(|| attempt.plain_message()))
-            }
             Self::List(items) => items.iter().map(|item| item.render(attempt)).collect(),
             Self::Map(fields) => {
                 let fields = fields.iter().map(|(name, value)| {

@@ -180,7 +180,7 @@ impl Sent {
         };
         assert_eq!((seen.method.as_str(), seen.uri.to_string().as_str()), ("POST", path));
         assert_eq!(seen.header("content-type"), Some(content_type));
-        assert_eq!(seen.header("user-agent"), Some("Alertmanager/0.34.0"));
+        assert_eq!(seen.header("user-agent"), Some("Alertmanager/0.35.0"));
     }
 
     /// The body of the first request.
@@ -222,7 +222,7 @@ pub(crate) async fn send_to_unresponsive(
     attempt(&integration(&yaml.replace("$URL", &url)), notification).await
 }
 
-/// Asserts that only 429, 5xx, `retried` and a refused connection are retried, and checks each
+/// Asserts that only 408, 429, 5xx, `retried` and a refused connection are retried, and checks each
 /// failure's metric reason.
 pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
     use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
@@ -243,7 +243,7 @@ pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
         })
         .await;
         let failure = sent.result.expect_err("the service rejects the request");
-        let retry = status == 429 || status >= 500 || retried.contains(&status);
+        let retry = [408, 429].contains(&status) || status >= 500 || retried.contains(&status);
         assert_eq!(failure.retry, retry, "{status}: {failure:?}");
         assert_eq!(failure.reason, reason, "{status}: {failure:?}");
         let expected = format!("unexpected status code {status}");

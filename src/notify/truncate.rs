@@ -4,7 +4,7 @@ const ELLIPSIS: &str = "…";
 
 /// Truncates to `limit` characters. Truncated text ends with `…` if the limit is above 3.
 pub(super) fn chars(text: &str, limit: usize) -> String {
-    if text.chars().count() <= limit {
+    if text.chars().nth(limit).is_none() {
         return text.to_owned();
     }
     if limit <= 3 {

@@ -1,19 +1,24 @@
 //! Discord: posts a message with one embed to a webhook.
 
+use ::http::Method;
 use serde::Serialize;
 use url::Url;
 
 use crate::config::alertmanager::DiscordConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
-use crate::notify::service::Service;
-use crate::notify::truncate;
+use crate::notify::response::ResponsePolicy;
+use crate::notify::service::{self, Service};
 
-const MAX_TITLE_CHARS: usize = 256;
-const MAX_DESCRIPTION_CHARS: usize = 4096;
-const MAX_CONTENT_CHARS: usize = 2000;
+const TITLE_LIMIT: Limit = Limit::Chars(256);
+const DESCRIPTION_LIMIT: Limit = Limit::Chars(4096);
+const CONTENT_LIMIT: Limit = Limit::Chars(2000);
+/// Not documented, but larger requests are reported to fail with status 500.
+const MAX_REQUEST_BYTES: usize = 9000;
 const RED: u32 = 0x99_2d22;
 const GREEN: u32 = 0x2e_cc71;
 
@@ -33,11 +38,11 @@ impl Discord {
     pub(super) fn new(config: &DiscordConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let avatar_url = &config.avatar_url;
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy::default())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
             content: build.text("content", &config.content),
-            title: build.text("title", &config.title),
-            message: build.text("message", &config.message),
+            title: build.markup("title", &config.title, Markup::Markdown),
+            message: build.markup("message", &config.message, Markup::Markdown),
             username: config.username.clone(),
             avatar_url: if Url::parse(avatar_url).is_ok() {
                 avatar_url.clone()
@@ -45,6 +50,20 @@ impl Discord {
                 String::new()
             },
         })
+    }
+
+    fn message(&self, attempt: &mut Attempt) -> Message<'_> {
+        let content = attempt.render_optional(&self.content);
+        let content = attempt.truncate(&self.content, content, CONTENT_LIMIT);
+        let title = attempt.render_title_within(&self.title, TITLE_LIMIT);
+        let description = attempt.render_body_beside(&self.message, DESCRIPTION_LIMIT, &[&title]);
+        let color = if attempt.is_firing() { RED } else { GREEN };
+        let (username, avatar_url) = if attempt.is_last_resort() {
+            ("", "")
+        } else {
+            (self.username.as_str(), self.avatar_url.as_str())
+        };
+        Message { content, embeds: [Embed { title, description, color }], username, avatar_url }
     }
 }
 
@@ -69,39 +88,36 @@ impl Notifier for Discord {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let url = attempt.secret_url(&self.webhook_url).await?;
-            let content = truncate::chars(&attempt.render(&self.content), MAX_CONTENT_CHARS);
-            let title = truncate::chars(&attempt.render_title(&self.title), MAX_TITLE_CHARS);
-            let description =
-                truncate::chars(&attempt.render_message(&self.message), MAX_DESCRIPTION_CHARS);
-            let color = if attempt.is_firing() { RED } else { GREEN };
-            let message = Message {
-                content,
-                embeds: [Embed { title, description, color }],
-                username: &self.username,
-                avatar_url: &self.avatar_url,
-            };
-            Ok(self.service.post_json(attempt, url.expose(), &message).await?.into())
+            let mut url = service::parse(&Method::POST, url.expose())?;
+            // Without `wait`, Discord also returns 204 for a message that it does not save.
+            if !url.query_pairs().any(|(name, _)| name == "wait") {
+                url.query_pairs_mut().append_pair("wait", "true");
+            }
+            let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
+                service::json_request(Method::POST, url.as_str(), &self.message(attempt))
+            })?;
+            Ok(self.service.send(attempt, request).await?.into())
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::notify::testing::{self, firing, resolved, with_long_text};
+    use crate::notify::testing::{self, firing, resolved};
 
     const MINIMAL_CONFIG: &str = "discord_configs: [{webhook_url: '$URL/api/webhooks/1/hunter2'}]";
 
-    /// The expected request was captured from Alertmanager 0.33.1.
+    /// The expected request was captured from Alertmanager 0.33.1, which does not escape the label.
     #[tokio::test]
     async fn request_matches_alertmanager() {
         let yaml = "discord_configs: [{webhook_url: '$URL/discord', username: '{{ u }}', avatar_url: 'http://x/y.png'}]";
         let sent = testing::send(yaml, firing()).await;
-        sent.post("/discord", "application/json");
+        sent.post("/discord?wait=true", "application/json");
         assert_eq!(
             sent.body(),
             concat!(
-                r#"{"content":"","embeds":[{"title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","#,
-                r#""description":"\n\nAlerts Firing:\nLabels:\n - alertname = HighCPU\n - cluster = \u003ceu\u003e\n"#,
+                r#"{"content":"","embeds":[{"title":"[FIRING:1] HighCPU (\\\u003ceu\u003e critical)","#,
+                r#""description":"\n\nAlerts Firing:\nLabels:\n - alertname = HighCPU\n - cluster = \\\u003ceu\u003e\n"#,
                 r#" - severity = critical\nAnnotations:\n - summary = CPU ☃ is \"hot\"\n"#,
                 r#"Source: http://prom/graph?g0.expr=a\u0026b\n\n\n\n","color":10038562}],"#,
                 r#""username":"{{ u }}","avatar_url":"http://x/y.png"}"#,
@@ -122,8 +138,11 @@ mod tests {
         let yaml = format!(
             "discord_configs: [{{webhook_url: '$URL/', title: {text}, message: {text}, content: {text}}}]"
         );
-        let body = testing::send(&yaml, with_long_text(4097)).await.json();
-        let cut = |limit: usize| serde_json::Value::from(format!("{}…", "汉".repeat(limit - 1)));
+        let text = "x".repeat(4097);
+        let long =
+            testing::alert(&[("alertname", "A")], &[("text", &text)], std::time::Duration::ZERO);
+        let body = testing::send(&yaml, testing::notification(vec![long])).await.json();
+        let cut = |limit: usize| serde_json::Value::from(format!("{}…", "x".repeat(limit - 1)));
         let embed = &body["embeds"][0];
         assert_eq!(
             (&body["content"], &embed["title"], &embed["description"]),

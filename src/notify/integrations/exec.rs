@@ -21,7 +21,7 @@ use crate::model::{FailureReason, format_duration};
 use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
-use crate::notify::webhook_message::Message;
+use crate::notify::webhook_message;
 
 /// The webhook message version.
 const VERSION: &str = "4";
@@ -88,7 +88,7 @@ impl Exec {
 impl Notifier for Exec {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let input = Message::new(attempt, VERSION).json();
+            let input = webhook_message::json(attempt, VERSION, &BTreeMap::new());
             for value in self.environment.values() {
                 attempt.add_secret(value);
             }

@@ -6,10 +6,15 @@ use url::Url;
 use crate::config::Source;
 use crate::config::alertmanager::HipChatConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::Service;
+
+const MESSAGE_LIMIT: Limit = Limit::Chars(10_000);
 
 #[derive(Debug)]
 pub(super) struct HipChat {
@@ -28,7 +33,7 @@ impl HipChat {
     pub(super) fn new(config: &HipChatConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let is_html = config.message_format == "html";
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy::default())?,
             api_url: build.url("api_url", &config.api_url)?,
             auth_token: SecretField::literal(
                 "auth_token",
@@ -40,7 +45,7 @@ impl HipChat {
             message: if is_html {
                 build.html("message", &config.message)
             } else {
-                build.text("message", &config.message)
+                build.markup("message", &config.message, Markup::Mentions)
             },
             message_format: config.message_format.clone(),
             color: build.text("color", &config.color),
@@ -71,13 +76,15 @@ impl Notifier for HipChat {
         Box::pin(async move {
             let room_id = attempt.render_required(&self.room_id)?;
             let token = attempt.secret(&self.auth_token).await?;
-            let body = Body {
-                from: attempt.render(&self.from),
-                notify: self.notify,
-                color: attempt.render(&self.color),
-                message_format: &self.message_format,
-                message: attempt.render_message(&self.message),
-            };
+            let body = attempt.fit(|attempt| {
+                Ok(Body {
+                    from: attempt.render_optional(&self.from),
+                    notify: self.notify,
+                    color: attempt.render(&self.color),
+                    message_format: &self.message_format,
+                    message: attempt.render_body(&self.message, MESSAGE_LIMIT),
+                })
+            })?;
             let url = self.url(&room_id, token.expose());
             Ok(self.service.post_json(attempt, url.as_str(), &body).await?.into())
         })

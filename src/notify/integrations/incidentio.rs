@@ -7,11 +7,12 @@ use crate::config::alertmanager::IncidentioConfig;
 use crate::config::{Secret, Source};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
-use crate::notify::field::SecretField;
+use crate::notify::failure::Failure;
+use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
-use crate::notify::webhook_message::Message;
+use crate::notify::webhook_message;
 
 /// The message version that incident.io expects.
 const VERSION: &str = "1";
@@ -23,11 +24,15 @@ pub(super) struct Incidentio {
     url: SecretField,
     token: Option<SecretField>,
     max_alerts: usize,
+    metadata: Vec<(String, Field)>,
 }
 
 impl Incidentio {
-    pub(super) fn new(config: &IncidentioConfig, build: &Build<'_>) -> Result<Self, BuildError> {
-        let policy = StatusPolicy { details, ..StatusPolicy::default() };
+    pub(super) fn new(
+        config: &IncidentioConfig,
+        build: &mut Build<'_>,
+    ) -> Result<Self, BuildError> {
+        let policy = ResponsePolicy { details, ..ResponsePolicy::default() };
         let mut service = build.service_with(policy, config.timeout)?;
         service.name = "incident.io";
         let url = match &config.url {
@@ -35,11 +40,16 @@ impl Incidentio {
             Source::File(path) => Source::File(path.clone()),
         };
         let token = config.alert_source_token.as_ref();
+        let metadata = config
+            .metadata
+            .iter()
+            .map(|(name, text)| (name.clone(), build.text(&format!("metadata.{name}"), text)));
         Ok(Self {
             service,
             url: SecretField::literal("url", &url),
             token: token.map(|token| SecretField::literal("alert_source_token", token)),
             max_alerts: usize::try_from(config.max_alerts).unwrap_or(usize::MAX),
+            metadata: metadata.collect(),
         })
     }
 }
@@ -52,10 +62,13 @@ impl Notifier for Incidentio {
                 Some(token) => Some(bearer(&attempt.secret(token).await?)?),
                 None => None,
             };
-            let mut request = service::request(Method::POST, url.expose(), body(attempt))?;
-            request
-                .headers
-                .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+            let mut request = attempt.fit_request(MAX_MESSAGE_BYTES, |attempt| {
+                let metadata = self.metadata.iter();
+                let metadata =
+                    metadata.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
+                let json = webhook_message::json(attempt, VERSION, &metadata);
+                service::encoded_json_request(Method::POST, url.expose(), json)
+            })?;
             if let Some(authorization) = authorization {
                 request.headers.insert(header::AUTHORIZATION, authorization);
             }
@@ -73,28 +86,6 @@ fn bearer(token: &Secret) -> Result<HeaderValue, Failure> {
         &Secret::new(&format!("Bearer {}", token.expose())),
         "alert_source_token",
     )
-}
-
-/// Builds the body. An oversized message is reduced to its first alert, which is sent regardless of
-/// size.
-fn body(attempt: &Attempt) -> Vec<u8> {
-    let mut message = Message::new(attempt, VERSION);
-    let body = message.json();
-    if body.len() <= MAX_MESSAGE_BYTES {
-        return body;
-    }
-    message.keep_first();
-    let shorter = message.json();
-    tracing::warn!(
-        component = "notify",
-        integration = "incidentio",
-        aggr_group = %attempt.notification().group_key,
-        original_size = body.len(),
-        final_size = shorter.len(),
-        max_size = MAX_MESSAGE_BYTES,
-        "Message exceeds the size limit; sending only its first alert"
-    );
-    shorter
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -158,6 +149,14 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn metadata_values_are_templates() {
+        let yaml = MINIMAL_CONFIG
+            .replace("url:", "metadata: {level: '{{ .CommonLabels.severity }}', n: '1'}, url:");
+        let body = testing::send(&yaml, firing()).await.json();
+        assert_eq!(body["metadata"], serde_json::json!({"level": "critical", "n": "1"}));
+    }
+
+    #[tokio::test]
     async fn http_config_authorization_is_used() {
         let yaml = "incidentio_configs: [{url: '$URL/', http_config: {authorization: {credentials: abcd}}}]";
         let sent = testing::send(yaml, firing()).await;
@@ -166,7 +165,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_oversized_message_keeps_only_the_first_alert() {
+    async fn an_oversized_message_counts_the_omitted_alerts() {
         let long = |name: &str, characters: usize| {
             // The texts differ, so that they are not repeated in `commonAnnotations`.
             let text = format!("{name}{}", "汉".repeat(characters));
@@ -177,9 +176,9 @@ mod tests {
             let notification = notification(vec![long("a", each), long("b", each)]);
             let body = testing::send(MINIMAL_CONFIG, notification).await.json();
             assert_eq!(body["alerts"].as_array().unwrap().len(), count, "{each}");
-            assert_eq!(body["truncatedAlerts"], 0);
+            assert_eq!(body["truncatedAlerts"], 2 - count);
             let text = body["alerts"][0]["annotations"]["text"].as_str().unwrap();
-            assert_eq!(text.chars().count(), each + 1);
+            assert_eq!(text.chars().count() == each + 1, each < 180_000);
         }
     }
 

@@ -1,6 +1,8 @@
 //! Jira: keeps one issue per group, found by a label with the group key's hash. The issue is
 //! created when the group fires, and later updated, resolved or reopened.
 
+mod document;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -12,17 +14,25 @@ use serde_json::value::RawValue;
 use url::Url;
 
 use crate::config::alertmanager::JiraConfig;
-use crate::model::quote;
+use crate::model::{FailureReason, ReceiverValue, quote};
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::Field;
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
-use crate::notify::truncate;
 
-const MAX_SUMMARY_CHARS: usize = 255;
+const SUMMARY_LIMIT: Limit = Limit::Utf16(255);
+const LABEL_LIMIT: Limit = Limit::Utf16(255);
 const MAX_DESCRIPTION_CHARS: usize = 32_767;
+/// How long to wait after a request that may have created an issue. Search results lag behind, so
+/// an immediate retry would create a second one.
+const INDEX_DELAY: Duration = Duration::from_secs(30);
+/// The key in the notification log's receiver data for the ID of the issue that tocsin created.
+const ISSUE_ID: &str = "issueId";
 
 #[derive(Debug)]
 pub(super) struct Jira {
@@ -35,6 +45,8 @@ pub(super) struct Jira {
     updates_summary: bool,
     description: Field,
     updates_description: bool,
+    /// API v3 expects the description as a JSON document instead of a string.
+    is_v3: bool,
     priority: Field,
     labels: Vec<Field>,
     fields: Vec<(String, Structured)>,
@@ -54,15 +66,18 @@ impl Jira {
             (name.clone(), Structured::new(build, &format!("fields.{name}"), value))
         });
         let fields = fields.collect();
+        let is_v3 = api_url.path().trim_end_matches('/').ends_with("/3");
+        let markup = if is_v3 { Markup::Plain } else { Markup::JiraWiki };
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy::default())?,
             search_url: search_url(&api_url, &config.api_type),
             api_url,
             project: build.text("project", &config.project),
             issue_type: build.text("issue_type", &config.issue_type),
             summary: build.text("summary", &config.summary.template),
             updates_summary: config.summary.enable_update.unwrap_or(true),
-            description: build.text("description", &config.description.template),
+            description: build.markup("description", &config.description.template, markup),
+            is_v3,
             updates_description: config.description.enable_update.unwrap_or(true),
             priority: build.text("priority", &config.priority),
             labels,
@@ -76,7 +91,11 @@ impl Jira {
 
     /// Finds the group's open or reopenable issue.
     async fn search(&self, attempt: &Attempt, project: &str) -> Result<Option<Issue>, Failure> {
-        let search = Search { fields: ["status"], jql: self.jql(attempt, project), max_results: 2 };
+        // Jira Cloud can include a new issue that its index does not have yet.
+        let is_cloud = self.search_url.path().ends_with("/search/jql");
+        let reconcile_issues = created_id(attempt).filter(|_| is_cloud).map(|id| [id]);
+        let jql = self.jql(attempt, project);
+        let search = Search { fields: ["status"], jql, max_results: 2, reconcile_issues };
         let response = self.call(attempt, Method::POST, &self.search_url, Some(&search)).await?;
         let found: SearchResults = decode(&response)?;
         if found.issues.len() > 1 {
@@ -108,62 +127,93 @@ impl Jira {
         format!("{resolution}{age} and project={project} and labels={label} {order}")
     }
 
-    fn issue(
-        &self,
-        attempt: &mut Attempt,
-        project: String,
-        is_new: bool,
-    ) -> Result<BTreeMap<String, FieldValue>, Failure> {
-        let mut fields: BTreeMap<String, FieldValue> = BTreeMap::new();
+    /// Builds the request that creates or updates the issue.
+    fn issue(&self, attempt: &mut Attempt, project: &str, is_new: bool) -> Result<Body, Failure> {
+        let summary = (is_new || self.updates_summary).then(|| {
+            let summary = attempt.render_title_within(&self.summary, SUMMARY_LIMIT);
+            let summary = attempt.single_line(&self.summary, summary);
+            attempt.or_headline(&self.summary, summary)
+        });
+        let mut optional = vec![("labels".to_owned(), Value::from(self.labels(attempt)))];
+        let priority = attempt.render(&self.priority);
+        if !priority.is_empty() {
+            optional.push(("priority".to_owned(), serde_json::json!({"name": priority})));
+        }
+        optional
+            .extend(self.fields.iter().map(|(name, value)| (name.clone(), value.render(attempt))));
+        // Jira names the fields that it rejects. The last resort keeps the others, because a project
+        // may require them.
+        optional.retain(|(name, _)| !attempt.rejection().contains(&quote(name)));
+        let mut fields = BTreeMap::new();
         let mut set =
             |name: &str, value: Value| fields.insert(name.to_owned(), FieldValue::Plain(value));
         set("project", serde_json::json!({"key": project}));
         set("issuetype", serde_json::json!({"name": attempt.render_required(&self.issue_type)?}));
-        let summary = truncate::chars(&attempt.render_title(&self.summary), MAX_SUMMARY_CHARS);
-        if is_new || self.updates_summary {
+        set("labels", serde_json::json!([label(attempt)]));
+        if let Some(summary) = summary {
             set("summary", summary.into());
         }
-        let labels = self.labels.iter().filter_map(|field| attempt.try_render(field));
-        let mut labels: Vec<String> = labels.collect();
-        labels.push(label(attempt));
-        labels.sort_unstable();
-        set("labels", labels.into());
-        let priority = attempt.render(&self.priority);
-        if !priority.is_empty() {
-            set("priority", serde_json::json!({"name": priority}));
-        }
-        let others: Vec<_> =
-            self.fields.iter().map(|(name, value)| (name.clone(), value.render(attempt))).collect();
-        let description = self.description(attempt)?;
-        if let Some(description) = description.filter(|_| is_new || self.updates_description) {
+        if (is_new || self.updates_description)
+            && let Some(description) = self.description(attempt)
+        {
             fields.insert("description".to_owned(), description);
         }
-        fields.extend(others.into_iter().map(|(name, value)| (name, FieldValue::Plain(value))));
-        Ok(fields)
+        fields.extend(optional.into_iter().map(|(name, value)| (name, FieldValue::Plain(value))));
+        Ok(Body { fields })
     }
 
-    /// Renders the description. API v3 expects a JSON document instead of a string.
-    fn description(&self, attempt: &mut Attempt) -> Result<Option<FieldValue>, Failure> {
-        let earlier_errors = attempt.template_errors().len();
-        let is_document = self.api_url.path().trim_end_matches('/').ends_with("/3");
-        if !is_document {
-            let text =
-                truncate::chars(&attempt.render_message(&self.description), MAX_DESCRIPTION_CHARS);
-            return Ok((!text.is_empty()).then(|| FieldValue::Plain(text.into())));
+    /// The sorted labels. Jira rejects one that contains a space.
+    fn labels(&self, attempt: &mut Attempt) -> Vec<String> {
+        let mut labels = vec![label(attempt)];
+        for field in &self.labels {
+            let Some(text) = attempt.try_render(field) else { continue };
+            let valid = text.trim().replace(char::is_whitespace, "_");
+            if valid != text {
+                attempt.replaced(field, &text, &valid);
+            }
+            if !valid.is_empty() {
+                labels.push(attempt.truncate(field, valid, LABEL_LIMIT));
+            }
         }
-        let Some(text) = attempt.try_render(&self.description).filter(|_| earlier_errors == 0)
-        else {
-            let text = truncate::chars(&attempt.plain_message(), MAX_DESCRIPTION_CHARS);
-            return Ok(Some(FieldValue::Plain(document(&text))));
-        };
-        let text = truncate::chars(&text, MAX_DESCRIPTION_CHARS);
-        if text.trim().is_empty() {
-            return Ok(None);
+        labels.sort_unstable();
+        labels
+    }
+
+    fn description(&self, attempt: &mut Attempt) -> Option<FieldValue> {
+        let text =
+            attempt.render_optional_body(&self.description, Limit::Utf16(MAX_DESCRIPTION_CHARS));
+        if !self.is_v3 {
+            return (!text.is_empty()).then(|| FieldValue::Plain(text.into()));
         }
-        let raw = serde_json::from_str::<Box<RawValue>>(text.trim()).map_err(|error| {
-            Failure::permanent(format!("description: invalid JSON for API v3: {error}"))
+        let text = text.trim();
+        if text.is_empty() {
+            return None;
+        }
+        let json = document::parse(text).unwrap_or_else(|| {
+            if text.starts_with('{') {
+                attempt
+                    .repaired(&self.description, "is not a valid JSON document; sent it as text");
+            }
+            document::of_text(text)
+        });
+        attempt.limit_size(json.encode_utf16().count(), MAX_DESCRIPTION_CHARS);
+        RawValue::from_string(json).ok().map(FieldValue::Raw)
+    }
+
+    async fn create(&self, attempt: &mut Attempt, project: &str) -> Result<Delivered, Failure> {
+        let body = attempt.fit(|attempt| self.issue(attempt, project, true))?;
+        let created = self.call(attempt, Method::POST, &self.url(&["issue"]), Some(&body)).await;
+        let response = created.map_err(|failure| {
+            let may_exist = failure.unconfirmed || failure.reason == FailureReason::ServerError;
+            let retry_after = failure.retry_after.max(may_exist.then_some(INDEX_DELAY));
+            Failure { retry_after, ..failure.prefixed("failed to create the issue: ") }
         })?;
-        Ok(Some(FieldValue::Raw(raw)))
+        let created: Value = serde_json::from_slice(&response).unwrap_or_default();
+        let id = created.get("id").and_then(Value::as_str);
+        let receiver_data =
+            id.map(|id| [(ISSUE_ID.to_owned(), ReceiverValue::Text(id.to_owned()))].into());
+        let body = format!("created: {}", String::from_utf8_lossy(&response));
+        Ok(Delivered { receiver_data, ..Delivered::with_body(body) })
     }
 
     /// Reopens or resolves the issue if its status does not match the group and a transition is
@@ -221,28 +271,21 @@ impl Notifier for Jira {
         Box::pin(async move {
             let project = attempt.render_required(&self.project)?;
             let found = self.search(attempt, &project).await;
-            let found =
-                found.map_err(|failure| failure.prefixed("failed to look up existing issues: "))?;
+            let found = found.map_err(|failure| {
+                failure.prefixed("failed to look up existing issues: ").without_last_resort()
+            })?;
             let Some(issue) = found else {
                 if !attempt.is_firing() {
                     return Ok(Delivered::with_body("no open issue to resolve"));
                 }
-                let body = Body { fields: self.issue(attempt, project, true)? };
-                let created =
-                    self.call(attempt, Method::POST, &self.url(&["issue"]), Some(&body)).await;
-                let response =
-                    created.map_err(|failure| failure.prefixed("failed to create the issue: "))?;
-                return Ok(Delivered::with_body(format!(
-                    "created: {}",
-                    String::from_utf8_lossy(&response)
-                )));
+                return self.create(attempt, &project).await;
             };
-            let body = Body { fields: self.issue(attempt, project, false)? };
+            let body = attempt.fit(|attempt| self.issue(attempt, &project, false))?;
             let url = self.url(&["issue", &issue.key]);
             let updated = self.call(attempt, Method::PUT, &url, Some(&body)).await;
             let failed = format!("failed to update the issue {}: ", issue.key);
             updated.map_err(|failure| failure.prefixed(&failed))?;
-            self.transition(attempt, &issue).await?;
+            self.transition(attempt, &issue).await.map_err(Failure::without_last_resort)?;
             Ok(Delivered::with_body(format!("updated {}", issue.key)))
         })
     }
@@ -253,9 +296,17 @@ fn label(attempt: &Attempt) -> String {
     format!("ALERT{{{}}}", attempt.key_hash())
 }
 
+/// The ID of the issue that an earlier notification of the group created.
+fn created_id(attempt: &Attempt) -> Option<u64> {
+    match attempt.notification().receiver_data.as_ref()?.get(ISSUE_ID)? {
+        ReceiverValue::Text(id) => id.parse().ok(),
+        _ => None,
+    }
+}
+
 fn decode<'a, T: Deserialize<'a>>(response: &'a [u8]) -> Result<T, Failure> {
     serde_json::from_slice(response)
-        .map_err(|error| Failure::permanent(format!("unexpected response: {error}")))
+        .map_err(|error| Failure::retryable(format!("unexpected response: {error}")))
 }
 
 /// Jira Cloud has its own search endpoint, which exists only in API v3.
@@ -278,20 +329,14 @@ fn join_path(api_url: &Url, path: &[&str]) -> Url {
     url
 }
 
-fn document(text: &str) -> Value {
-    serde_json::json!({
-        "type": "doc",
-        "version": 1,
-        "content": [{"type": "codeBlock", "content": [{"type": "text", "text": text}]}],
-    })
-}
-
 #[derive(Debug, Serialize)]
 struct Search {
     fields: [&'static str; 1],
     jql: String,
     #[serde(rename = "maxResults")]
     max_results: u8,
+    #[serde(rename = "reconcileIssues", skip_serializing_if = "Option::is_none")]
+    reconcile_issues: Option<[u64; 1]>,
 }
 
 #[derive(Debug, Serialize)]

@@ -5,13 +5,15 @@ use serde::Serialize;
 use crate::config::alertmanager::{MattermostAttachment, MattermostConfig};
 use crate::model::quote;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::Service;
-use crate::notify::truncate;
 
-const MAX_TEXT_CHARS: usize = 16_383;
+const TEXT_LIMIT: Limit = Limit::Chars(16_383);
 
 #[derive(Debug)]
 pub(super) struct Mattermost {
@@ -66,7 +68,7 @@ impl Mattermost {
         let card = config.props_card.as_deref().filter(|card| !card.is_empty());
         let priority = config.priority.as_ref().filter(|priority| !priority.priority.is_empty());
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy::default())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
             channel: build.text("channel", &config.channel),
             username: build.text("username", &config.username),
@@ -78,16 +80,19 @@ impl Mattermost {
                 let field = build.text("priority.priority", &priority.priority);
                 (field, priority.requested_ack, priority.persistent_notifications)
             }),
-            text: has_own.then(|| build.text("text", &config.attachment.text)),
+            text: has_own.then(|| build.markup("text", &config.attachment.text, Markup::Markdown)),
             attachments,
         })
     }
 
     fn priority(&self, attempt: &mut Attempt) -> Option<Priority> {
         let (field, requested_ack, persistent_notifications) = self.priority.as_ref()?;
-        let written = attempt.render(field).to_lowercase();
-        let known = ["urgent", "important", "standard"];
-        let priority = known.into_iter().find(|known| *known == written).unwrap_or("standard");
+        let priority = attempt.render_choice(
+            field,
+            str::to_lowercase,
+            MattermostConfig::PRIORITIES,
+            "standard",
+        );
         Some(Priority {
             priority,
             requested_ack: *requested_ack && priority != "standard",
@@ -99,31 +104,36 @@ impl Mattermost {
         let mut body = Body {
             text: String::new(),
             channel: attempt.render_required(&self.channel)?,
-            username: attempt.render(&self.username),
-            icon_url: attempt.render(&self.icon_url),
-            icon_emoji: attempt.render(&self.icon_emoji),
+            username: attempt.render_optional(&self.username),
+            icon_url: attempt.render_optional(&self.icon_url),
+            icon_emoji: attempt.render_optional(&self.icon_emoji),
             attachments: Vec::new(),
-            kind: attempt.render(&self.kind),
-            props: self.card.as_ref().map(|card| Props { card: attempt.render(card) }),
+            kind: attempt.render_optional(&self.kind),
+            props: self.card.as_ref().map(|card| Props { card: attempt.render_optional(card) }),
             priority: self.priority(attempt),
         };
         match &self.text {
             // The top-level text is rendered last, so that it reports template errors in the
             // attachments.
             Some(text) => {
-                let attachments = self.attachments.iter();
-                body.attachments = attachments
-                    .map(|fields| fields.render(attempt, |attempt, text| attempt.render(text)))
-                    .collect();
-                body.text = truncate::chars(&attempt.render_message(text), MAX_TEXT_CHARS);
+                for fields in attempt.optional(&self.attachments) {
+                    let attachment = fields.render(attempt);
+                    body.attachments.push(Attachment {
+                        text: attempt.render_optional(&fields.text),
+                        ..attachment
+                    });
+                }
+                body.text = attempt.render_optional_body(text, TEXT_LIMIT);
             }
             None => {
-                let message = |attempt: &mut Attempt, text: &Field| {
-                    truncate::chars(&attempt.render_message(text), MAX_TEXT_CHARS)
-                };
-                let attachments = self.attachments.iter();
-                body.attachments =
-                    attachments.map(|fields| fields.render(attempt, message)).collect();
+                for fields in &self.attachments {
+                    let attachment = fields.render(attempt);
+                    let mut others =
+                        vec![&*attachment.title, &attachment.pretext, &attachment.image_url];
+                    others.extend(attachment.fields.iter().map(|field| &*field.value));
+                    let text = attempt.render_body_beside(&fields.text, TEXT_LIMIT, &others);
+                    body.attachments.push(Attachment { text, ..attachment });
+                }
             }
         }
         Ok(body)
@@ -141,16 +151,22 @@ impl Fields {
             )
         });
         let fields = fields.collect();
+        let [fallback, title, body] = [
+            ("fallback", &config.fallback, Markup::Mentions),
+            ("title", &config.title, Markup::Mentions),
+            ("text", &config.text, Markup::Markdown),
+        ]
+        .map(|(key, source, markup)| build.markup(&format!("{prefix}{key}"), source, markup));
         let mut text = |key: &str, source: &str| build.text(&format!("{prefix}{key}"), source);
         Self {
-            fallback: text("fallback", &config.fallback),
+            fallback,
             color: text("color", &config.color),
             pretext: text("pretext", &config.pretext),
-            text: text("text", &config.text),
+            text: body,
             author_name: text("author_name", &config.author_name),
             author_link: text("author_link", &config.author_link),
             author_icon: text("author_icon", &config.author_icon),
-            title: text("title", &config.title),
+            title,
             title_link: text("title_link", &config.title_link),
             fields,
             thumb_url: text("thumb_url", &config.thumb_url),
@@ -160,33 +176,30 @@ impl Fields {
         }
     }
 
-    /// Renders the attachment. Its text is rendered last, by calling `message`.
-    fn render(
-        &self,
-        attempt: &mut Attempt,
-        message: impl Fn(&mut Attempt, &Field) -> String,
-    ) -> Attachment {
-        let fields = self.fields.iter().map(|(title, value, short)| AttachmentField {
-            title: attempt.render(title),
-            value: attempt.render(value),
-            short: *short,
-        });
+    /// Renders the attachment without its text.
+    fn render(&self, attempt: &mut Attempt) -> Attachment {
+        let fields =
+            attempt.optional(&self.fields).iter().map(|(title, value, short)| AttachmentField {
+                title: attempt.render(title),
+                value: attempt.render(value),
+                short: *short,
+            });
         let fields = fields.collect();
         Attachment {
-            fallback: attempt.render(&self.fallback),
-            color: attempt.render(&self.color),
-            pretext: attempt.render(&self.pretext),
-            author_name: attempt.render(&self.author_name),
-            author_link: attempt.render(&self.author_link),
-            author_icon: attempt.render(&self.author_icon),
+            fallback: attempt.render_optional(&self.fallback),
+            color: attempt.render_optional(&self.color),
+            pretext: attempt.render_optional(&self.pretext),
+            author_name: attempt.render_optional(&self.author_name),
+            author_link: attempt.render_optional(&self.author_link),
+            author_icon: attempt.render_optional(&self.author_icon),
             title: attempt.render_title(&self.title),
-            title_link: attempt.render(&self.title_link),
+            title_link: attempt.render_optional(&self.title_link),
             fields,
-            thumb_url: attempt.render(&self.thumb_url),
-            footer: attempt.render(&self.footer),
-            footer_icon: attempt.render(&self.footer_icon),
-            image_url: attempt.render(&self.image_url),
-            text: message(attempt, &self.text),
+            thumb_url: attempt.render_optional(&self.thumb_url),
+            footer: attempt.render_optional(&self.footer),
+            footer_icon: attempt.render_optional(&self.footer_icon),
+            image_url: attempt.render_optional(&self.image_url),
+            text: String::new(),
         }
     }
 }
@@ -198,11 +211,11 @@ impl Notifier for Mattermost {
             if url.is_empty() {
                 return Err(Failure::permanent("webhook url missing"));
             }
-            let body = self.body(attempt)?;
+            let body = attempt.fit(|attempt| self.body(attempt))?;
             let request =
                 crate::notify::service::json_request(::http::Method::POST, url.expose(), &body)?;
             let response = self.service.exchange(attempt, request).await?;
-            let checked = self.service.check_status(attempt, &response);
+            let checked = self.service.check(attempt, &response);
             checked.map_err(|failure| {
                 failure.prefixed(&format!("channel {}: ", quote(&body.channel)))
             })?;

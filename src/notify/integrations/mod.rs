@@ -16,6 +16,7 @@ mod registry;
 mod rocketchat;
 mod slack;
 mod sns;
+mod teams;
 mod telegram;
 mod victorops;
 mod webex;
@@ -23,3 +24,6 @@ mod webhook;
 mod wechat;
 
 pub use registry::KINDS;
+
+#[cfg(test)]
+mod tests;

@@ -1,13 +1,17 @@
 //! Microsoft Teams: posts a message card to a legacy connector.
 
+use ::http::Method;
 use serde::Serialize;
 
+use super::teams::{self, MAX_REQUEST_BYTES};
 use crate::config::alertmanager::MsTeamsConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
-use crate::notify::service::Service;
+use crate::notify::service::{Service, json_request};
 
 const RED: &str = "8C1A1A";
 const GREEN: &str = "2DC72D";
@@ -24,11 +28,11 @@ pub(super) struct MsTeams {
 impl MsTeams {
     pub(super) fn new(config: &MsTeamsConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(teams::policy())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
-            title: build.text("title", &config.title),
+            title: build.markup("title", &config.title, Markup::Unescapable),
             summary: build.text("summary", &config.summary),
-            text: build.text("text", &config.text),
+            text: build.markup("text", &config.text, Markup::Markdown),
         })
     }
 }
@@ -50,15 +54,23 @@ impl Notifier for MsTeams {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let url = attempt.secret_url(&self.webhook_url).await?;
-            let card = Card {
-                context: "http://schema.org/extensions",
-                kind: "MessageCard",
-                title: attempt.render_title(&self.title),
-                summary: attempt.render_title(&self.summary),
-                text: attempt.render_message(&self.text),
-                theme_color: if attempt.is_firing() { RED } else { GREEN },
-            };
-            Ok(self.service.post_json(attempt, url.expose(), &card).await?.into())
+            let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
+                let title = attempt.render_title(&self.title);
+                let summary = attempt.render_title(&self.summary);
+                // A card needs a summary or a text, and shows only the title and the text.
+                let shown = if summary.trim().is_empty() { "" } else { title.as_str() };
+                let text = attempt.render_body_beside(&self.text, Limit::None, &[shown]);
+                let card = Card {
+                    context: "http://schema.org/extensions",
+                    kind: "MessageCard",
+                    title,
+                    summary,
+                    text,
+                    theme_color: if attempt.is_firing() { RED } else { GREEN },
+                };
+                json_request(Method::POST, url.expose(), &card)
+            })?;
+            Ok(self.service.send(attempt, request).await?.into())
         })
     }
 }
@@ -69,7 +81,7 @@ mod tests {
 
     const MINIMAL_CONFIG: &str = "msteams_configs: [{webhook_url: '$URL/webhook/hunter2'}]";
 
-    /// The expected request was captured from Alertmanager 0.33.1.
+    /// The expected request was captured from Alertmanager 0.33.1, which does not escape the label.
     #[tokio::test]
     async fn card_matches_alertmanager() {
         let sent = testing::send(MINIMAL_CONFIG, firing()).await;
@@ -78,9 +90,9 @@ mod tests {
             sent.body(),
             concat!(
                 r#"{"@context":"http://schema.org/extensions","type":"MessageCard","#,
-                r#""title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","#,
+                "\"title\":\"[FIRING:1] HighCPU (\\u003c\u{200b}eu\\u003e critical)\",",
                 r#""summary":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","#,
-                r#""text":"\n\n# Alerts Firing:\n\nLabels:\n  - alertname = HighCPU\n  - cluster = \u003ceu\u003e\n"#,
+                r#""text":"\n\n# Alerts Firing:\n\nLabels:\n  - alertname = HighCPU\n  - cluster = \\\u003ceu\u003e\n"#,
                 r#"  - severity = critical\n\nAnnotations:\n  - summary = CPU ☃ is \"hot\"\n\n"#,
                 r#"Source: http://prom/graph?g0.expr=a\u0026b\n\n\n\n\n","themeColor":"8C1A1A"}"#,
                 "\n"

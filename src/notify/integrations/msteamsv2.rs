@@ -1,13 +1,17 @@
 //! Microsoft Teams: posts an Adaptive Card to a workflow.
 
+use ::http::Method;
 use serde::Serialize;
 
+use super::teams::{self, MAX_REQUEST_BYTES};
 use crate::config::alertmanager::MsTeamsV2Config;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
-use crate::notify::service::Service;
+use crate::notify::service::{Service, json_request};
 
 #[derive(Debug)]
 pub(super) struct MsTeamsV2 {
@@ -20,10 +24,10 @@ pub(super) struct MsTeamsV2 {
 impl MsTeamsV2 {
     pub(super) fn new(config: &MsTeamsV2Config, build: &mut Build<'_>) -> Result<Self, BuildError> {
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(teams::policy())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
-            title: build.text("title", &config.title),
-            text: build.text("text", &config.text),
+            title: build.markup("title", &config.title, Markup::Markdown),
+            text: build.markup("text", &config.text, Markup::Markdown),
         })
     }
 }
@@ -107,11 +111,13 @@ impl Notifier for MsTeamsV2 {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let url = attempt.secret_url(&self.webhook_url).await?;
-            let title = attempt.render_title(&self.title);
-            let text = attempt.render_message(&self.text);
-            let color = if attempt.is_firing() { "Attention" } else { "Good" };
-            let message = Message::new(title, text, color);
-            Ok(self.service.post_json(attempt, url.expose(), &message).await?.into())
+            let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
+                let title = attempt.render_title(&self.title);
+                let text = attempt.render_body_beside(&self.text, Limit::None, &[&title]);
+                let color = if attempt.is_firing() { "Attention" } else { "Good" };
+                json_request(Method::POST, url.expose(), &Message::new(title, text, color))
+            })?;
+            Ok(self.service.send(attempt, request).await?.into())
         })
     }
 }
@@ -123,7 +129,7 @@ mod tests {
     const MINIMAL_CONFIG: &str =
         "msteamsv2_configs: [{webhook_url: '$URL/workflows/hunter2?sig=s1gnature'}]";
 
-    /// The expected request was captured from Alertmanager 0.33.1.
+    /// The expected request was captured from Alertmanager 0.33.1, which does not escape the label.
     #[tokio::test]
     async fn card_matches_alertmanager() {
         let sent = testing::send(MINIMAL_CONFIG, firing()).await;
@@ -134,9 +140,9 @@ mod tests {
                 r#"{"type":"message","attachments":[{"contentType":"application/vnd.microsoft.card.adaptive","#,
                 r#""contentUrl":null,"content":{"$schema":"http://adaptivecards.io/schemas/adaptive-card.json","#,
                 r#""type":"AdaptiveCard","version":"1.2","body":[{"type":"TextBlock","#,
-                r#""text":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","weight":"Bolder","size":"Medium","wrap":true,"#,
+                r#""text":"[FIRING:1] HighCPU (\\\u003ceu\u003e critical)","weight":"Bolder","size":"Medium","wrap":true,"#,
                 r#""style":"heading","color":"Attention"},{"type":"TextBlock","text":"\n\n# Alerts Firing:\n\nLabels:\n"#,
-                r#"  - alertname = HighCPU\n  - cluster = \u003ceu\u003e\n  - severity = critical\n\nAnnotations:\n"#,
+                r#"  - alertname = HighCPU\n  - cluster = \\\u003ceu\u003e\n  - severity = critical\n\nAnnotations:\n"#,
                 r#"  - summary = CPU ☃ is \"hot\"\n\nSource: http://prom/graph?g0.expr=a\u0026b\n\n\n\n\n","wrap":true}],"#,
                 r#""msteams":{"width":"full"}}}]}"#,
                 "\n"

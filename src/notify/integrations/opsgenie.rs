@@ -9,13 +9,20 @@ use url::Url;
 use crate::config::alertmanager::OpsGenieConfig;
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{Service, append_path, json_request};
 use crate::notify::truncate;
+use crate::notify::warning::WarningKind;
 
-const MAX_MESSAGE_CHARS: usize = 130;
+const MESSAGE_LIMIT: Limit = Limit::Chars(130);
+const DESCRIPTION_LIMIT: Limit = Limit::Chars(15_000);
+const NOTE_LIMIT: Limit = Limit::Chars(25_000);
+/// For all names and values together.
+const MAX_DETAILS_CHARS: usize = 8000;
 
 #[derive(Debug)]
 pub(super) struct OpsGenie {
@@ -52,7 +59,7 @@ impl OpsGenie {
             .map(|(name, text)| (name.clone(), build.text(&format!("details.{name}"), text)))
             .collect();
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy::default())?,
             api_key: build.secret_template("api_key", &config.api_key),
             api_url: build.url("api_url", &config.api_url)?,
             message: build.text("message", &config.message),
@@ -69,35 +76,64 @@ impl OpsGenie {
         })
     }
 
-    fn create(&self, attempt: &mut Attempt) -> Create {
-        let labels = attempt.data().common_labels.clone();
-        let labels = labels.pairs();
+    /// The common labels and the configured `details`. If they exceed the limit, the longest values
+    /// are truncated to equal shares of it.
+    fn details(&self, attempt: &mut Attempt) -> BTreeMap<String, String> {
+        if attempt.is_last_resort() {
+            return BTreeMap::new();
+        }
+        let labels = attempt.data().common_labels.pairs();
         let mut details: BTreeMap<String, String> =
             labels.map(|(name, value)| (name.to_string(), value.to_string())).collect();
         for (name, field) in &self.details {
             details.insert(name.clone(), attempt.render(field));
         }
+        let names: usize = details.keys().map(|name| name.chars().count()).sum();
+        let mut room = MAX_DETAILS_CHARS.saturating_sub(names);
+        let mut values: Vec<_> =
+            details.values_mut().map(|value| (value.chars().count(), value)).collect();
+        values.sort_by_key(|(length, _)| *length);
+        for (remaining, (length, value)) in (1..=values.len()).rev().zip(values) {
+            let share = room / remaining;
+            if length > share {
+                *value = truncate::chars(value, share);
+                let warning = format!("details were truncated to {MAX_DETAILS_CHARS} characters");
+                attempt.warn(WarningKind::Truncated, warning);
+            }
+            room -= length.min(share);
+        }
+        details
+    }
+
+    fn create(&self, attempt: &mut Attempt) -> Create {
+        let details = self.details(attempt);
         let responders = self.responders.iter().flat_map(|responder| {
             let [id, name, username, kind] =
                 responder.each_ref().map(|field| attempt.render(field));
             Responder { id, name, username, kind }.expand()
         });
         let responders = responders.collect();
-        let mut create = Create {
+        let message = attempt.render_title_within(&self.message, MESSAGE_LIMIT);
+        let note = attempt.render_optional(&self.note);
+        let normalize = |text: &str| text.trim().to_uppercase();
+        Create {
             alias: attempt.key_hash(),
             source: attempt.render(&self.source),
             responders,
             tags: split(&attempt.render(&self.tags)),
-            note: attempt.render(&self.note),
-            priority: attempt.render(&self.priority),
-            entity: attempt.render(&self.entity),
-            actions: split(&attempt.render(&self.actions)),
-            message: truncate::chars(&attempt.render_title(&self.message), MAX_MESSAGE_CHARS),
+            note: attempt.truncate(&self.note, note, NOTE_LIMIT),
+            priority: attempt.render_choice(
+                &self.priority,
+                normalize,
+                OpsGenieConfig::PRIORITIES,
+                "",
+            ),
+            entity: attempt.render_optional(&self.entity),
+            actions: split(&attempt.render_optional(&self.actions)),
+            message: attempt.or_headline(&self.message, message),
             details,
-            description: String::new(),
-        };
-        create.description = attempt.render_message(&self.description);
-        create
+            description: attempt.render_optional_body(&self.description, DESCRIPTION_LIMIT),
+        }
     }
 
     async fn call<T: Serialize + Sync>(
@@ -132,7 +168,7 @@ impl Notifier for OpsGenie {
                     self.call(attempt, &authorization, (Method::POST, &path), &close).await?;
                 return Ok(response.into());
             }
-            let create = self.create(attempt);
+            let create = attempt.fit(|attempt| Ok(self.create(attempt)))?;
             let response =
                 self.call(attempt, &authorization, (Method::POST, "v2/alerts"), &create).await?;
             if self.update_alerts {
@@ -167,8 +203,8 @@ struct Create {
     tags: Vec<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
     note: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    priority: String,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    priority: &'static str,
     #[serde(skip_serializing_if = "String::is_empty")]
     entity: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -238,7 +274,7 @@ mod tests {
             .map(|seen| {
                 assert_eq!(seen.header("authorization"), Some("GenieKey KEY"));
                 assert_eq!(seen.header("content-type"), Some("application/json"));
-                assert_eq!(seen.header("user-agent"), Some("Alertmanager/0.34.0"));
+                assert_eq!(seen.header("user-agent"), Some("Alertmanager/0.35.0"));
                 format!("{} {} {}", seen.method, seen.uri, String::from_utf8_lossy(&seen.body))
             })
             .collect();

@@ -2,24 +2,26 @@
 
 use std::collections::BTreeMap;
 
+use ::http::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::config::alertmanager::{PagerdutyConfig, PagerdutyKey};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
-use crate::notify::truncate;
 
 const V1_URL: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
-const MAX_SUMMARY_CHARS: usize = 1024;
+const SUMMARY_LIMIT: Limit = Limit::Chars(1024);
 const MAX_EVENT_BYTES: usize = 512_000;
-const DETAILS_REMOVED: &str =
-    "Custom details have been removed because the original event exceeds the maximum size of 512KB";
+/// Replaces an empty `source`, which PagerDuty rejects.
+const DEFAULT_SOURCE: &str = "Alertmanager";
 
 #[derive(Debug)]
 pub(super) struct Pagerduty {
@@ -75,7 +77,8 @@ impl Pagerduty {
                 .map(|(key, text)| build.text(&format!("links[{index}].{key}"), text))
         });
         let links = links.collect();
-        let policy = StatusPolicy { retried, details: error_details };
+        let policy =
+            ResponsePolicy { retried, details: error_details, ..ResponsePolicy::default() };
         Ok(Self {
             service: build.service_with(policy, config.timeout)?,
             key,
@@ -95,35 +98,59 @@ impl Pagerduty {
     }
 
     fn details(&self, attempt: &mut Attempt) -> BTreeMap<String, Value> {
-        self.details.iter().map(|(name, value)| (name.clone(), value.render(attempt))).collect()
+        let details = attempt.optional(&self.details).iter();
+        let mut details: BTreeMap<String, Value> =
+            details.map(|(name, value)| (name.clone(), value.render(attempt))).collect();
+        if let Some(notice) = attempt.omission_notice() {
+            details.insert("truncated".to_owned(), notice.into());
+        }
+        details
+    }
+
+    /// Call this last: the summary reports the template errors of the other fields.
+    fn summary(&self, attempt: &mut Attempt) -> String {
+        let text = attempt.render_message(&self.description);
+        let text = attempt.or_headline(&self.description, text);
+        attempt.truncate(&self.description, text, SUMMARY_LIMIT)
+    }
+
+    fn source(&self, attempt: &mut Attempt) -> String {
+        let source = attempt.render(&self.source);
+        if source.trim().is_empty() {
+            attempt.replaced(&self.source, &source, DEFAULT_SOURCE);
+        } else if !attempt.is_last_resort() {
+            return source;
+        }
+        DEFAULT_SOURCE.to_owned()
     }
 
     fn event_v2(&self, attempt: &mut Attempt, key: &str) -> Event {
         let custom_details = self.details(attempt);
-        let severity = attempt.render(&self.severity);
-        let images = self.images.iter().map(|image| {
+        let normalize = |text: &str| text.trim().to_lowercase();
+        let severity =
+            attempt.render_choice(&self.severity, normalize, PagerdutyConfig::SEVERITIES, "error");
+        let images = attempt.optional(&self.images).iter().map(|image| {
             let [src, alt, href] = image.each_ref().map(|field| attempt.render(field));
             Image { src, alt, href }
         });
         let images = images.filter(|image| !image.src.is_empty()).collect();
-        let links = self.links.iter().map(|link| {
+        let links = attempt.optional(&self.links).iter().map(|link| {
             let [href, text] = link.each_ref().map(|field| attempt.render(field));
             Link { href, text }
         });
         let links = links.filter(|link| !link.href.is_empty()).collect();
         let mut payload = Payload {
-            source: attempt.render(&self.source),
-            severity: if severity.is_empty() { "error".to_owned() } else { severity },
-            class: attempt.render(&self.class),
-            component: attempt.render(&self.component),
-            group: attempt.render(&self.group),
+            source: self.source(attempt),
+            severity,
+            class: attempt.render_optional(&self.class),
+            component: attempt.render_optional(&self.component),
+            group: attempt.render_optional(&self.group),
             custom_details,
             summary: String::new(),
         };
-        let client = attempt.render(&self.client);
-        let client_url = attempt.render(&self.client_url);
-        payload.summary =
-            truncate::chars(&attempt.render_message(&self.description), MAX_SUMMARY_CHARS);
+        let client = attempt.render_optional(&self.client);
+        let client_url = attempt.render_optional(&self.client_url);
+        payload.summary = self.summary(attempt);
         Event {
             routing_key: key.to_owned(),
             dedup_key: attempt.key_hash(),
@@ -138,8 +165,8 @@ impl Pagerduty {
 
     fn event_v1(&self, attempt: &mut Attempt, key: &str) -> EventV1 {
         let details = self.details(attempt);
-        let mut client = attempt.render(&self.client);
-        let mut client_url = attempt.render(&self.client_url);
+        let mut client = attempt.render_optional(&self.client);
+        let mut client_url = attempt.render_optional(&self.client_url);
         if !attempt.is_firing() {
             (client, client_url) = (String::new(), String::new());
         }
@@ -147,35 +174,13 @@ impl Pagerduty {
             service_key: key.to_owned(),
             incident_key: attempt.key_hash(),
             event_type: event_type(attempt),
-            description: truncate::chars(
-                &attempt.render_message(&self.description),
-                MAX_SUMMARY_CHARS,
-            ),
+            description: self.summary(attempt),
             event_action: "",
             payload: (),
             client,
             client_url,
             details,
         }
-    }
-
-    async fn send<E: Serialize + Oversized + Sync>(
-        &self,
-        attempt: &Attempt,
-        mut event: E,
-    ) -> Result<Delivered, Failure> {
-        let size = service::json_body(&event)?.len();
-        if size > MAX_EVENT_BYTES {
-            let aggr_group = &*attempt.notification().group_key;
-            tracing::warn!(
-                component = "notify",
-                aggr_group,
-                size,
-                "PagerDuty event too large: details removed"
-            );
-            *event.details() = BTreeMap::from([("error".to_owned(), DETAILS_REMOVED.into())]);
-        }
-        Ok(self.service.post_json(attempt, &self.url, &event).await?.into())
     }
 }
 
@@ -184,18 +189,27 @@ impl Notifier for Pagerduty {
         Box::pin(async move {
             let (Key::Service(field) | Key::Routing(field)) = &self.key;
             let key = attempt.secret(field).await?;
-            match (&self.key, key.is_empty()) {
-                (Key::Service(_), true) => Err(Failure::permanent("service key cannot be empty")),
-                (Key::Routing(_), true) => Err(Failure::permanent("routing key cannot be empty")),
-                (Key::Service(_), false) => {
-                    let event = self.event_v1(attempt, key.expose());
-                    self.send(attempt, event).await
-                }
-                (Key::Routing(_), false) => {
-                    let event = self.event_v2(attempt, key.expose());
-                    self.send(attempt, event).await
-                }
+            let is_v1 = matches!(self.key, Key::Service(_));
+            if key.is_empty() {
+                let kind = if is_v1 { "service" } else { "routing" };
+                return Err(Failure::permanent(format!("{kind} key cannot be empty")));
             }
+            let request = attempt.fit_request(MAX_EVENT_BYTES, |attempt| {
+                if is_v1 {
+                    service::json_request(
+                        Method::POST,
+                        &self.url,
+                        &self.event_v1(attempt, key.expose()),
+                    )
+                } else {
+                    service::json_request(
+                        Method::POST,
+                        &self.url,
+                        &self.event_v2(attempt, key.expose()),
+                    )
+                }
+            })?;
+            Ok(self.service.send(attempt, request).await?.into())
         })
     }
 }
@@ -222,11 +236,6 @@ fn error_details(response: &Response) -> String {
         .unwrap_or_default()
 }
 
-/// An event whose details can be removed if it is too large.
-trait Oversized {
-    fn details(&mut self) -> &mut BTreeMap<String, Value>;
-}
-
 #[derive(Debug, Serialize)]
 struct Event {
     routing_key: String,
@@ -247,7 +256,7 @@ struct Event {
 struct Payload {
     summary: String,
     source: String,
-    severity: String,
+    severity: &'static str,
     #[serde(skip_serializing_if = "String::is_empty")]
     class: String,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -285,18 +294,6 @@ struct EventV1 {
     client_url: String,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     details: BTreeMap<String, Value>,
-}
-
-impl Oversized for Event {
-    fn details(&mut self) -> &mut BTreeMap<String, Value> {
-        &mut self.payload.custom_details
-    }
-}
-
-impl Oversized for EventV1 {
-    fn details(&mut self) -> &mut BTreeMap<String, Value> {
-        &mut self.details
-    }
 }
 
 #[cfg(test)]
@@ -344,7 +341,7 @@ mod tests {
     #[tokio::test]
     async fn every_config_key_is_applied() {
         let yaml = "pagerduty_configs:\n- {routing_key: '{{ .Status }}', url: '$URL/', client: c, client_url: u, \
-                    description: d, severity: '{{ .Status }}', source: s, class: cl, component: co, group: g, \
+                    description: d, severity: '{{ .CommonLabels.severity }}', source: s, class: cl, component: co, group: g, \
                     details: {firing: x, nested: {n: '{{ len .Alerts }}'}}}";
         let body = testing::send(yaml, firing()).await.json();
         assert_eq!(
@@ -353,7 +350,7 @@ mod tests {
         );
         assert_eq!(
             body["payload"],
-            serde_json::json!({"summary": "d", "source": "s", "severity": "firing", "class": "cl", "component": "co",
+            serde_json::json!({"summary": "d", "source": "s", "severity": "critical", "class": "cl", "component": "co",
                 "group": "g", "custom_details": {"firing": "x", "nested": {"n": 1}, "num_firing": 1,
                 "num_resolved": 0, "resolved": []}})
         );
@@ -405,10 +402,8 @@ mod tests {
             testing::send(yaml, with_long_text(1025)).await.json()["payload"]["summary"].clone();
         assert_eq!(summary, format!("{}…", "汉".repeat(1023)));
         let body = testing::send(yaml, with_long_text(170_000)).await.json();
-        assert_eq!(
-            body["payload"]["custom_details"],
-            serde_json::json!({"error": DETAILS_REMOVED})
-        );
+        let text = &body["payload"]["custom_details"]["firing"][0]["annotations"]["text"];
+        assert!(text.as_str().unwrap().ends_with("汉…"));
         let body = testing::send(yaml, with_long_text(169_000)).await.json();
         assert_eq!(body["payload"]["custom_details"]["num_firing"], 1);
     }

@@ -6,16 +6,23 @@ use ::http::{HeaderValue, Method, header};
 
 use crate::config::alertmanager::PushoverConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{Service, query_escape, request};
-use crate::notify::truncate;
+use crate::notify::warning::WarningKind;
 
 const URL: &str = "https://api.pushover.net/1/messages.json";
-const MAX_TITLE_CHARS: usize = 250;
-const MAX_MESSAGE_CHARS: usize = 1024;
-const MAX_URL_CHARS: usize = 512;
+const TITLE_LIMIT: Limit = Limit::Chars(250);
+const MESSAGE_LIMIT: Limit = Limit::Chars(1024);
+const URL_LIMIT: Limit = Limit::Chars(512);
+const URL_TITLE_LIMIT: Limit = Limit::Chars(100);
+/// The priority for which Pushover checks `retry` and `expire`.
+const EMERGENCY: &str = "2";
+const MIN_RETRY_SECONDS: u64 = 30;
+const MAX_EXPIRE_SECONDS: u64 = 10_800;
 /// Pushover rejects an empty message.
 const NO_TEXT: &str = "(no details)";
 
@@ -28,18 +35,19 @@ pub(super) struct Pushover {
     title: Field,
     message: Field,
     link: Field,
-    /// `url_title`, `device`, `sound`, `priority`.
-    others: [Field; 4],
+    link_title: Field,
+    device: Field,
+    sound: Field,
+    priority: Field,
+    retry_seconds: u64,
+    expire_seconds: u64,
     /// Parameters that do not depend on the notification.
     fixed: Vec<(&'static str, String)>,
 }
 
 impl Pushover {
     pub(super) fn new(config: &PushoverConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
-        let mut fixed = vec![
-            ("retry", config.retry.as_secs().to_string()),
-            ("expire", config.expire.as_secs().to_string()),
-        ];
+        let mut fixed = Vec::new();
         if config.ttl.as_secs() > 0 {
             fixed.push(("ttl", config.ttl.as_secs().to_string()));
         }
@@ -54,21 +62,69 @@ impl Pushover {
             build.text("message", &config.message)
         };
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy::default())?,
             url: URL.to_owned(),
             user_key: build.secret_template("user_key", &config.user_key),
             token: build.secret_template("token", &config.token),
             title: build.text("title", &config.title),
             message,
             link: build.text("url", &config.url),
-            others: [
-                build.text("url_title", &config.url_title),
-                build.text("device", &config.device),
-                build.text("sound", &config.sound),
-                build.text("priority", &config.priority),
-            ],
+            link_title: build.text("url_title", &config.url_title),
+            device: build.text("device", &config.device),
+            sound: build.text("sound", &config.sound),
+            priority: build.text("priority", &config.priority),
+            retry_seconds: config.retry.as_secs(),
+            expire_seconds: config.expire.as_secs(),
             fixed,
         })
+    }
+
+    /// Replaces the API's fixed URL.
+    #[cfg(test)]
+    pub(super) fn with_url(self, url: String) -> Self {
+        Self { url, ..self }
+    }
+
+    /// `retry` and `expire`, within the range that Pushover accepts for `priority`.
+    fn repetition(&self, attempt: &mut Attempt, priority: &str) -> (u64, u64) {
+        let configured = (self.retry_seconds, self.expire_seconds);
+        let valid @ (retry, expire) =
+            (configured.0.max(MIN_RETRY_SECONDS), configured.1.min(MAX_EXPIRE_SECONDS));
+        if priority != EMERGENCY || valid == configured {
+            return configured;
+        }
+        let warning = format!("retry or expire is out of range; sent {retry}s and {expire}s");
+        attempt.warn(WarningKind::Repaired, warning);
+        valid
+    }
+
+    /// Every parameter except the credentials.
+    fn parameters(&self, attempt: &mut Attempt) -> BTreeMap<&'static str, String> {
+        let trim = |text: &str| text.trim().to_owned();
+        let priority = attempt.render_choice(&self.priority, trim, PushoverConfig::PRIORITIES, "");
+        let (retry, expire) = self.repetition(attempt, priority);
+        let title = attempt.render_title_within(&self.title, TITLE_LIMIT);
+        let [link, link_title] = [(&self.link, URL_LIMIT), (&self.link_title, URL_TITLE_LIMIT)]
+            .map(|(field, limit)| {
+                let text = attempt.render_optional(field);
+                attempt.truncate(field, text, limit)
+            });
+        let device = attempt.render(&self.device);
+        let sound = attempt.render_optional(&self.sound);
+        let message = attempt.render_body_beside(&self.message, MESSAGE_LIMIT, &[&title]);
+        let message = Some(message.trim()).filter(|text| !text.is_empty()).unwrap_or(NO_TEXT);
+        let rendered = [
+            ("title", title),
+            ("message", message.to_owned()),
+            ("url", link),
+            ("url_title", link_title),
+            ("device", device),
+            ("sound", sound),
+            ("priority", priority.to_owned()),
+            ("retry", retry.to_string()),
+            ("expire", expire.to_string()),
+        ];
+        self.fixed.iter().cloned().chain(rendered).collect()
     }
 }
 
@@ -77,23 +133,9 @@ impl Notifier for Pushover {
         Box::pin(async move {
             let token = attempt.secret(&self.token).await?;
             let user = attempt.secret(&self.user_key).await?;
-            let [url_title, device, sound, priority] =
-                self.others.each_ref().map(|field| attempt.render(field));
-            let mut parameters: BTreeMap<&str, String> = self.fixed.iter().cloned().collect();
-            parameters.extend([
-                ("token", token.expose().to_owned()),
-                ("user", user.expose().to_owned()),
-                ("title", truncate::chars(&attempt.render_title(&self.title), MAX_TITLE_CHARS)),
-                ("url", truncate::chars(&attempt.render(&self.link), MAX_URL_CHARS)),
-                ("url_title", url_title),
-                ("device", device),
-                ("sound", sound),
-                ("priority", priority),
-            ]);
-            let message =
-                truncate::chars(&attempt.render_message(&self.message), MAX_MESSAGE_CHARS);
-            let message = Some(message.trim()).filter(|text| !text.is_empty()).unwrap_or(NO_TEXT);
-            parameters.insert("message", message.to_owned());
+            let mut parameters = attempt.fit(|attempt| Ok(self.parameters(attempt)))?;
+            parameters.insert("token", token.expose().to_owned());
+            parameters.insert("user", user.expose().to_owned());
             let query =
                 parameters.iter().map(|(name, value)| format!("{name}={}", query_escape(value)));
             let url = format!("{}?{}", self.url, query.collect::<Vec<_>>().join("&"));
@@ -116,7 +158,7 @@ mod tests {
             let Settings::Pushover(config) = settings else { panic!("Pushover") };
             let notifier = Pushover::new(config, build).unwrap();
             assert_eq!(notifier.url, "https://api.pushover.net/1/messages.json");
-            Box::new(Pushover { url: format!("{url}/1/messages.json"), ..notifier })
+            Box::new(notifier.with_url(format!("{url}/1/messages.json")))
         })
     }
 
@@ -140,7 +182,7 @@ mod tests {
         );
         assert_eq!(
             (seen[0].header("user-agent"), seen[0].body.len()),
-            (Some("Alertmanager/0.34.0"), 0)
+            (Some("Alertmanager/0.35.0"), 0)
         );
         assert_eq!(
             seen[0].uri.to_string(),

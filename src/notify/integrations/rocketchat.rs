@@ -8,13 +8,17 @@ use crate::config::alertmanager::RocketchatConfig;
 use crate::model::{FailureReason, quote};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
-use crate::notify::truncate;
 
-const MAX_TITLE_CHARS: usize = 1024;
+const TITLE_LIMIT: Limit = Limit::Chars(1024);
+/// The default of the server's `Message_MaxAllowedSize`.
+const MESSAGE_TEXT_LIMIT: Limit = Limit::Utf16(5000);
 
 #[derive(Debug)]
 pub(super) struct Rocketchat {
@@ -25,6 +29,7 @@ pub(super) struct Rocketchat {
     channel: Field,
     emoji: Field,
     icon_url: Field,
+    message_text: Field,
     title: Field,
     title_link: Field,
     text: Field,
@@ -58,14 +63,15 @@ impl Rocketchat {
         });
         let actions = actions.collect();
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy { check_body, ..ResponsePolicy::default() })?,
             url,
             token_id: SecretField::literal("token_id", &config.token_id),
             token: SecretField::literal("token", &config.token),
             channel: build.text("channel", &config.channel),
             emoji: build.text("emoji", &config.emoji),
             icon_url: build.text("icon_url", &config.icon_url),
-            title: build.text("title", &config.title),
+            message_text: build.text("message_text", &config.message_text),
+            title: build.markup("title", &config.title, Markup::Mentions),
             title_link: build.text("title_link", &config.title_link),
             text: build.text("text", &config.text),
             image_url: build.text("image_url", &config.image_url),
@@ -76,28 +82,33 @@ impl Rocketchat {
         })
     }
 
-    fn attachment(&self, attempt: &mut Attempt) -> Attachment {
-        let fields = self.fields.iter().map(|(short, title, value)| AttachmentField {
-            short: *short,
-            title: attempt.render(title),
-            value: attempt.render(value),
-        });
+    fn attachment(&self, attempt: &mut Attempt, message_text: &str) -> Attachment {
+        let fields =
+            attempt.optional(&self.fields).iter().map(|(short, title, value)| AttachmentField {
+                short: *short,
+                title: attempt.render(title),
+                value: attempt.render(value),
+            });
         let fields = fields.collect();
-        let actions = self.actions.iter().map(|texts| {
+        let actions = attempt.optional(&self.actions).iter().map(|texts| {
             let [text, url, msg] = texts.each_ref().map(|field| attempt.render(field));
             Action { kind: "button", text, url, is_webview: false, msg, msg_in_chat_window: false }
         });
         let actions = actions.collect();
-        Attachment {
-            title: truncate::chars(&attempt.render_title(&self.title), MAX_TITLE_CHARS),
-            title_link: attempt.render(&self.title_link),
-            image_url: attempt.render(&self.image_url),
-            thumb_url: attempt.render(&self.thumb_url),
-            color: attempt.render(&self.color),
+        let attachment = Attachment {
+            title: attempt.render_title_within(&self.title, TITLE_LIMIT),
+            title_link: attempt.render_optional(&self.title_link),
+            image_url: attempt.render_optional(&self.image_url),
+            thumb_url: attempt.render_optional(&self.thumb_url),
+            color: attempt.render_optional(&self.color),
             fields,
             actions,
-            text: attempt.render_message(&self.text),
-        }
+            text: String::new(),
+        };
+        let mut others = vec![message_text, &attachment.title, &attachment.image_url];
+        others.extend(attachment.fields.iter().map(|field| &*field.value));
+        let text = attempt.render_body_beside(&self.text, Limit::None, &others);
+        Attachment { text, ..attachment }
     }
 
     async fn post(&self, attempt: &mut Attempt, body: &Body) -> Result<Response, Failure> {
@@ -116,12 +127,14 @@ impl Notifier for Rocketchat {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let channel = attempt.render_required(&self.channel)?;
-            let emoji = attempt.render(&self.emoji);
-            let avatar = attempt.render(&self.icon_url);
-            let body = Body { channel, emoji, avatar, attachments: [self.attachment(attempt)] };
+            let emoji = attempt.render_optional(&self.emoji);
+            let avatar = attempt.render_optional(&self.icon_url);
+            let text = attempt.render_optional(&self.message_text);
+            let text = attempt.truncate(&self.message_text, text, MESSAGE_TEXT_LIMIT);
+            let attachments = [self.attachment(attempt, &text)];
+            let body = Body { channel, text, emoji, avatar, attachments };
             let response = self.post(attempt, &body).await?;
-            let checked =
-                self.service.check_status(attempt, &response).and_then(|()| accepted(&response));
+            let checked = self.service.check(attempt, &response);
             checked.map_err(|failure| {
                 failure.prefixed(&format!("channel {}: ", quote(&body.channel)))
             })?;
@@ -131,7 +144,7 @@ impl Notifier for Rocketchat {
 }
 
 /// Checks the body, because Rocket.Chat also reports errors with status 200.
-fn accepted(response: &Response) -> Result<(), Failure> {
+fn check_body(response: &Response) -> Result<(), Failure> {
     #[derive(Deserialize)]
     struct Accepted {
         #[serde(default)]
@@ -143,10 +156,11 @@ fn accepted(response: &Response) -> Result<(), Failure> {
         Ok(Accepted { success: true, .. }) => return Ok(()),
         Ok(Accepted { error, .. }) => {
             Failure::permanent(format!("error response from Rocketchat: {error}"))
+                .content_rejected()
         }
         Err(error) => {
             let body = String::from_utf8_lossy(&response.body);
-            Failure::retryable(format!(
+            Failure::unreadable(format!(
                 "could not unmarshal JSON response {}: {error}",
                 quote(&*body)
             ))
@@ -159,6 +173,8 @@ fn accepted(response: &Response) -> Result<(), Failure> {
 struct Body {
     #[serde(skip_serializing_if = "String::is_empty")]
     channel: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    text: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     emoji: String,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -243,14 +259,14 @@ mod tests {
     #[tokio::test]
     async fn every_config_key_is_applied() {
         let yaml = "rocketchat_configs: [{api_url: '$URL/chat', token: t0ken, token_id: us3r, channel: '#{{ .Status }}', \
-            title: t, title_link: l, text: '{{ .CommonLabels.cluster }}', emoji: e, icon_url: i, image_url: p, thumb_url: s, \
+            message_text: m, title: t, title_link: l, text: '{{ .CommonLabels.cluster }}', emoji: e, icon_url: i, image_url: p, thumb_url: s, \
             color: c, short_fields: true, fields: [{title: '{{ len .Alerts }}', value: v}, {title: w, short: false}], \
             actions: [{text: x, url: u, msg: '{{ .Status }}', type: link, iswebview: true}], link_names: true}]";
         let posted = sent(yaml, firing()).await;
         posted.post("/chat/api/v1/chat.postMessage", "application/json");
         assert_eq!(
             posted.body(),
-            r##"{"channel":"#firing","emoji":"e","avatar":"i","attachments":[{"title":"t","title_link":"l","##
+            r##"{"channel":"#firing","text":"m","emoji":"e","avatar":"i","attachments":[{"title":"t","title_link":"l","##
                 .to_owned()
                 + r#""text":"\u003ceu\u003e","image_url":"p","thumb_url":"s","color":"c","#
                 + r#""fields":[{"short":true,"title":"1","value":"v"},{"short":false,"title":"w"}],"#

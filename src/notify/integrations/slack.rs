@@ -1,22 +1,27 @@
-//! Slack: posts a message with one attachment through a webhook or the Web API. With
-//! `update_message`, later notifications of the group edit that message.
+//! Slack: posts a message with one attachment through a webhook or the Web API. Later notifications
+//! of the group can edit that message (`update_message`) and reply to it
+//! (`post_updates_to_thread`).
 
-use ::http::header;
-use serde::{Deserialize, Serialize};
+mod reply;
 
+use ::http::Method;
+use serde::Serialize;
+
+use self::reply::Reply;
 use crate::config::alertmanager::{SlackAction, SlackConfig};
-use crate::model::{FailureReason, ReceiverData, ReceiverValue, quote};
+use crate::model::{ReceiverData, ReceiverValue, quote};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy, body_text};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
-use crate::notify::service::Service;
-use crate::notify::truncate;
+use crate::notify::service::{Service, json_request};
 
 const UPDATE_URL: &str = "https://slack.com/api/chat.update";
-const MAX_TITLE_CHARS: usize = 1024;
-/// Keys in the notification log's receiver data that identify the message to edit.
+const TITLE_LIMIT: Limit = Limit::Chars(1024);
+/// Keys in the notification log's receiver data that identify the group's first message.
 const THREAD: &str = "threadTs";
 const CHANNEL: &str = "channelId";
 
@@ -27,6 +32,7 @@ pub(super) struct Slack {
     update_url: String,
     token: Option<SecretField>,
     update_message: bool,
+    post_updates_to_thread: bool,
     link_names: bool,
     mrkdwn_in: Vec<String>,
     channel: Field,
@@ -65,7 +71,7 @@ impl Slack {
             given => given.to_vec(),
         };
         Ok(Self {
-            service: build.service_with(StatusPolicy::default(), config.timeout)?,
+            service: build.service_with(reply::policy(), config.timeout)?,
             api_url: build.secret_url("api_url", &config.target.api_url)?,
             update_url: UPDATE_URL.to_owned(),
             token: config
@@ -74,6 +80,7 @@ impl Slack {
                 .as_ref()
                 .map(|token| SecretField::literal("app_token", token)),
             update_message: config.update_message,
+            post_updates_to_thread: config.post_updates_to_thread,
             link_names: config.link_names,
             mrkdwn_in,
             channel: build.text("channel", &config.channel),
@@ -81,11 +88,11 @@ impl Slack {
             icon_emoji: build.text("icon_emoji", &config.icon_emoji),
             icon_url: build.text("icon_url", &config.icon_url),
             message_text: build.text("message_text", &config.message_text),
-            title: build.text("title", &config.title),
+            title: build.markup("title", &config.title, Markup::Slack),
             title_link: build.text("title_link", &config.title_link),
             pretext: build.text("pretext", &config.pretext),
             text: build.text("text", &config.text),
-            fallback: build.text("fallback", &config.fallback),
+            fallback: build.markup("fallback", &config.fallback, Markup::Slack),
             callback_id: build.text("callback_id", &config.callback_id),
             image_url: build.text("image_url", &config.image_url),
             thumb_url: build.text("thumb_url", &config.thumb_url),
@@ -96,60 +103,120 @@ impl Slack {
         })
     }
 
-    fn attachment(&self, attempt: &mut Attempt) -> Attachment<'_> {
-        let fields = self.fields.iter().map(|(title, value, short)| AttachmentField {
-            title: attempt.render(title),
-            value: attempt.render(value),
-            short: *short,
-        });
+    fn message(&self, attempt: &mut Attempt) -> Result<Message<'_>, Failure> {
+        let text = attempt.render_optional(&self.message_text);
+        Ok(Message {
+            channel: attempt.render_required(&self.channel)?,
+            ts: String::new(),
+            thread_ts: String::new(),
+            username: attempt.render_optional(&self.username),
+            icon_emoji: attempt.render_optional(&self.icon_emoji),
+            icon_url: attempt.render_optional(&self.icon_url),
+            link_names: self.link_names,
+            attachments: [self.attachment(attempt, &text)],
+            text,
+        })
+    }
+
+    fn attachment(&self, attempt: &mut Attempt, message_text: &str) -> Attachment<'_> {
+        let fields =
+            attempt.optional(&self.fields).iter().map(|(title, value, short)| AttachmentField {
+                title: attempt.render(title),
+                value: attempt.render(value),
+                short: *short,
+            });
         let fields = fields.collect();
-        let actions = self.actions.iter().map(|action| action.render(attempt)).collect();
-        let mut attachment = Attachment {
-            title: truncate::chars(&attempt.render_title(&self.title), MAX_TITLE_CHARS),
-            title_link: attempt.render(&self.title_link),
-            pretext: attempt.render(&self.pretext),
+        let actions =
+            attempt.optional(&self.actions).iter().map(|action| action.render(attempt)).collect();
+        let attachment = Attachment {
+            title: attempt.render_title_within(&self.title, TITLE_LIMIT),
+            title_link: attempt.render_optional(&self.title_link),
+            pretext: attempt.render_optional(&self.pretext),
             text: String::new(),
             fallback: attempt.render_title(&self.fallback),
-            callback_id: attempt.render(&self.callback_id),
+            callback_id: attempt.render_optional(&self.callback_id),
             fields,
             actions,
-            image_url: attempt.render(&self.image_url),
-            thumb_url: attempt.render(&self.thumb_url),
-            footer: attempt.render(&self.footer),
-            color: attempt.render(&self.color),
+            image_url: attempt.render_optional(&self.image_url),
+            thumb_url: attempt.render_optional(&self.thumb_url),
+            footer: attempt.render_optional(&self.footer),
+            color: attempt.render_optional(&self.color),
             mrkdwn_in: &self.mrkdwn_in,
         };
-        attachment.text = attempt.render_message(&self.text);
-        attachment
+        let Attachment { title, pretext, footer, image_url, fields, actions, .. } = &attachment;
+        let mut others = vec![message_text, title, pretext, footer, image_url];
+        others.extend(fields.iter().map(|field| &*field.value));
+        others.extend(actions.iter().map(|action| &*action.text));
+        let text = attempt.render_body_beside(&self.text, Limit::None, &others);
+        Attachment { text, ..attachment }
     }
 
-    async fn send(
+    async fn exchange(
         &self,
         attempt: &Attempt,
-        target: &str,
+        url: &str,
         message: &Message<'_>,
-    ) -> Result<(Response, Reply), Failure> {
-        let request = crate::notify::service::json_request(::http::Method::POST, target, message)?;
-        let response = self.service.exchange(attempt, request).await?;
-        let checked =
-            self.service.check_status(attempt, &response).and_then(|()| Reply::read(&response));
-        let reply = checked.map_err(|failure| failure.prefixed(&in_channel(message)))?;
-        Ok((response, reply))
+    ) -> Result<Response, Failure> {
+        self.service.exchange(attempt, json_request(Method::POST, url, message)?).await
     }
 
-    /// The timestamp and channel of the message to edit, if there is one.
-    fn sent_before(&self, attempt: &Attempt) -> Option<(String, String)> {
-        let data = attempt.notification().receiver_data.as_ref().filter(|_| self.update_message)?;
-        let text = |name| match data.get(name) {
-            Some(ReceiverValue::Text(text)) if !text.is_empty() => Some(text.clone()),
-            _ => None,
-        };
-        Some((text(THREAD)?, text(CHANNEL)?))
+    fn check(
+        &self,
+        attempt: &Attempt,
+        message: &Message<'_>,
+        response: &Response,
+    ) -> Result<(), Failure> {
+        let checked = self.service.check(attempt, response);
+        checked
+            .map_err(|failure| failure.prefixed(&format!("channel {}: ", quote(&message.channel))))
+    }
+
+    /// Edits the group's first message, replies to it, or both. Returns `None` if a new message is
+    /// needed instead.
+    async fn follow_up(
+        &self,
+        attempt: &Attempt,
+        url: &str,
+        message: &Message<'_>,
+    ) -> Result<Option<Delivered>, Failure> {
+        let Some((ts, channel)) = first_message(attempt) else { return Ok(None) };
+        let message = || Message { channel: channel.clone(), ..message.clone() };
+        let edit = self
+            .update_message
+            .then(|| (self.update_url.as_str(), Message { ts: ts.clone(), ..message() }));
+        let reply = self
+            .post_updates_to_thread
+            .then(|| (url, Message { thread_ts: ts.clone(), ..message() }));
+        let mut delivered = None;
+        for request in [edit, reply] {
+            let Some((url, message)) = request else { continue };
+            let response = self.exchange(attempt, url, &message).await?;
+            if Reply::read(&response).is_ok_and(|reply| reply.needs_new_message()) {
+                return Ok(None);
+            }
+            self.check(attempt, &message, &response)?;
+            delivered = Some(response.into());
+        }
+        Ok(delivered)
     }
 }
 
-fn in_channel(message: &Message<'_>) -> String {
-    format!("channel {}: ", quote(&message.channel))
+/// The timestamp and channel of the group's first message, if they were stored.
+fn first_message(attempt: &Attempt) -> Option<(String, String)> {
+    let data = attempt.notification().receiver_data.as_ref()?;
+    let text = |name| match data.get(name) {
+        Some(ReceiverValue::Text(text)) if !text.is_empty() => Some(text.clone()),
+        _ => None,
+    };
+    Some((text(THREAD)?, text(CHANNEL)?))
+}
+
+/// What [`first_message`] reads.
+fn receiver_data(response: &Response) -> Option<ReceiverData> {
+    let Reply { ts, channel, .. } = Reply::read(response).ok()?;
+    let is_known = !ts.is_empty() && !channel.is_empty();
+    let values = [(THREAD, ts), (CHANNEL, channel)];
+    is_known.then(|| values.map(|(name, text)| (name.to_owned(), ReceiverValue::Text(text))).into())
 }
 
 impl Notifier for Slack {
@@ -160,96 +227,27 @@ impl Notifier for Slack {
                 // The HTTP client sends the token. This only registers it for redaction.
                 attempt.secret(token).await?;
             }
-            let mut message = Message {
-                channel: attempt.render_required(&self.channel)?,
-                ts: String::new(),
-                username: attempt.render(&self.username),
-                icon_emoji: attempt.render(&self.icon_emoji),
-                icon_url: attempt.render(&self.icon_url),
-                link_names: self.link_names,
-                text: attempt.render(&self.message_text),
-                attachments: [self.attachment(attempt)],
-            };
-            let mut updated = None;
-            if let Some((ts, channel)) = self.sent_before(attempt) {
-                let new_channel = std::mem::replace(&mut message.channel, channel);
-                message.ts = ts;
-                let sent = self.send(attempt, &self.update_url, &message).await?;
-                updated = Some(sent).filter(|(_, reply)| !reply.is_past_editing());
-                if updated.is_none() {
-                    message.channel = new_channel;
-                    message.ts.clear();
-                }
+            let message = self.message(attempt)?;
+            if let Some(delivered) = self.follow_up(attempt, url.expose(), &message).await? {
+                return Ok(delivered);
             }
-            let (response, reply) = match updated {
-                Some(updated) => updated,
-                None => self.send(attempt, url.expose(), &message).await?,
-            };
-            let reply =
-                reply.accepted().map_err(|failure| failure.prefixed(&in_channel(&message)))?;
-            let receiver_data = if self.update_message { reply.receiver_data() } else { None };
+            let response = self.exchange(attempt, url.expose(), &message).await?;
+            self.check(attempt, &message, &response)?;
+            let is_followed_up = self.update_message || self.post_updates_to_thread;
+            let receiver_data = if is_followed_up { receiver_data(&response) } else { None };
             Ok(Delivered { receiver_data, ..response.into() })
         })
     }
 }
 
-/// Slack's response body.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Reply {
-    ok: bool,
-    error: String,
-    ts: String,
-    channel: String,
-}
-
-impl Reply {
-    /// Parses a 2xx response, which can still report an error.
-    fn read(response: &Response) -> Result<Self, Failure> {
-        let kind = response.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-        if !kind.is_some_and(|kind| kind.starts_with("application/json")) {
-            let body = body_text(response);
-            return Ok(Self { ok: body == "ok", error: body, ..Self::default() });
-        }
-        serde_json::from_slice(&response.body).map_err(|error| {
-            Failure::retryable(format!("could not unmarshal JSON response: {error}"))
-        })
-    }
-
-    /// Returns true if the message was deleted or is too old to edit. A new one is then posted.
-    fn is_past_editing(&self) -> bool {
-        !self.ok
-            && ["message_not_found", "edit_window_closed", "cant_update_message"]
-                .contains(&&*self.error)
-    }
-
-    fn accepted(self) -> Result<Self, Failure> {
-        if self.ok {
-            return Ok(self);
-        }
-        let failure = Failure::permanent(format!("error response from Slack: {}", self.error));
-        Err(failure.with_reason(FailureReason::ClientError))
-    }
-
-    fn receiver_data(self) -> Option<ReceiverData> {
-        let Self { ts, channel, .. } = self;
-        let known = !ts.is_empty() && !channel.is_empty();
-        let values = [(THREAD, ts), (CHANNEL, channel)];
-        known.then(|| {
-            values
-                .into_iter()
-                .map(|(name, text)| (name.to_owned(), ReceiverValue::Text(text)))
-                .collect()
-        })
-    }
-}
-
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 struct Message<'a> {
     #[serde(skip_serializing_if = "String::is_empty")]
     channel: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     ts: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    thread_ts: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     username: String,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -263,7 +261,7 @@ struct Message<'a> {
     attachments: [Attachment<'a>; 1],
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 struct Attachment<'a> {
     #[serde(skip_serializing_if = "String::is_empty")]
     title: String,
@@ -288,7 +286,7 @@ struct Attachment<'a> {
     mrkdwn_in: &'a [String],
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 struct AttachmentField {
     #[serde(skip_serializing_if = "String::is_empty")]
     title: String,
@@ -346,7 +344,7 @@ impl ActionFields {
     }
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 struct Action {
     #[serde(rename = "type", skip_serializing_if = "String::is_empty")]
     kind: String,
@@ -364,7 +362,7 @@ struct Action {
     confirm: Option<Confirm>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 struct Confirm {
     #[serde(skip_serializing_if = "String::is_empty")]
     text: String,

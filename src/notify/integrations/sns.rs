@@ -8,13 +8,19 @@ use crate::config::alertmanager::SnsConfig;
 use crate::config::{HttpClientConfig, SigV4Config, Source};
 use crate::net::{ClientOptions, HttpClient, Response, xml_element};
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::data::key_hash;
+use crate::notify::failure::Failure;
 use crate::notify::field::Field;
+use crate::notify::limit::Limit;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service, USER_AGENT};
 
+/// For the message and its attributes together.
 const MAX_MESSAGE_BYTES: usize = 256 * 1024;
-const MAX_SMS_BYTES: usize = 1600;
+const SMS_LIMIT: Limit = Limit::Bytes(1600);
+const SUBJECT_LIMIT: Limit = Limit::Utf16(99);
+const ATTRIBUTE_TYPE: &str = "String";
 
 #[derive(Debug)]
 pub(super) struct Sns {
@@ -49,7 +55,8 @@ impl Sns {
             (build.text(&key, name), build.text(&key, value))
         });
         let attributes = attributes.collect();
-        let policy = StatusPolicy { details: error_message, ..StatusPolicy::default() };
+        let policy =
+            ResponsePolicy { details: error_message, check_body, ..ResponsePolicy::default() };
         Ok(Self {
             service: Service {
                 client,
@@ -76,6 +83,26 @@ impl Sns {
         Ok(endpoint.map(ToString::to_string).unwrap_or_default())
     }
 
+    /// The attributes, without the empty ones that SNS rejects. The last resort keeps them, because
+    /// subscriptions filter by them.
+    fn attributes(&self, attempt: &mut Attempt) -> Vec<(String, String)> {
+        let mut attributes = Vec::new();
+        for (name, field) in &self.attributes {
+            match attempt.try_render(name).zip(attempt.try_render(field)) {
+                Some((name, value)) if name.is_empty() || value.is_empty() => {
+                    attempt.repaired(field, "is empty; omitted it");
+                }
+                attribute => attributes.extend(attribute),
+            }
+        }
+        if attempt.is_shortened() {
+            attributes.retain(|(name, _)| name != "truncated");
+            attributes.push(("truncated".to_owned(), "true".to_owned()));
+        }
+        attributes.sort_unstable();
+        attributes
+    }
+
     /// Builds the body of a `Publish` call (AWS query protocol), sorted by parameter name.
     fn call(&self, attempt: &mut Attempt) -> Result<String, Failure> {
         let mut parameters = vec![
@@ -94,33 +121,31 @@ impl Sns {
             }
             let target = attempt.render_required(field)?;
             if name == "TopicArn" && target.ends_with(".fifo") {
-                let hash = attempt.key_hash();
-                set("MessageDeduplicationId", &hash);
-                set("MessageGroupId", &hash);
+                set("MessageDeduplicationId", &deduplication_id(attempt));
+                set("MessageGroupId", &attempt.key_hash());
             }
             set(name, &target);
         }
         if !self.subject.is_empty() {
-            set("Subject", &attempt.render_title(&self.subject));
+            let subject = attempt.render_title(&self.subject);
+            let subject = attempt.single_line(&self.subject, subject);
+            if subject.trim().is_empty() {
+                attempt.repaired(&self.subject, "is empty; omitted it");
+            } else {
+                set("Subject", &attempt.truncate(&self.subject, subject, SUBJECT_LIMIT));
+            }
         }
-        let mut attributes: Vec<(String, String)> = self
-            .attributes
-            .iter()
-            .filter_map(|(name, value)| attempt.try_render(name).zip(attempt.try_render(value)))
-            .collect();
-        let message = attempt.render_message(&self.message);
-        let max_bytes =
-            if self.phone_number.is_empty() { MAX_MESSAGE_BYTES } else { MAX_SMS_BYTES };
-        if message.len() > max_bytes {
-            attributes.retain(|(name, _)| name != "truncated");
-            attributes.push(("truncated".to_owned(), "true".to_owned()));
-        }
-        set("Message", message.get(..message.floor_char_boundary(max_bytes)).unwrap_or(&message));
-        attributes.sort_unstable();
+        let attributes = self.attributes(attempt);
+        let limit = if self.phone_number.is_empty() { Limit::None } else { SMS_LIMIT };
+        let message = attempt.render_body(&self.message, limit);
+        let sizes =
+            attributes.iter().map(|(name, value)| name.len() + ATTRIBUTE_TYPE.len() + value.len());
+        attempt.limit_size(message.len() + sizes.sum::<usize>(), MAX_MESSAGE_BYTES);
+        set("Message", &message);
         for (index, (name, value)) in (1..).zip(&attributes) {
             let entry = format!("MessageAttributes.entry.{index}");
             set(&format!("{entry}.Name"), name);
-            set(&format!("{entry}.Value.DataType"), "String");
+            set(&format!("{entry}.Value.DataType"), ATTRIBUTE_TYPE);
             set(&format!("{entry}.Value.StringValue"), value);
         }
         parameters.sort_unstable();
@@ -136,18 +161,25 @@ impl Notifier for Sns {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let url = self.url(attempt)?;
-            let mut request = service::request(Method::POST, &url, self.call(attempt)?)?;
+            let body = attempt.fit(|attempt| self.call(attempt))?;
+            let mut request = service::request(Method::POST, &url, body)?;
             let form = HeaderValue::from_static("application/x-www-form-urlencoded");
             request.headers.insert(header::CONTENT_TYPE, form);
-            let response = self.service.exchange(attempt, request).await?;
-            let checked = self.service.check_status(attempt, &response);
-            checked.map_err(|failure| Failure {
-                retry: failure.retry || is_throttled(&response),
-                ..failure
-            })?;
-            Ok(response.into())
+            Ok(self.service.send(attempt, request).await?.into())
         })
     }
+}
+
+/// A FIFO topic drops a message whose ID it has seen within 5m. This ID changes with the state of
+/// the alerts, and stays the same across retries even if a template prints the time.
+fn deduplication_id(attempt: &Attempt) -> String {
+    let notification = attempt.notification();
+    let mut state = vec![notification.group_key.to_string(), notification.integration.to_string()];
+    state.extend(notification.alerts.iter().map(|alert| {
+        let (seconds, nanos) = (alert.starts_at.unix_seconds(), alert.starts_at.subsec_nanos());
+        format!("{} {seconds}.{nanos} {}", alert.fingerprint(), notification.is_resolved(alert))
+    }));
+    key_hash(&state.join("\n"))
 }
 
 /// With `use_aws_http_client`, only the TLS and proxy settings of `http_config` apply. `bundle` is
@@ -167,9 +199,10 @@ fn error_message(response: &Response) -> String {
 }
 
 /// AWS also reports throttling with status 400, and its SDK retries that.
-fn is_throttled(response: &Response) -> bool {
+fn check_body(response: &Response) -> Result<(), Failure> {
     let code = xml_element(&String::from_utf8_lossy(&response.body), "Code").unwrap_or_default();
-    code.contains("Throttl") || code == "RequestLimitExceeded"
+    let is_throttled = code.contains("Throttl") || code == "RequestLimitExceeded";
+    if is_throttled { Err(Failure::retryable(code)) } else { Ok(()) }
 }
 
 #[cfg(test)]

@@ -7,18 +7,24 @@ use ::http::{HeaderValue, Method, header};
 use serde::Deserialize;
 use url::Url;
 
-use crate::config::Source;
 use crate::config::alertmanager::TelegramConfig;
+use crate::config::{Source, text_file};
 use crate::model::FailureReason;
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy, failure_reason};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::{ResponsePolicy, body_text, status_failure};
 use crate::notify::service::{Service, append_path, json_request};
-use crate::notify::{plain, truncate};
+use crate::notify::warning::WarningKind;
 
+/// Counted after Telegram has parsed the markup.
 const MAX_MESSAGE_CHARS: usize = 4096;
+/// Counted before.
+const MAX_MESSAGE_BYTES: usize = 32_768;
 
 #[derive(Debug)]
 pub(super) struct Telegram {
@@ -28,19 +34,24 @@ pub(super) struct Telegram {
     chat_id: Source<i64>,
     message_thread_id: i64,
     message: Field,
+    /// `message` without escaping, for sending without `parse_mode`.
+    plain_message: Field,
     disable_notifications: bool,
     parse_mode: String,
 }
 
 impl Telegram {
     pub(super) fn new(config: &TelegramConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
-        let message = if config.parse_mode == "HTML" {
-            build.html("message", &config.message)
-        } else {
-            build.text("message", &config.message)
+        let message = match config.parse_mode.as_str() {
+            "HTML" => build.html("message", &config.message),
+            "Markdown" => build.markup("message", &config.message, Markup::TelegramMarkdown),
+            "MarkdownV2" => build.markup("message", &config.message, Markup::TelegramMarkdownV2),
+            _ => build.text("message", &config.message),
         };
+        let policy = ResponsePolicy { details, check_body, ..ResponsePolicy::default() };
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service_with(policy, config.timeout)?,
+            plain_message: Field::text(&build.context.templates, "message", &config.message),
             api_url: build.url("api_url", &config.api_url)?,
             bot_token: SecretField::literal("bot_token", &config.bot_token),
             chat_id: config.chat_id.clone(),
@@ -57,7 +68,7 @@ impl Telegram {
             Source::Inline(id) => Ok(*id),
             Source::File(path) => {
                 let shown = path.display();
-                let content = tokio::fs::read_to_string(path).await;
+                let content = text_file::read_async(path).await;
                 let content = content.map_err(|error| {
                     Failure::retryable(format!("chat_id_file: could not read {shown}: {error}"))
                 })?;
@@ -71,21 +82,42 @@ impl Telegram {
         }
     }
 
-    /// Renders the message within the length limit. HTML cannot be truncated safely, so oversized
-    /// HTML is replaced with a notice.
-    fn text(&self, attempt: &mut Attempt) -> String {
-        let text = attempt.render_message(&self.message);
-        if !self.message.is_html {
-            return truncate::chars(&text, MAX_MESSAGE_CHARS);
+    /// Renders the message for `parse_mode`, which is empty for plain text.
+    fn text(&self, attempt: &mut Attempt, parse_mode: &str) -> Result<String, Failure> {
+        let field = if parse_mode.is_empty() { &self.plain_message } else { &self.message };
+        let limit = if field.is_html { Limit::HtmlText } else { Limit::Utf16 };
+        attempt.fit(|attempt| {
+            let text = attempt.render_body(field, limit(MAX_MESSAGE_CHARS));
+            attempt.limit_size(text.len(), MAX_MESSAGE_BYTES);
+            Ok(text)
+        })
+    }
+
+    async fn exchange(
+        &self,
+        attempt: &mut Attempt,
+        url: &Url,
+        chat_id: i64,
+        parse_mode: &str,
+    ) -> Result<Response, Failure> {
+        let mut message = BTreeMap::from([
+            ("chat_id", chat_id.to_string()),
+            ("text", self.text(attempt, parse_mode)?),
+            ("disable_web_page_preview", "true".to_owned()),
+        ]);
+        if self.disable_notifications {
+            message.insert("disable_notification", "true".to_owned());
         }
-        if text.chars().count() <= MAX_MESSAGE_CHARS {
-            return text;
+        if !parse_mode.is_empty() {
+            message.insert("parse_mode", parse_mode.to_owned());
         }
-        let headline = truncate::chars(&plain::headline(attempt.data()), MAX_MESSAGE_CHARS / 8);
-        format!(
-            "{}\n\nThe message is longer than Telegram's limit of {MAX_MESSAGE_CHARS} characters. Shorten the template.",
-            plain::escape_html(&headline)
-        )
+        if self.message_thread_id != 0 {
+            message.insert("message_thread_id", self.message_thread_id.to_string());
+        }
+        let mut request = json_request(Method::POST, url.as_str(), &message)?;
+        let agent = HeaderValue::from_static(concat!("tocsin/", env!("CARGO_PKG_VERSION")));
+        request.headers.insert(header::USER_AGENT, agent);
+        self.service.exchange(attempt, request).await
     }
 }
 
@@ -93,40 +125,43 @@ impl Notifier for Telegram {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let token = attempt.secret(&self.bot_token).await?;
-            let chat_id = self.chat_id().await?;
-            let mut message = BTreeMap::from([
-                ("chat_id", chat_id.to_string()),
-                ("text", self.text(attempt)),
-                ("disable_web_page_preview", "true".to_owned()),
-            ]);
-            if self.disable_notifications {
-                message.insert("disable_notification", "true".to_owned());
-            }
-            if !self.parse_mode.is_empty() {
-                message.insert("parse_mode", self.parse_mode.clone());
-            }
-            if self.message_thread_id != 0 {
-                message.insert("message_thread_id", self.message_thread_id.to_string());
-            }
             // `api_url` may or may not end with a slash.
             let slash = if self.api_url.path().ends_with('/') { "" } else { "/" };
             let url =
                 append_path(&self.api_url, &format!("{slash}bot{}/sendMessage", token.expose()));
-            let mut request = json_request(Method::POST, url.as_str(), &message)?;
-            let agent = HeaderValue::from_static(concat!("tocsin/", env!("CARGO_PKG_VERSION")));
-            request.headers.insert(header::USER_AGENT, agent);
-            let response = self.service.exchange(attempt, request).await?;
-            check(&response).map_err(|failure| Failure {
-                retry_after: failure.retry_after.or_else(|| response.retry_after(attempt.now())),
-                ..failure
-            })?;
-            Ok(response.into())
+            let configured_id = self.chat_id().await?;
+            let mut moved_to = None;
+            let mut parse_mode =
+                if attempt.is_last_resort() { "" } else { self.parse_mode.as_str() };
+            // Each of the two repairs is made at most once.
+            loop {
+                let chat_id = moved_to.unwrap_or(configured_id);
+                let response = self.exchange(attempt, &url, chat_id, parse_mode).await?;
+                let Reply { description, parameters, .. } =
+                    serde_json::from_slice(&response.body).unwrap_or_default();
+                let warning = if let (None, Some(id)) = (moved_to, parameters.migrate_to_chat_id) {
+                    moved_to = Some(id);
+                    format!(
+                        "the chat became a supergroup; sent to {id}, which should replace chat_id"
+                    )
+                } else if !parse_mode.is_empty() && description.contains("can't parse entities") {
+                    parse_mode = "";
+                    format!(
+                        "message is invalid {}; sent it as plain text: {description}",
+                        self.parse_mode
+                    )
+                } else {
+                    self.service.check(attempt, &response)?;
+                    return Ok(response.into());
+                };
+                attempt.warn(WarningKind::Repaired, warning);
+            }
         })
     }
 }
 
-/// Telegram's response body, which takes precedence over the HTTP status.
-#[derive(Debug, Deserialize)]
+/// Telegram's response body.
+#[derive(Debug, Default, Deserialize)]
 struct Reply {
     ok: bool,
     #[serde(default)]
@@ -140,22 +175,30 @@ struct Reply {
 #[derive(Debug, Default, Deserialize)]
 struct Parameters {
     retry_after: Option<u64>,
+    migrate_to_chat_id: Option<i64>,
 }
 
-fn check(response: &Response) -> Result<(), Failure> {
+fn details(response: &Response) -> String {
+    let reply = serde_json::from_slice::<Reply>(&response.body);
+    reply.map_or_else(|_error| body_text(response), |reply| reply.description)
+}
+
+fn check_body(response: &Response) -> Result<(), Failure> {
     let Ok(reply) = serde_json::from_slice::<Reply>(&response.body) else {
-        StatusPolicy::default().check(response)?;
-        return Err(Failure::retryable("the response is not a valid Telegram API response"));
+        return Err(Failure::unreadable("the response is not a valid Telegram API response"));
     };
     if reply.ok {
         return Ok(());
     }
     let status = ::http::StatusCode::from_u16(reply.error_code).unwrap_or(response.status);
-    let wait = reply.parameters.retry_after.map(Duration::from_secs);
-    let retry = status.is_server_error() || status.as_u16() == 429 || wait.is_some();
-    let reason = if wait.is_some() { FailureReason::RateLimited } else { failure_reason(status) };
     let error = format!("telegram: {} ({})", reply.description, status.as_u16());
-    Err(Failure { retry, reason, unconfirmed: false, error, retry_after: wait })
+    Err(match reply.parameters.retry_after {
+        Some(seconds) => Failure {
+            retry_after: Some(Duration::from_secs(seconds)),
+            ..Failure::retryable(error).with_reason(FailureReason::RateLimited)
+        },
+        None => status_failure(status, error),
+    })
 }
 
 #[cfg(test)]
@@ -228,9 +271,16 @@ mod tests {
         let text =
             send_with_handler(&html, with_long_text(4097), |_| accepted()).await.json()["text"]
                 .clone();
+        assert_eq!(text, format!("{}…", "汉".repeat(4095)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_configured_timeout_applies() {
+        let yaml = MINIMAL_CONFIG.replace("chat_id:", "timeout: 1s, chat_id:");
+        let failure = testing::send_to_unresponsive(&yaml, firing()).await.unwrap_err();
         assert!(
-            text.as_str().unwrap().starts_with("[FIRING:1] HighCPU\n\nThe message is longer"),
-            "{text}"
+            failure.retry && failure.error.ends_with("configured telegram timeout reached (1s)"),
+            "{failure:?}"
         );
     }
 
@@ -253,7 +303,7 @@ mod tests {
                 r#"{"ok":false,"error_code":400,"description":"Bad Request: can't parse entities"}"#,
                 false,
                 FailureReason::ClientError,
-                "telegram: Bad Request: can't parse entities (400)",
+                "unexpected status code 400: Bad Request: can't parse entities",
                 None,
             ),
             (
@@ -261,7 +311,7 @@ mod tests {
                 r#"{"ok":false,"error_code":403,"description":"Forbidden"}"#,
                 false,
                 FailureReason::AuthError,
-                "telegram: Forbidden (403)",
+                "unexpected status code 403: Forbidden",
                 None,
             ),
             (
@@ -269,7 +319,7 @@ mod tests {
                 r#"{"ok":false,"error_code":429,"description":"Too Many","parameters":{"retry_after":9}}"#,
                 true,
                 FailureReason::RateLimited,
-                "telegram: Too Many (429)",
+                "unexpected status code 429: Too Many",
                 Some(Duration::from_secs(9)),
             ),
             (
@@ -301,9 +351,11 @@ mod tests {
                 (status, Vec::new(), body.to_owned())
             })
             .await;
-            let error = error.to_owned();
-            let expected = Failure { retry, reason, unconfirmed: false, error, retry_after: after };
-            assert_eq!(sent.result.unwrap_err(), expected);
+            let failure = sent.result.unwrap_err();
+            assert_eq!(
+                (failure.retry, failure.reason, &*failure.error, failure.retry_after),
+                (retry, reason, error, after)
+            );
         }
         testing::assert_redacts(MINIMAL_CONFIG, &["1:hunter2"]).await;
     }

@@ -7,13 +7,14 @@ use url::Url;
 use crate::config::Secret;
 use crate::config::alertmanager::VictorOpsConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{Service, append_path};
-use crate::notify::truncate;
 
-const MAX_MESSAGE_CHARS: usize = 20480;
+const MESSAGE_LIMIT: Limit = Limit::Chars(20_480);
 
 #[derive(Debug)]
 pub(super) struct VictorOps {
@@ -35,7 +36,7 @@ impl VictorOps {
             .map(|(name, text)| (name.clone(), build.text(&format!("custom_fields.{name}"), text)))
             .collect();
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy::default())?,
             api_key: SecretField::literal("api_key", &config.api_key),
             api_url: build.url("api_url", &config.api_url)?,
             routing_key: build.text("routing_key", &config.routing_key),
@@ -47,15 +48,27 @@ impl VictorOps {
         })
     }
 
-    fn message_type(&self, attempt: &mut Attempt) -> String {
-        let configured = attempt.render(&self.message_type);
-        if !attempt.is_firing() {
-            "RECOVERY".to_owned()
-        } else if matches!(configured.as_str(), "INFO" | "WARNING" | "CRITICAL") {
-            configured
+    fn message(&self, attempt: &mut Attempt) -> BTreeMap<&str, String> {
+        let custom = attempt.optional(&self.custom_fields).iter();
+        let mut message: BTreeMap<&str, String> =
+            custom.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
+        let message_type = if attempt.is_firing() {
+            attempt.render_choice(
+                &self.message_type,
+                str::to_owned,
+                VictorOpsConfig::MESSAGE_TYPES,
+                "CRITICAL",
+            )
         } else {
-            "CRITICAL".to_owned()
-        }
+            "RECOVERY"
+        };
+        message.insert("message_type", message_type.to_owned());
+        message.insert("entity_id", attempt.key_hash());
+        message.insert("monitoring_tool", attempt.render(&self.monitoring_tool));
+        let title = attempt.render_title(&self.entity_display_name);
+        let text = attempt.render_body_beside(&self.state_message, MESSAGE_LIMIT, &[&title]);
+        message.extend([("entity_display_name", title), ("state_message", text)]);
+        message
     }
 }
 
@@ -67,16 +80,7 @@ impl Notifier for VictorOps {
             let url = append_path(&self.api_url, &format!("{}/{routing_key}", key.expose()));
             // The path may contain the key in percent-encoded form.
             attempt.add_secret(&Secret::new(url.path()));
-            let custom = self.custom_fields.iter();
-            let mut message: BTreeMap<&str, String> =
-                custom.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
-            message.insert("message_type", self.message_type(attempt));
-            message.insert("entity_id", attempt.key_hash());
-            message.insert("entity_display_name", attempt.render_title(&self.entity_display_name));
-            message.insert("monitoring_tool", attempt.render(&self.monitoring_tool));
-            let text =
-                truncate::chars(&attempt.render_message(&self.state_message), MAX_MESSAGE_CHARS);
-            message.insert("state_message", text);
+            let message = attempt.fit(|attempt| Ok(self.message(attempt)))?;
             Ok(self.service.post_json(attempt, url.as_str(), &message).await?.into())
         })
     }

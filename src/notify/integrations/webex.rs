@@ -4,13 +4,15 @@ use serde::Serialize;
 
 use crate::config::alertmanager::WebexConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::Field;
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::Service;
-use crate::notify::truncate;
 
-const MAX_MESSAGE_BYTES: usize = 7439;
+const MESSAGE_LIMIT: Limit = Limit::Bytes(7439);
 
 #[derive(Debug)]
 pub(super) struct Webex {
@@ -23,10 +25,10 @@ pub(super) struct Webex {
 impl Webex {
     pub(super) fn new(config: &WebexConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         Ok(Self {
-            service: build.service(StatusPolicy::default())?,
+            service: build.service(ResponsePolicy::default())?,
             api_url: build.url("api_url", &config.api_url)?.into(),
             room_id: build.text("room_id", &config.room_id),
-            message: build.text("message", &config.message),
+            message: build.markup("message", &config.message, Markup::Markdown),
         })
     }
 }
@@ -43,7 +45,7 @@ impl Notifier for Webex {
         Box::pin(async move {
             let room_id = attempt.render_required(&self.room_id)?;
             let markdown =
-                truncate::bytes(&attempt.render_message(&self.message), MAX_MESSAGE_BYTES);
+                attempt.fit(|attempt| Ok(attempt.render_body(&self.message, MESSAGE_LIMIT)))?;
             let response =
                 self.service.post_json(attempt, &self.api_url, &Body { markdown, room_id }).await?;
             Ok(response.into())
@@ -65,7 +67,7 @@ mod tests {
         assert_eq!(sent.seen[0].header("authorization"), Some("Bearer hunter2"));
         assert_eq!(
             sent.body(),
-            r#"{"markdown":"CPU ☃ is \"hot\"\n\nAlerts Firing:\nLabels:\n - alertname = HighCPU\n - cluster = \u003ceu\u003e"#
+            r#"{"markdown":"CPU ☃ is \"hot\"\n\nAlerts Firing:\nLabels:\n - alertname = HighCPU\n - cluster = \\\u003ceu\u003e"#
                 .to_owned()
                 + r#"\n - severity = critical\nAnnotations:\n - summary = CPU ☃ is \"hot\"\n"#
                 + r#"Source: http://prom/graph?g0.expr=a\u0026b\n\n\n\n","roomId":"room"}"#

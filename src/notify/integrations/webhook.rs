@@ -2,6 +2,7 @@
 //! headers, query and body, and presets for other services.
 
 mod error_codes;
+mod payload;
 mod preset;
 mod presets;
 
@@ -12,17 +13,19 @@ use ::http::{HeaderName, HeaderValue, Method, header};
 use serde_json::Value;
 use url::{Url, form_urlencoded};
 
+use self::payload::Payload;
 use self::preset::{Draft, Preset};
 use crate::config::alertmanager::{WebhookBody, WebhookConfig, WebhookRequest};
 use crate::config::{Secret, Source};
 use crate::net::Request;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField, is_template};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier, invalid_url};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
-use crate::notify::webhook_message::Message;
+use crate::notify::webhook_message;
 
 /// The webhook message version.
 const VERSION: &str = "4";
@@ -59,11 +62,13 @@ impl fmt::Debug for FixedUrl {
 enum Body {
     /// Alertmanager's JSON.
     Message,
-    /// JSON from `payload` or a preset.
+    /// JSON from `payload`.
     Payload(Structured),
+    /// A preset's JSON.
+    Preset(Payload),
     Text(Field),
-    /// Form fields: the preset's defaults and the configured ones.
-    Form(Vec<(String, Field)>, Vec<(String, SecretField)>),
+    /// Form fields: the configured ones, and the preset's message.
+    Form(Vec<(String, SecretField)>, Option<Payload>),
     None,
 }
 
@@ -88,7 +93,7 @@ impl Webhook {
         let content_type = content_type.map_err(|_error| {
             BuildError::Unusable("content_type is not a valid header value".to_owned())
         })?;
-        let policy = preset.map_or_else(StatusPolicy::default, |preset| preset.policy());
+        let policy = preset.map_or_else(ResponsePolicy::default, |preset| preset.policy());
         Ok(Self {
             service: build.service_with(policy, config.timeout)?,
             url: build.secret_template("url", &config.url),
@@ -121,32 +126,18 @@ impl Webhook {
     }
 
     async fn request(&self, attempt: &mut Attempt) -> Result<Request, Failure> {
-        let mut draft = Draft { url: self.url(attempt).await?, body: Value::Null };
-        let content = match &self.body {
-            Body::Message => Some((JSON, Message::new(attempt, VERSION).json())),
-            Body::Payload(payload) => {
-                draft.body = payload.render(attempt);
-                None
-            }
-            Body::Text(text) => Some((TEXT, attempt.render_message(text).into_bytes())),
-            Body::Form(defaults, given) => Some((FORM, self.form(defaults, given, attempt).await)),
-            Body::None => Some(("", Vec::new())),
+        let url = self.url(attempt).await?;
+        let secret = match &self.secret {
+            Some(secret) => Some(attempt.secret(secret).await?),
+            None => None,
         };
-        if let Some(preset) = self.preset {
-            let secret = match &self.secret {
-                Some(secret) => Some(attempt.secret(secret).await?),
-                None => None,
-            };
-            preset::complete(preset, attempt, secret.as_ref(), &mut draft);
-        }
-        let (content_type, body) = match content {
-            Some(content) => content,
-            None => (JSON, service::json_body(&draft.body)?),
-        };
-        let mut request = service::request_to(self.method.clone(), draft.url, body);
-        if !content_type.is_empty() {
-            request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
-        }
+        let form = self.form_fields(attempt).await;
+        let mut request = match self.preset.filter(|_| self.body.is_preset()) {
+            Some(preset) => attempt.fit_request(preset.max_request_bytes(), |attempt| {
+                self.render(attempt, url.clone(), secret.as_ref(), &form)
+            }),
+            None => self.render(attempt, url, secret.as_ref(), &form),
+        }?;
         if let Some(content_type) = &self.content_type {
             request.headers.insert(header::CONTENT_TYPE, content_type.clone());
         }
@@ -159,13 +150,61 @@ impl Webhook {
         Ok(request)
     }
 
-    /// Encodes the form. A field whose template fails gets the plain-text message.
-    async fn form(
+    /// Builds the request without the configured headers. `form` comes from [`Self::form_fields`].
+    fn render(
         &self,
-        defaults: &[(String, Field)],
-        given: &[(String, SecretField)],
         attempt: &mut Attempt,
-    ) -> Vec<u8> {
+        url: Url,
+        secret: Option<&Secret>,
+        form: &[(&str, String)],
+    ) -> Result<Request, Failure> {
+        let mut draft = Draft { url, body: Value::Null };
+        let content = match &self.body {
+            Body::Message => {
+                Some((JSON, webhook_message::json(attempt, VERSION, &BTreeMap::new())))
+            }
+            Body::Payload(payload) => {
+                draft.body = payload.render(attempt);
+                None
+            }
+            Body::Preset(payload) => {
+                draft.body = payload.render(attempt);
+                None
+            }
+            Body::Text(text) => Some((TEXT, attempt.render_message(text).into_bytes())),
+            Body::Form(_, message) => {
+                let mut encoded = form_urlencoded::Serializer::new(String::new());
+                encoded.extend_pairs(form);
+                if let Some(Value::Object(fields)) =
+                    message.as_ref().map(|message| message.render(attempt))
+                {
+                    encoded.extend_pairs(
+                        fields.iter().filter_map(|(name, text)| Some((name, text.as_str()?))),
+                    );
+                }
+                Some((FORM, encoded.finish().into_bytes()))
+            }
+            Body::None => Some(("", Vec::new())),
+        };
+        if let Some(preset) = self.preset {
+            preset.finish(attempt, secret, &mut draft);
+        }
+        let (content_type, body) = match content {
+            Some(content) => content,
+            // Alertmanager's escapes for `<`, `>` and `&` would take six bytes each from the limit.
+            None if self.body.is_preset() => (JSON, format!("{}\n", draft.body).into_bytes()),
+            None => (JSON, service::json_body(&draft.body)?),
+        };
+        let mut request = service::request_to(self.method.clone(), draft.url, body);
+        if !content_type.is_empty() {
+            request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
+        }
+        Ok(request)
+    }
+
+    /// Renders the configured form fields. One whose template fails gets the plain-text message.
+    async fn form_fields(&self, attempt: &mut Attempt) -> Vec<(&str, String)> {
+        let Body::Form(given, _) = &self.body else { return Vec::new() };
         let mut fields = Vec::new();
         for (name, field) in given {
             let value = match attempt.secret(field).await {
@@ -175,18 +214,9 @@ impl Webhook {
                     attempt.plain_message()
                 }
             };
-            fields.push((name, value));
+            fields.push((name.as_str(), value));
         }
-        for (name, field) in defaults {
-            fields.push((name, attempt.render_message(field)));
-        }
-        let mut form = form_urlencoded::Serializer::new(String::new());
-        for (name, value) in fields {
-            let limit = self.preset.and_then(|preset| preset::limit(preset, &format!("/{name}")));
-            let value = limit.map_or_else(|| value.clone(), |limit| limit.truncate(&value));
-            form.append_pair(name, &value);
-        }
-        form.finish().into_bytes()
+        fields
     }
 }
 
@@ -209,31 +239,36 @@ impl Body {
             .filter(|preset| if preset.is_form() { payload.is_none() } else { form.is_none() });
         match own {
             Some(preset) if preset.is_form() => {
-                let given = form.cloned().unwrap_or_default();
+                let mut given = form.cloned().unwrap_or_default();
                 preset::check_required(preset, |name| given.contains_key(name))
                     .map_err(BuildError::Unusable)?;
-                let defaults =
-                    preset::form_fields(preset).filter(|(name, _)| !given.contains_key(name));
-                let defaults = defaults.map(|(name, text)| {
-                    let field = build.text(&format!("form.{name}"), &text);
-                    (name, field)
+                // The message is not a secret, and has to fit the limit like any other.
+                let message = preset.roles().into_iter().filter_map(|(pointer, _)| {
+                    let (name, text) = given.remove_entry(pointer.trim_start_matches('/'))?;
+                    Some((name, text.expose().to_owned()))
                 });
-                Ok(Self::Form(defaults.collect(), secrets(build, "form", &given)))
+                let message = Payload::new(preset, "form", message.collect(), build);
+                Ok(Self::Form(secrets(build, "form", &given), Some(message)))
             }
             Some(preset) => {
                 let given = payload.cloned().unwrap_or_default();
                 preset::check_required(preset, |name| given.get(name).is_some())
                     .map_err(BuildError::Unusable)?;
-                let merged = preset::merged(preset.body(), given);
-                Ok(Self::Payload(Structured::verbatim(build, "payload", &merged, preset.html())))
+                Ok(Self::Preset(Payload::new(preset, "payload", given, build)))
             }
             None => Ok(match (payload, form) {
                 (Some(payload), _) => Self::Payload(Structured::new(build, "payload", payload)),
-                (None, Some(form)) => Self::Form(Vec::new(), secrets(build, "form", form)),
+                (None, Some(form)) => Self::Form(secrets(build, "form", form), None),
                 (None, None) if has_no_body(method) => Self::None,
                 (None, None) => Self::Message,
             }),
         }
+    }
+
+    /// Returns true if the body is in a preset's format. Any other is for a program that tocsin
+    /// knows nothing about, so it is never shortened or replaced.
+    fn is_preset(&self) -> bool {
+        matches!(self, Self::Preset(_) | Self::Form(_, Some(_)))
     }
 }
 
@@ -257,19 +292,12 @@ fn secrets(
 impl Notifier for Webhook {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let request =
-                Request { body_is_optional: self.preset.is_none(), ..self.request(attempt).await? };
-            let response = self.service.exchange(attempt, request).await?;
-            let codes = self.preset.and_then(|preset| preset.codes());
-            let checked = self.service.check_status(attempt, &response);
-            checked.map_err(|failure| Failure {
-                retry: failure.retry || codes.is_some_and(|codes| codes.is_retried(&response)),
-                ..failure
-            })?;
-            if let Some(codes) = codes {
-                codes.check(&response)?;
+            let request = self.request(attempt).await?;
+            match self.service.send(attempt, request).await {
+                Ok(response) => Ok(response.into()),
+                Err(failure) if self.body.is_preset() => Err(failure),
+                Err(failure) => Err(failure.without_last_resort()),
             }
-            Ok(response.into())
         })
     }
 

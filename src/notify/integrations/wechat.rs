@@ -11,16 +11,23 @@ use url::Url;
 
 use crate::config::Secret;
 use crate::config::alertmanager::WechatConfig;
-use crate::net::{Request, Response};
+use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, StatusPolicy};
+use crate::notify::failure::{Cause, Failure};
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 
 const TOKEN_LIFETIME: Duration = Duration::from_hours(2);
 /// Error codes for an invalid or expired token. The next attempt fetches a new one.
 const INVALID_TOKEN_CODES: [i64; 2] = [40014, 42001];
+/// Error codes for a busy or rate-limited API.
+const TRANSIENT_CODES: [i64; 2] = [-1, 45009];
+const TEXT_LIMIT: Limit = Limit::Bytes(2048);
+const MARKDOWN_LIMIT: Limit = Limit::Bytes(4096);
 
 #[derive(Debug)]
 pub(super) struct Wechat {
@@ -39,9 +46,14 @@ pub(super) struct Wechat {
 
 impl Wechat {
     pub(super) fn new(config: &WechatConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
+        let markup =
+            if config.message_type == "markdown" { Markup::Unescapable } else { Markup::Plain };
         Ok(Self {
-            service: build
-                .service(StatusPolicy { retried: &[], details: |_response| String::new() })?,
+            service: build.service(ResponsePolicy {
+                retried: &[],
+                details: |_response| String::new(),
+                check_body,
+            })?,
             api_url: build.url("api_url", &config.api_url)?,
             api_secret: build.secret_template("api_secret", &config.api_secret),
             corp_id: build.text("corp_id", &config.corp_id),
@@ -49,7 +61,7 @@ impl Wechat {
             to_party: build.text("to_party", &config.to_party),
             to_tag: build.text("to_tag", &config.to_tag),
             agent_id: build.text("agent_id", &config.agent_id),
-            message: build.text("message", &config.message),
+            message: build.markup("message", &config.message, markup),
             message_type: config.message_type.clone(),
             token: Mutex::new(None),
         })
@@ -82,9 +94,16 @@ impl Wechat {
         let parameters = [("corpid", corp_id.as_str()), ("corpsecret", secret.expose())];
         let url = self.url("gettoken", &parameters);
         let request = service::request(Method::GET, url.as_str(), Bytes::new())?;
-        let response = self.exchange(attempt, request).await?;
+        let response = self.service.exchange(attempt, request).await?;
+        // No message has been sent yet, so an unreadable response must not count as a delivery.
+        match self.check(attempt, &response) {
+            Err(failure) if failure.retry && failure.cause != Cause::Unreadable => {
+                return Err(failure);
+            }
+            _ => {}
+        }
         let fetched: TokenResponse = serde_json::from_slice(&response.body).map_err(|error| {
-            Failure::permanent(format!("unexpected response to gettoken: {error}"))
+            Failure::retryable(format!("unexpected response to gettoken: {error}"))
         })?;
         if fetched.access_token.is_empty() {
             let why = if fetched.errmsg.is_empty() {
@@ -101,19 +120,14 @@ impl Wechat {
         Ok(token)
     }
 
-    /// Sends a request. Any status other than 200 is retryable.
-    async fn exchange(&self, attempt: &Attempt, request: Request) -> Result<Response, Failure> {
-        let response = self.service.exchange(attempt, request).await?;
-        self.service
-            .check_status(attempt, &response)
-            .map_err(|failure| Failure { retry: true, ..failure })?;
-        if response.status.as_u16() != 200 {
-            return Err(Failure::retryable(format!(
-                "unexpected status code {}",
-                response.status.as_u16()
-            )));
+    /// Any status other than 200 is retryable.
+    fn check(&self, attempt: &Attempt, response: &Response) -> Result<(), Failure> {
+        let checked = self.service.check(attempt, response);
+        match response.status.as_u16() {
+            200 => checked,
+            code @ 201..300 => Err(Failure::retryable(format!("unexpected status code {code}"))),
+            _ => checked.map_err(|failure| Failure { retry: true, ..failure }),
         }
-        Ok(response)
     }
 
     fn url(&self, path: &str, parameters: &[(&str, &str)]) -> Url {
@@ -138,26 +152,34 @@ impl Notifier for Wechat {
                 msgtype: &self.message_type,
                 markdown: Content::default(),
             };
-            let content = attempt.render_message(&self.message);
-            if self.message_type == "markdown" {
-                body.markdown = Content { content };
+            let (slot, limit) = if self.message_type == "markdown" {
+                (&mut body.markdown, MARKDOWN_LIMIT)
             } else {
-                body.text = Content { content };
-            }
+                (&mut body.text, TEXT_LIMIT)
+            };
+            slot.content = attempt.fit(|attempt| Ok(attempt.render_body(&self.message, limit)))?;
             let url = self.url("message/send", &[("access_token", token.expose())]);
             let request = service::json_request(Method::POST, url.as_str(), &body)?;
-            let response = self.exchange(attempt, request).await?;
-            let reply: SendResponse = serde_json::from_slice(&response.body)
-                .map_err(|error| Failure::retryable(format!("unexpected response: {error}")))?;
+            let response = self.service.exchange(attempt, request).await?;
+            let reply: SendResponse = serde_json::from_slice(&response.body).unwrap_or_default();
             if INVALID_TOKEN_CODES.contains(&reply.errcode) {
                 self.cache_token(None);
-                return Err(Failure::retryable(reply.errmsg));
             }
-            if reply.errcode != 0 {
-                return Err(Failure::permanent(reply.errmsg));
-            }
+            self.check(attempt, &response)?;
             Ok(response.into())
         })
+    }
+}
+
+fn check_body(response: &Response) -> Result<(), Failure> {
+    let SendResponse { errcode, errmsg } = serde_json::from_slice(&response.body)
+        .map_err(|error| Failure::unreadable(format!("unexpected response: {error}")))?;
+    if errcode == 0 {
+        Ok(())
+    } else if INVALID_TOKEN_CODES.contains(&errcode) || TRANSIENT_CODES.contains(&errcode) {
+        Err(Failure::retryable(errmsg))
+    } else {
+        Err(Failure::permanent(errmsg).content_rejected())
     }
 }
 
@@ -222,7 +244,7 @@ mod tests {
         assert_eq!(seen[0].uri, "/cgi-bin/gettoken?corpid=corp&corpsecret=hunter+2");
         assert_eq!(
             (seen[0].body.len(), seen[0].header("user-agent")),
-            (0, Some("Alertmanager/0.34.0"))
+            (0, Some("Alertmanager/0.35.0"))
         );
         assert_eq!(seen[1].uri, "/cgi-bin/message/send?access_token=t0ken");
         assert_eq!(seen[1].header("content-type"), Some("application/json"));
@@ -279,17 +301,18 @@ mod tests {
 
     #[tokio::test]
     async fn nothing_is_sent_without_a_token() {
-        for (body, error) in [
+        for (body, retry, error) in [
             (
                 r#"{"errcode":40001,"errmsg":"invalid credential"}"#,
+                false,
                 "invalid APISecret for CorpID: corp: invalid credential",
             ),
-            ("<html>", "unexpected response to gettoken: expected value at line 1 column 1"),
+            ("<html>", true, "unexpected response to gettoken: expected value at line 1 column 1"),
         ] {
             let sent =
                 testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body)).await;
             let failure = sent.result.unwrap_err();
-            assert_eq!((failure.retry, failure.error.as_str(), sent.seen.len()), (false, error, 1));
+            assert_eq!((failure.retry, failure.error.as_str(), sent.seen.len()), (retry, error, 1));
         }
     }
 

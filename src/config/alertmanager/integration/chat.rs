@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use super::IntegrationContext;
 use crate::config::alertmanager::settings::{Key, template};
+use crate::config::duration::serialize_go_duration_if_set;
 use crate::config::http::{Proxy, ProxyAddress, Source};
 use crate::config::secret::Secret;
 use crate::config::url::{SecretUrl, ServiceUrl};
@@ -30,6 +32,9 @@ settings! {
             &["", "Markdown", "MarkdownV2", "HTML"],
             "unknown parse_mode on telegram_config, must be Markdown, MarkdownV2, HTML or empty string",
         ),
+        /// The timeout for one request. Zero means none.
+        #[serde(serialize_with = "serialize_go_duration_if_set")]
+        timeout: Duration => |key| key.go_duration(Duration::ZERO),
     }
 }
 

@@ -1,5 +1,6 @@
 //! `incidentio_configs`.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -42,6 +43,8 @@ settings! {
         /// The timeout for one attempt. Zero means none.
         #[serde(serialize_with = "serialize_go_duration")]
         timeout: Duration => |key| key.go_duration(Duration::ZERO),
+        /// Sent with the alerts. Values are templates.
+        metadata: BTreeMap<String, String>,
     }
 }
 

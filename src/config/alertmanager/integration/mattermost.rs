@@ -38,6 +38,11 @@ settings! {
     }
 }
 
+impl MattermostConfig {
+    /// The valid values of `priority.priority`, in any case.
+    pub const PRIORITIES: &[&str] = &["urgent", "important", "standard"];
+}
+
 settings! {
     /// A message attachment.
     #[derive(Default)]

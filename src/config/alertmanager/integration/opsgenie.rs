@@ -37,6 +37,11 @@ settings! {
     }
 }
 
+impl OpsGenieConfig {
+    /// The valid values of `priority`.
+    pub const PRIORITIES: &[&str] = &["P1", "P2", "P3", "P4", "P5"];
+}
+
 settings! {
     /// A responder. At least one of `id`, `name` and `username` is set.
     OpsGenieResponder {

@@ -47,6 +47,11 @@ settings! {
     }
 }
 
+impl PagerdutyConfig {
+    /// The valid values of `severity`.
+    pub const SEVERITIES: &[&str] = &["critical", "error", "warning", "info"];
+}
+
 /// The integration key, which selects the API version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]

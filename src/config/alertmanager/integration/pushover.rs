@@ -39,3 +39,8 @@ settings! {
         },
     }
 }
+
+impl PushoverConfig {
+    /// The valid values of `priority`.
+    pub const PRIORITIES: &[&str] = &["-2", "-1", "0", "1", "2"];
+}

@@ -25,6 +25,8 @@ settings! {
         title: String = template("rocketchat.default.title"),
         title_link: String = template("rocketchat.default.titlelink"),
         text: String = template("rocketchat.default.text"),
+        /// The text outside of the attachment.
+        message_text: String,
         /// Title and value may be empty.
         fields: Vec<RocketchatField> => |key| key.blocks(RocketchatField::decode),
         /// The default for each field's `short`.

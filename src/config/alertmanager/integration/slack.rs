@@ -12,7 +12,7 @@ use crate::config::secret::Secret;
 use crate::config::url::{SecretUrl, ServiceUrl};
 use crate::config::yaml::always;
 
-/// The only API URL that supports `update_message`.
+/// The only API URL that supports `update_message` and `post_updates_to_thread`.
 const POST_MESSAGE: &str = "https://slack.com/api/chat.postMessage";
 
 settings! {
@@ -46,21 +46,27 @@ settings! {
         actions: Vec<SlackAction> => |key| key.blocks(SlackAction::decode),
         /// Whether later notifications edit the first message.
         #[serde(serialize_with = "always")]
-        update_message: bool => |key| {
-            let updates = key.fields.get_or_default(key.name);
-            let urls = key.fields.present(&["api_url"]);
-            let can_update = urls.iter().any(|url| url.scalar().is_some_and(|url| url.text == POST_MESSAGE));
-            if updates && !can_update {
-                let message = "update_message can only be used with bot tokens. api_url must be set to \
-                               https://slack.com/api/chat.postMessage";
-                key.fields.error_at_value(key.name, message);
-            }
-            Some(updates)
-        },
+        update_message: bool => |key| needs_bot_token(key, target.as_ref()),
+        /// Whether later notifications reply to the first message.
+        post_updates_to_thread: bool => |key| needs_bot_token(key, target.as_ref()),
         /// The timeout for one attempt. Zero means none.
         #[serde(serialize_with = "serialize_go_duration")]
         timeout: Duration => |key| key.go_duration(Duration::ZERO),
     }
+}
+
+/// Decodes a switch that works only with the Web API. A URL in a file is not known yet.
+fn needs_bot_token(key: Key<'_, '_>, target: Option<&SlackTarget>) -> Option<bool> {
+    let (fields, name) = (key.fields, key.name);
+    let is_on = fields.get_or_default(name);
+    let url = target.map(|target| &target.api_url);
+    if is_on && matches!(url, Some(Source::Inline(url)) if url.expose() != POST_MESSAGE) {
+        let message = format!(
+            "{name} can only be used with bot tokens. api_url must be set to {POST_MESSAGE}"
+        );
+        fields.error_at_value(name, &message);
+    }
+    Some(is_on)
 }
 
 /// The URL and credentials for posting a message.

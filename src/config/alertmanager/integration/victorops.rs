@@ -43,6 +43,11 @@ settings! {
     }
 }
 
+impl VictorOpsConfig {
+    /// The valid values of `message_type`.
+    pub const MESSAGE_TYPES: &[&str] = &["INFO", "WARNING", "CRITICAL"];
+}
+
 /// Field names that `custom_fields` must not use.
 const RESERVED: [&str; 7] = [
     "routing_key",

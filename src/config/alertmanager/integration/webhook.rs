@@ -1,6 +1,7 @@
 //! `webhook_configs`.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::IntegrationContext;
@@ -87,6 +88,9 @@ pub enum WebhookPreset {
 }
 
 impl WebhookPreset {
+    /// The valid values of ntfy's `payload.priority`.
+    pub const NTFY_PRIORITIES: RangeInclusive<i64> = 1..=5;
+
     /// All presets, in the order that error messages list them.
     pub const ALL: [Self; 9] = [
         Self::DingTalk,

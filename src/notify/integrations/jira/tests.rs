@@ -180,9 +180,11 @@ async fn api_v3_sends_the_description_as_a_document() {
     let body = String::from_utf8(posted.seen[1].body.to_vec()).unwrap();
     let document = r#""description":{"version": 1, "type": "doc", "content": [{"text": "<firing>", "b": " \" "}]},"#;
     assert!(body.contains(document), "{body}");
-    let broken = yaml.replace(r#"{"version""#, r#"oops {"version""#);
-    let failure = sent(&broken, firing(), None).await.result.unwrap_err();
-    assert!(!failure.retry && failure.error.contains("invalid JSON for API v3"), "{failure:?}");
+    let broken = yaml.replace(r#"{"version""#, r#"{oops "version""#);
+    let posted = sent(&broken, firing(), None).await;
+    assert!(String::from_utf8_lossy(&posted.seen[1].body).contains("codeBlock"));
+    let warning = "description is not a valid JSON document; sent it as text";
+    assert_eq!(posted.result.unwrap().warnings[0].text, warning);
     let yaml = yaml.replace(".Status", ".Nope");
     let body: serde_json::Value =
         serde_json::from_slice(&sent(&yaml, firing(), None).await.seen[1].body).unwrap();
@@ -240,5 +242,41 @@ async fn classifies_statuses_and_redacts_secrets() {
         .await
         .result
         .unwrap_err();
-    assert!(!failure.retry && failure.error.contains("unexpected response"), "{failure:?}");
+    assert!(failure.retry && failure.error.contains("unexpected response"), "{failure:?}");
+}
+
+#[tokio::test]
+async fn a_lagging_search_does_not_cause_a_second_issue() {
+    let yaml = MINIMAL_CONFIG.replace("project:", "api_type: cloud, project:");
+    let create = |status: u16| {
+        move |seen: &RecordedRequest| match seen.uri.path() {
+            "/rest/api/2/issue" => (status, Vec::new(), r#"{"id":"10007"}"#.to_owned()),
+            _ => ok(r#"{"issues":[]}"#),
+        }
+    };
+    let failure =
+        testing::send_with_handler(&yaml, firing(), create(504)).await.result.unwrap_err();
+    assert_eq!((failure.retry, failure.retry_after), (true, Some(super::INDEX_DELAY)));
+    let created = testing::send_with_handler(&yaml, firing(), create(201)).await.result.unwrap();
+    let later = Notification { receiver_data: created.receiver_data.map(Into::into), ..resolved() };
+    assert_eq!(
+        sent(&yaml, later, None).await.json()["reconcileIssues"],
+        serde_json::json!([10007])
+    );
+}
+
+#[tokio::test]
+async fn the_last_resort_omits_the_fields_that_jira_names() {
+    let yaml = MINIMAL_CONFIG.replace("project:", "fields: {team: a, squad: b}, project:");
+    let response = |seen: &RecordedRequest| {
+        if String::from_utf8_lossy(&seen.body).contains("squad") {
+            return (400, Vec::new(), r#"{"errors":{"priority":"no","squad":"no"}}"#.to_owned());
+        }
+        jira(None)(seen)
+    };
+    let posted = testing::send_with_handler(&yaml, firing(), response).await;
+    let body: serde_json::Value = serde_json::from_slice(&posted.seen[3].body).unwrap();
+    let names: Vec<_> = body["fields"].as_object().unwrap().keys().collect();
+    assert_eq!(names, ["description", "issuetype", "labels", "project", "summary", "team"]);
+    assert!(posted.result.is_ok());
 }

@@ -15,7 +15,7 @@ async fn posts_an_attachment() {
             + &format!(
                 r#""fallback":"[FIRING:1] HighCPU (\u003ceu\u003e critical) | {link}","color":"danger","#
             )
-            + r#""text":"\n\n# Alerts Firing:\n\nLabels:\n  - alertname = HighCPU\n  - cluster = \u003ceu\u003e\n"#
+            + r#""text":"\n\n# Alerts Firing:\n\nLabels:\n  - alertname = HighCPU\n  - cluster = \\\u003ceu\u003e\n"#
             + r#"  - severity = critical\n\nAnnotations:\n  - summary = CPU ☃ is \"hot\"\n\n"#
             + r#"Source: http://prom/graph?g0.expr=a\u0026b\n\n\n\n\n","#
             + r#""title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","#

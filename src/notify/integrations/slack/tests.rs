@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::config::alertmanager::Integration as Settings;
-use crate::model::Notification;
+use crate::model::{FailureReason, Notification};
 use crate::net::testing::MockResponse;
 use crate::notify::Integration;
 use crate::notify::testing::{
@@ -14,7 +14,7 @@ use crate::notify::testing::{
 const MINIMAL_CONFIG: &str =
     "slack_configs: [{api_url: '$URL/services/T0/hunter2', channel: '#ops'}]";
 
-/// The expected request was captured from Alertmanager 0.33.1.
+/// The expected request was captured from Alertmanager 0.33.1, which does not escape the label.
 #[tokio::test]
 async fn default_request_matches_alertmanager() {
     let yaml = "slack_configs:\n- {api_url: '$URL/slack', fields: [{title: t, value: v}], \
@@ -24,9 +24,9 @@ async fn default_request_matches_alertmanager() {
     assert_eq!(
         sent.body(),
         concat!(
-            r#"{"username":"Alertmanager","attachments":[{"title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","#,
+            r#"{"username":"Alertmanager","attachments":[{"title":"[FIRING:1] HighCPU (\u0026lt;eu\u0026gt; critical)","#,
             r#""title_link":"http://am.example/#/alerts?receiver=team","text":"","#,
-            r#""fallback":"[FIRING:1] HighCPU (\u003ceu\u003e critical) | http://am.example/#/alerts?receiver=team","#,
+            r#""fallback":"[FIRING:1] HighCPU (\u0026lt;eu\u0026gt; critical) | http://am.example/#/alerts?receiver=team","#,
             r#""callback_id":"","fields":[{"title":"t","value":"v","short":false}],"#,
             r#""actions":[{"type":"button","text":"t","url":"http://x"}],"footer":"","color":"danger","#,
             r#""mrkdwn_in":["fallback","pretext","text"]}]}"#,
@@ -144,10 +144,16 @@ async fn the_configured_timeout_applies() {
     );
 }
 
-/// An integration with `update_message` that uses `/post` and `/update` on a mock server.
 fn replacing(url: &str) -> Integration {
-    let yaml = "slack_configs: [{api_url: 'https://slack.com/api/chat.postMessage', channel: '#ops', update_message: true, \
-                http_config: {authorization: {credentials: xoxb}}}]";
+    following_up(url, "update_message: true")
+}
+
+/// An integration with a bot token and `keys` that uses `/post` and `/update` on a mock server.
+fn following_up(url: &str, keys: &str) -> Integration {
+    let yaml = &format!(
+        "global: {{slack_api_url: 'https://slack.com/api/chat.postMessage'}}\n---\n\
+         slack_configs: [{{channel: '#ops', {keys}, http_config: {{authorization: {{credentials: xoxb}}}}}}]"
+    );
     testing::integration_with(yaml, |settings, build| {
         let Settings::Slack(config) = settings else { panic!("Slack") };
         let notifier = Slack::new(config, build).unwrap();
@@ -189,7 +195,7 @@ async fn a_later_notification_replaces_the_message() {
     );
     let later = Notification { receiver_data: Some(Arc::new(kept.clone())), ..resolved() };
     let again = testing::attempt(&integration, later).await.unwrap();
-    assert_eq!(again.receiver_data, Some(kept));
+    assert_eq!(again.receiver_data, None);
     let bodies: Vec<serde_json::Value> =
         service.seen().iter().map(|seen| serde_json::from_slice(&seen.body).unwrap()).collect();
     assert_eq!((service.seen()[0].uri.path(), service.seen()[1].uri.path()), ("/post", "/update"));
@@ -203,4 +209,28 @@ async fn a_later_notification_replaces_the_message() {
     let new = Notification { receiver_data: Some(Arc::new(half)), ..firing() };
     testing::attempt(&integration, new).await.unwrap();
     assert_eq!(service.seen()[2].uri.path(), "/post");
+}
+
+#[tokio::test]
+async fn later_notifications_reply_in_the_thread() {
+    let first = r##"/post "#ops" null null"##;
+    let (edit, reply) = (r#"/update "C024" "17.5" null"#, r#"/post "C024" null "17.5""#);
+    for (keys, expected) in [
+        ("post_updates_to_thread: true", vec![first, reply]),
+        ("post_updates_to_thread: true, update_message: true", vec![first, edit, reply]),
+    ] {
+        let service =
+            MockService::with_handler(|_| json(r#"{"ok":true,"ts":"17.5","channel":"C024"}"#))
+                .await;
+        let integration = following_up(&service.url(), keys);
+        let kept = testing::attempt(&integration, firing()).await.unwrap().receiver_data;
+        let later = Notification { receiver_data: kept.map(Arc::new), ..resolved() };
+        // The first message stays the root of the thread.
+        assert_eq!(testing::attempt(&integration, later).await.unwrap().receiver_data, None);
+        let requests = service.seen().into_iter().map(|seen| {
+            let body: serde_json::Value = serde_json::from_slice(&seen.body).unwrap();
+            format!("{} {} {} {}", seen.uri, body["channel"], body["ts"], body["thread_ts"])
+        });
+        assert_eq!(requests.collect::<Vec<_>>(), expected);
+    }
 }

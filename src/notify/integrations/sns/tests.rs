@@ -1,7 +1,7 @@
 //! SNS requests for each kind of target, and error handling.
 
 use crate::config::{HttpClientConfig, Source, TlsConfig};
-use crate::model::FailureReason;
+use crate::model::{Alert, FailureReason, Notification};
 use crate::notify::testing::{self, firing, mixed, with_long_text};
 
 const MINIMAL_CONFIG: &str = "sns_configs: [{api_url: '$URL/', topic_arn: 'arn:aws:sns:us-east-1:1:ops', \
@@ -44,17 +44,32 @@ async fn a_fifo_topic_gets_the_groups_hash() {
     let yaml = MINIMAL_CONFIG.replace(":ops'", ":{{ .Status }}.fifo', message: m, subject: ''");
     let sent = testing::send(&yaml, firing()).await;
     let hash = crate::notify::data::key_hash(&firing().group_key);
+    let mut parameters = parameters(&sent);
+    assert!(parameters.remove(2).starts_with("MessageDeduplicationId="));
     assert_eq!(
-        parameters(&sent),
+        parameters,
         [
             "Action=Publish".to_owned(),
             "Message=m".to_owned(),
-            format!("MessageDeduplicationId={hash}"),
             format!("MessageGroupId={hash}"),
             "TopicArn=arn:aws:sns:us-east-1:1:firing.fifo".to_owned(),
             "Version=2010-03-31".to_owned(),
         ]
     );
+}
+
+#[tokio::test]
+async fn a_fifo_topic_deduplicates_only_retries() {
+    let yaml = MINIMAL_CONFIG.replace(":ops'", ":ops.fifo'");
+    let retry = Notification { attempt: 2, ..firing() };
+    let restarted = Alert { starts_at: testing::NOW, ..Alert::clone(&firing().alerts[0]) };
+    let again = testing::notification(vec![restarted.into()]);
+    let mut ids = Vec::new();
+    for notification in [firing(), retry, mixed(), testing::resolved(), again] {
+        ids.push(parameters(&testing::send(&yaml, notification).await).remove(2));
+    }
+    assert_eq!(ids[0], ids[1]);
+    assert_eq!(ids.iter().collect::<std::collections::BTreeSet<_>>().len(), 4, "{ids:?}");
 }
 
 #[tokio::test]
@@ -89,10 +104,11 @@ async fn phones_and_other_targets_with_attributes() {
 #[tokio::test]
 async fn long_messages_are_truncated_at_a_character_boundary() {
     let message = "message: '{{ .CommonAnnotations.text }}', subject: ''";
+    // The `truncated` attribute counts toward the limit of a topic or target.
     for (target, whole, cut) in [
-        ("phone_number: '+1'", 533, 1599),
-        ("topic_arn: t", 87_381, 262_143),
-        ("target_arn: t", 87_381, 262_143),
+        ("phone_number: '+1'", 533, 532),
+        ("topic_arn: t", 87_381, 87_374),
+        ("target_arn: t", 87_381, 87_374),
     ] {
         let yaml = MINIMAL_CONFIG
             .replace("topic_arn: 'arn:aws:sns:us-east-1:1:ops'", &format!("{target}, {message}"));
@@ -100,7 +116,7 @@ async fn long_messages_are_truncated_at_a_character_boundary() {
         assert_eq!(parameters(&sent)[1].len(), "Message=".len() + whole * 3);
         let sent = testing::send(&yaml, with_long_text(whole + 1)).await;
         let parameters = parameters(&sent);
-        assert_eq!(parameters[1], format!("Message={}", "汉".repeat(cut / 3)));
+        assert_eq!(parameters[1], format!("Message={}…", "汉".repeat(cut)));
         assert_eq!(parameters[2], "MessageAttributes.entry.1.Name=truncated");
         assert_eq!(parameters[4], "MessageAttributes.entry.1.Value.StringValue=true");
     }

@@ -21,17 +21,12 @@ pub(super) struct ErrorCodes {
 }
 
 impl ErrorCodes {
-    /// Returns true if the body has a retryable code, regardless of the HTTP status.
-    pub(super) fn is_retried(&self, response: &Response) -> bool {
-        self.parse(response).0.is_some_and(|code| self.retried.contains(&code))
-    }
-
-    /// Checks the code in a 2xx response.
+    /// Checks the code in a response.
     pub(super) fn check(&self, response: &Response) -> Result<(), Failure> {
         let (code, text) = self.parse(response);
         let Some(code) = code else {
             let body = String::from_utf8_lossy(&response.body);
-            return Err(Failure::retryable(format!("unexpected response: {body}")));
+            return Err(Failure::unreadable(format!("unexpected response: {body}")));
         };
         if code == 0 {
             return Ok(());
@@ -40,7 +35,7 @@ impl ErrorCodes {
         if self.retried.contains(&code) {
             return Err(Failure::retryable(error).with_reason(FailureReason::RateLimited));
         }
-        Err(Failure::permanent(error).with_reason(FailureReason::ClientError))
+        Err(Failure::permanent(error).content_rejected().with_reason(FailureReason::ClientError))
     }
 
     /// Extracts the code and message from a response.

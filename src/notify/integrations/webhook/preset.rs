@@ -4,18 +4,17 @@
 //! strings are templates. Unlike in a plain `payload`, their output is not parsed as YAML.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
 use ::http::Method;
 use serde_json::Value;
 use url::Url;
 
-use super::error_codes::ErrorCodes;
 use crate::config::Secret;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{StatusPolicy, body_text};
-use crate::notify::truncate;
-
-use crate::net::Response;
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
+use crate::notify::response::ResponsePolicy;
 
 /// The subject line of Alertmanager's default templates.
 pub(super) const TITLE: &str = "{{ template \"__subject\" . }}";
@@ -32,20 +31,23 @@ pub(super) fn by_status(firing: &str, resolved: &str) -> String {
     format!("{{{{ if eq .Status \"firing\" }}}}{firing}{{{{ else }}}}{resolved}{{{{ end }}}}")
 }
 
-/// A length limit.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Limit {
-    Bytes(usize),
-    Characters(usize),
+/// A template for the link that a tap on the notification opens.
+pub(super) fn link() -> String {
+    by_status("{{ template \"tocsin.ack_url\" . }}", "{{ template \"__alertmanagerURL\" . }}")
 }
 
-impl Limit {
-    pub(super) fn truncate(self, text: &str) -> String {
-        match self {
-            Self::Bytes(max) => truncate::bytes(text, max),
-            Self::Characters(max) => truncate::chars(text, max),
-        }
-    }
+/// What a string in the body is for.
+#[derive(Debug, Clone)]
+pub(super) enum Role {
+    Title(Limit, Markup),
+    /// Lists the alerts.
+    Message(Limit, Markup),
+    /// Lists the alerts in HTML. It may be empty.
+    Html,
+    /// Sent as a number. Omitted if it is not in the range.
+    Integer(RangeInclusive<i64>),
+    /// Omitted in the last resort.
+    Link,
 }
 
 /// A request under construction.
@@ -74,36 +76,30 @@ pub(super) trait Preset: fmt::Debug + Send + Sync {
         &[]
     }
 
-    /// The fields rendered with HTML escaping.
-    fn html(&self) -> &'static [&'static str] {
+    /// The configured fields that the last resort keeps besides the required ones, because they
+    /// decide who is notified and how.
+    fn routing(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// The fields sent as integers. One that does not render to an integer is omitted.
-    fn numbers(&self) -> &'static [&'static str] {
-        &[]
+    /// The roles of strings, by JSON pointer.
+    fn roles(&self) -> Vec<(&'static str, Role)>;
+
+    /// The limit on the encoded request body.
+    fn max_request_bytes(&self) -> usize {
+        usize::MAX
     }
 
-    /// Length limits by JSON pointer.
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[]
+    /// Merges the configured `payload` into the default body.
+    fn merge(&self, given: Value) -> Value {
+        merged(self.body(), given)
     }
 
     /// Adds per-attempt parts, such as a signature.
     fn finish(&self, _attempt: &mut Attempt, _secret: Option<&Secret>, _draft: &mut Draft) {}
 
-    /// How the service reports errors in a 200 response, if it does.
-    fn codes(&self) -> Option<ErrorCodes> {
-        None
-    }
-
-    /// Extracts the error details from a response.
-    fn details(&self) -> fn(&Response) -> String {
-        body_text
-    }
-
-    fn policy(&self) -> StatusPolicy {
-        StatusPolicy { details: self.details(), ..StatusPolicy::default() }
+    fn policy(&self) -> ResponsePolicy {
+        ResponsePolicy::default()
     }
 }
 
@@ -121,18 +117,6 @@ pub(super) fn check_required(
     }
 }
 
-/// The preset's default form fields.
-pub(super) fn form_fields(preset: &dyn Preset) -> impl Iterator<Item = (String, String)> + use<> {
-    let fields = match preset.body() {
-        Value::Object(fields) => fields,
-        _ => serde_json::Map::new(),
-    };
-    fields.into_iter().filter_map(|(name, value)| match value {
-        Value::String(text) => Some((name, text)),
-        _ => None,
-    })
-}
-
 /// Merges `over` into `base`. Objects merge recursively, null keeps the base value, and anything
 /// else replaces it.
 pub(super) fn merged(base: Value, over: Value) -> Value {
@@ -147,35 +131,6 @@ pub(super) fn merged(base: Value, over: Value) -> Value {
         }
         (_, over) => over,
     }
-}
-
-/// The length limit of the string at `pointer`.
-pub(super) fn limit(preset: &dyn Preset, pointer: &str) -> Option<Limit> {
-    preset.limits().iter().find(|(path, _)| *path == pointer).map(|(_, limit)| *limit)
-}
-
-/// Truncates strings, converts numbers and adds the preset's per-attempt parts.
-pub(super) fn complete(
-    preset: &dyn Preset,
-    attempt: &mut Attempt,
-    secret: Option<&Secret>,
-    draft: &mut Draft,
-) {
-    for (pointer, limit) in preset.limits() {
-        if let Some(Value::String(text)) = draft.body.pointer_mut(pointer) {
-            *text = limit.truncate(text);
-        }
-    }
-    if let Value::Object(fields) = &mut draft.body {
-        for name in preset.numbers() {
-            let Some(Value::String(text)) = fields.get(*name) else { continue };
-            match text.trim().parse::<i64>() {
-                Ok(number) => fields.insert((*name).to_owned(), number.into()),
-                Err(_) => fields.remove(*name),
-            };
-        }
-    }
-    preset.finish(attempt, secret, draft);
 }
 
 /// Sets a top-level field if the body is a JSON object.

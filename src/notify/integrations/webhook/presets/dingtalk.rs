@@ -5,7 +5,14 @@ use serde_json::{Value, json};
 use crate::config::Secret;
 use crate::notify::attempt::Attempt;
 use crate::notify::integrations::webhook::error_codes::{ErrorCodes, signature};
-use crate::notify::integrations::webhook::preset::{Draft, Limit, MARKDOWN, Preset, TITLE};
+use crate::notify::integrations::webhook::preset::{Draft, MARKDOWN, Preset, Role, TITLE};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
+use crate::notify::response::ResponsePolicy;
+
+/// -1 means busy; the other codes mean rate limited.
+const CODES: ErrorCodes =
+    ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 130_101, 410_100] };
 
 #[derive(Debug)]
 pub(super) struct DingTalk;
@@ -18,9 +25,20 @@ impl Preset for DingTalk {
         })
     }
 
-    /// Leaves a margin under the 20,000-byte limit for the whole message.
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/markdown/text", Limit::Bytes(18_000)), ("/text/content", Limit::Bytes(18_000))]
+    fn routing(&self) -> &'static [&'static str] {
+        &["at"]
+    }
+
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![
+            ("/markdown/title", Role::Title(Limit::None, Markup::Plain)),
+            ("/markdown/text", Role::Message(Limit::None, Markup::Unescapable)),
+            ("/text/content", Role::Message(Limit::None, Markup::Plain)),
+        ]
+    }
+
+    fn max_request_bytes(&self) -> usize {
+        20_000
     }
 
     /// Adds the time in milliseconds and an HMAC of the time and the secret, keyed by the secret.
@@ -31,9 +49,8 @@ impl Preset for DingTalk {
         draft.url.query_pairs_mut().append_pair("timestamp", &timestamp).append_pair("sign", &sign);
     }
 
-    /// -1 means busy; the other codes mean rate limited.
-    fn codes(&self) -> Option<ErrorCodes> {
-        Some(ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 130_101, 410_100] })
+    fn policy(&self) -> ResponsePolicy {
+        ResponsePolicy { check_body: |response| CODES.check(response), ..ResponsePolicy::default() }
     }
 }
 
@@ -50,11 +67,10 @@ mod tests {
         let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| ok(OK)).await;
         sent.post("/robot/send?access_token=hunter2-hunter2", "application/json");
         assert_eq!(
-            sent.body(),
-            r####"{"markdown":{"text":"### [FIRING:1] HighCPU (\u003ceu\u003e critical)\n\n"####
-                .to_owned()
-                + r#"**FIRING** HighCPU \u003ceu\u003e critical\n\n\u003e summary: CPU ☃ is \"hot\"\n\n"#
-                + r#"[Source](http://prom/graph?g0.expr=a\u0026b)\n\n","title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)"},"#
+            sent.body().replace('\u{200b}', "·"),
+            r####"{"markdown":{"text":"### [FIRING:1] HighCPU (<·eu> critical)\n\n"####.to_owned()
+                + r#"**FIRING** HighCPU <·eu> critical\n\n> summary: CPU ☃ is \"hot\"\n\n"#
+                + r#"[Source](http://prom/graph?g0.expr=a&b)\n\n","title":"[FIRING:1] HighCPU (<eu> critical)"},"#
                 + "\"msgtype\":\"markdown\"}\n"
         );
         assert!(sent.result.is_ok());
@@ -74,7 +90,7 @@ mod tests {
             sent.body(),
             r#"{"at":{"atMobiles":["critical"],"isAtAll":true},"markdown":{"text":"firing","#
                 .to_owned()
-                + "\"title\":\"[FIRING:1] HighCPU (\\u003ceu\\u003e critical)\"},\"msgtype\":\"markdown\"}\n"
+                + "\"title\":\"[FIRING:1] HighCPU (<eu> critical)\"},\"msgtype\":\"markdown\"}\n"
         );
     }
 
@@ -106,11 +122,11 @@ mod tests {
         let text = "payload: {markdown: {text: 'x{{ .CommonAnnotations.text }}'}}, url:";
         let sent = testing::send_with_handler(
             &MINIMAL_CONFIG.replace("url:", text),
-            with_long_text(6000),
+            with_long_text(7000),
             |_| ok(OK),
         )
         .await;
-        assert_eq!(sent.json()["markdown"]["text"], format!("x{}…", "汉".repeat(5998)));
+        assert!((19_998..=20_000).contains(&sent.body().len()) && sent.body().contains("汉…"));
     }
 
     #[tokio::test]

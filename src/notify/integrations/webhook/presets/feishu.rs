@@ -6,7 +6,18 @@ use crate::config::Secret;
 use crate::notify::attempt::Attempt;
 use crate::notify::integrations::webhook::error_codes::{ErrorCodes, signature};
 use crate::notify::integrations::webhook::preset::{
-    Draft, Limit, MARKDOWN, Preset, TITLE, by_status, set,
+    Draft, MARKDOWN, Preset, Role, TITLE, by_status, set,
+};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
+use crate::notify::response::ResponsePolicy;
+
+/// Covers the current and the legacy response format. 2200 is an internal error; the other codes
+/// mean rate limited.
+const CODES: ErrorCodes = ErrorCodes {
+    code: &["code", "StatusCode"],
+    text: &["msg", "StatusMessage"],
+    retried: &[2200, 9499, 11_232, 11_233],
 };
 
 #[derive(Debug)]
@@ -26,12 +37,16 @@ impl Preset for Feishu {
         })
     }
 
-    /// Leaves a margin under the 20 KiB limit for the whole request.
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[
-            ("/card/elements/0/content", Limit::Bytes(18_000)),
-            ("/content/text", Limit::Bytes(18_000)),
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![
+            ("/card/header/title/content", Role::Title(Limit::None, Markup::Plain)),
+            ("/card/elements/0/content", Role::Message(Limit::None, Markup::Feishu)),
+            ("/content/text", Role::Message(Limit::None, Markup::Unescapable)),
         ]
+    }
+
+    fn max_request_bytes(&self) -> usize {
+        20_000
     }
 
     /// Adds the time in seconds and an HMAC of the empty string, keyed by the time and the secret.
@@ -43,14 +58,8 @@ impl Preset for Feishu {
         set(draft, "sign", sign);
     }
 
-    /// Covers the current and the legacy response format. 2200 is an internal error; the other
-    /// codes mean rate limited.
-    fn codes(&self) -> Option<ErrorCodes> {
-        Some(ErrorCodes {
-            code: &["code", "StatusCode"],
-            text: &["msg", "StatusMessage"],
-            retried: &[2200, 9499, 11_232, 11_233],
-        })
+    fn policy(&self) -> ResponsePolicy {
+        ResponsePolicy { check_body: |response| CODES.check(response), ..ResponsePolicy::default() }
     }
 }
 
@@ -69,11 +78,11 @@ mod tests {
         sent.post("/open-apis/bot/v2/hook/hunter2", "application/json");
         assert_eq!(
             sent.body(),
-            r#"{"card":{"elements":[{"content":"**FIRING** HighCPU \u003ceu\u003e critical\n\n"#
+            r#"{"card":{"elements":[{"content":"**FIRING** HighCPU &#60;eu> critical\n\n"#
                 .to_owned()
-                + r#"\u003e summary: CPU ☃ is \"hot\"\n\n[Source](http://prom/graph?g0.expr=a\u0026b)\n\n","#
+                + r#"> summary: CPU ☃ is \"hot\"\n\n[Source](http://prom/graph?g0.expr=a&b)\n\n","#
                 + r#""tag":"markdown"}],"header":{"template":"red","title":{"#
-                + r#""content":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","tag":"plain_text"}}},"#
+                + r#""content":"[FIRING:1] HighCPU (<eu> critical)","tag":"plain_text"}}},"#
                 + "\"msg_type\":\"interactive\"}\n"
         );
         assert!(sent.result.is_ok());
@@ -141,14 +150,11 @@ mod tests {
         let text = "payload: {card: {elements: [{tag: markdown, content: 'x{{ .CommonAnnotations.text }}'}]}}, url:";
         let sent = testing::send_with_handler(
             &MINIMAL_CONFIG.replace("url:", text),
-            with_long_text(6000),
+            with_long_text(7000),
             |_| ok(OK),
         )
         .await;
-        assert_eq!(
-            sent.json()["card"]["elements"][0]["content"],
-            format!("x{}…", "汉".repeat(5998))
-        );
+        assert!((19_998..=20_000).contains(&sent.body().len()) && sent.body().contains("汉…"));
     }
 
     #[tokio::test]

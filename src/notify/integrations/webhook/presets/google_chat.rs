@@ -4,7 +4,9 @@ use serde_json::{Value, json};
 
 use crate::config::Secret;
 use crate::notify::attempt::Attempt;
-use crate::notify::integrations::webhook::preset::{Draft, Limit, Preset, TITLE, set};
+use crate::notify::integrations::webhook::preset::{Draft, Preset, Role, TITLE, set};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 
 /// Each alert with its annotations and source link, in Google Chat's markup.
 const CHAT: &str = "{{ range .Alerts }}*{{ .Status | toUpper }}* {{ .Labels.SortedPairs.Values | join \" \" }}\n\
@@ -19,9 +21,16 @@ impl Preset for GoogleChat {
         json!({"text": format!("*{TITLE}*\n{CHAT}")})
     }
 
-    /// Leaves a margin under the 32,000-byte limit for the whole message.
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/text", Limit::Bytes(30_000))]
+    fn routing(&self) -> &'static [&'static str] {
+        &["thread"]
+    }
+
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![("/text", Role::Message(Limit::None, Markup::Unescapable))]
+    }
+
+    fn max_request_bytes(&self) -> usize {
+        32_000
     }
 
     /// Replies in the group's thread unless the config sets one. A deleted thread is started again.
@@ -52,9 +61,10 @@ mod tests {
         sent.post(path, "application/json");
         let hash = key_hash(&firing().group_key);
         assert_eq!(
-            sent.body(),
-            r#"{"text":"*[FIRING:1] HighCPU (\u003ceu\u003e critical)*\n*FIRING* HighCPU \u003ceu\u003e critical\n"#.to_owned()
-                + r#"summary: CPU ☃ is \"hot\"\n\u003chttp://prom/graph?g0.expr=a\u0026b|Source\u003e\n","#
+            sent.body().replace('\u{200b}', "·"),
+            r#"{"text":"*[FIRING:1] HighCPU (<·eu> critical)*\n*FIRING* HighCPU <·eu> critical\n"#
+                .to_owned()
+                + r#"summary: CPU ☃ is \"hot\"\n<http://prom/graph?g0.expr=a&b|Source>\n","#
                 + &format!("\"thread\":{{\"threadKey\":\"{hash}\"}}}}\n")
         );
         assert!(sent.result.is_ok());
@@ -78,8 +88,8 @@ mod tests {
     async fn long_text_is_truncated() {
         let yaml = MINIMAL_CONFIG
             .replace("preset:", "payload: {text: 'x{{ .CommonAnnotations.text }}'}, preset:");
-        let body = testing::send(&yaml, with_long_text(10_000)).await.json();
-        assert_eq!(body["text"], format!("x{}…", "汉".repeat(9998)));
+        let body = testing::send(&yaml, with_long_text(11_000)).await.body();
+        assert!((31_998..=32_000).contains(&body.len()) && body.contains("汉…"));
     }
 
     #[tokio::test]

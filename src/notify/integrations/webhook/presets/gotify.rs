@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::notify::integrations::webhook::preset::{Limit, Preset, TEXT, TITLE, by_status};
+use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TITLE, by_status, link};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 
 #[derive(Debug)]
 pub(super) struct Gotify;
@@ -13,17 +15,22 @@ impl Preset for Gotify {
             "title": TITLE,
             "message": TEXT,
             "priority": by_status("8", "4"),
-            "extras": {"client::notification": {"click": {"url": "{{ template \"__alertmanagerURL\" . }}"}}},
+            "extras": {"client::notification": {"click": {"url": link()}}},
         })
     }
 
-    fn numbers(&self) -> &'static [&'static str] {
+    fn routing(&self) -> &'static [&'static str] {
         &["priority"]
     }
 
-    /// Gotify has no limit, but the phones that show the message do.
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/message", Limit::Bytes(65_536))]
+    /// On MySQL, the message is stored in a `TEXT` column.
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![
+            ("/title", Role::Title(Limit::Chars(1024), Markup::Plain)),
+            ("/message", Role::Message(Limit::Bytes(65_535), Markup::Plain)),
+            ("/priority", Role::Integer(i64::MIN..=i64::MAX)),
+            ("/extras/client::notification/click/url", Role::Link),
+        ]
     }
 }
 
@@ -40,9 +47,9 @@ mod tests {
         assert_eq!(sent.seen[0].header("x-gotify-key"), Some("hunter2"));
         assert_eq!(
             sent.body(),
-            r#"{"extras":{"client::notification":{"click":{"url":"http://am.example/#/alerts?receiver=team"}}},"#.to_owned()
-                + r#""message":"FIRING HighCPU \u003ceu\u003e critical\nsummary: CPU ☃ is \"hot\"\n","priority":8,"#
-                + "\"title\":\"[FIRING:1] HighCPU (\\u003ceu\\u003e critical)\"}\n"
+            r#"{"extras":{"client::notification":{"click":{"url":"http://am.example/#/ack?receiver=team&label.alertname=HighCPU"}}},"#.to_owned()
+                + r#""message":"FIRING HighCPU <eu> critical\nsummary: CPU ☃ is \"hot\"\n","priority":8,"#
+                + "\"title\":\"[FIRING:1] HighCPU (<eu> critical)\"}\n"
         );
         assert!(sent.result.is_ok());
     }

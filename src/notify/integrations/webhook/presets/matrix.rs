@@ -9,9 +9,14 @@ use crate::config::Secret;
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
 use crate::notify::data::key_hash;
-use crate::notify::integrations::webhook::preset::{Draft, Limit, Preset, TEXT, TITLE};
+use crate::notify::integrations::webhook::preset::{Draft, Preset, Role, TEXT, TITLE, merged};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
+use crate::notify::response::ResponsePolicy;
 
-/// The limit for each of the text and the HTML. A whole event may have 65,536 bytes.
+/// An event may have 65,536 bytes, including what the server adds.
+const MAX_REQUEST_BYTES: usize = 60_000;
+/// The limit for each of the text and the HTML.
 const MAX_TEXT_BYTES: usize = 20_000;
 
 const HTML: &str = "<b>{{ template \"__subject\" . }}</b><ul>{{ range .Alerts }}<li><b>{{ .Status | toUpper }}</b> \
@@ -35,12 +40,27 @@ impl Preset for Matrix {
         Method::PUT
     }
 
-    fn html(&self) -> &'static [&'static str] {
-        &["formatted_body"]
+    fn routing(&self) -> &'static [&'static str] {
+        &["m.mentions"]
     }
 
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/body", Limit::Bytes(MAX_TEXT_BYTES))]
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![
+            ("/body", Role::Message(Limit::Bytes(MAX_TEXT_BYTES), Markup::Mentions)),
+            ("/formatted_body", Role::Html),
+        ]
+    }
+
+    fn max_request_bytes(&self) -> usize {
+        MAX_REQUEST_BYTES
+    }
+
+    /// An empty `m.mentions` stops clients from finding mentions in the text. A configured `body`
+    /// may contain some on purpose.
+    fn merge(&self, given: Value) -> Value {
+        let mentions =
+            if given.get("body").is_none() { json!({"m.mentions": {}}) } else { Value::Null };
+        merged(merged(self.body(), mentions), given)
     }
 
     fn finish(&self, attempt: &mut Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
@@ -63,8 +83,8 @@ impl Preset for Matrix {
         draft.url.set_path(&path);
     }
 
-    fn details(&self) -> fn(&Response) -> String {
-        details
+    fn policy(&self) -> ResponsePolicy {
+        ResponsePolicy { details, ..ResponsePolicy::default() }
     }
 }
 
@@ -116,13 +136,14 @@ mod tests {
         assert_eq!(seen.header("content-type"), Some("application/json"));
         assert_eq!(
             sent.body(),
-            r#"{"body":"[FIRING:1] HighCPU (\u003ceu\u003e critical)\nFIRING HighCPU \u003ceu\u003e critical\n"#.to_owned()
+            r#"{"body":"[FIRING:1] HighCPU (<eu> critical)\nFIRING HighCPU <eu> critical\n"#
+                .to_owned()
                 + r#"summary: CPU ☃ is \"hot\"\n","format":"org.matrix.custom.html","formatted_body":"#
-                + r#""\u003cb\u003e[FIRING:1] HighCPU (\u0026lt;eu\u0026gt; critical)\u003c/b\u003e\u003cul\u003e\u003cli\u003e"#
-                + r#"\u003cb\u003eFIRING\u003c/b\u003e HighCPU \u0026lt;eu\u0026gt; critical\u003cbr\u003esummary: "#
-                + r#"CPU ☃ is \u0026#34;hot\u0026#34;\u003cbr\u003e\u003ca href=\""#
-                + r#"http://prom/graph?g0.expr=a\u0026amp;b\"\u003eSource\u003c/a\u003e\u003c/li\u003e\u003c/ul\u003e","#
-                + "\"msgtype\":\"m.text\"}\n"
+                + r#""<b>[FIRING:1] HighCPU (&lt;eu&gt; critical)</b><ul><li>"#
+                + r#"<b>FIRING</b> HighCPU &lt;eu&gt; critical<br>summary: "#
+                + r#"CPU ☃ is &#34;hot&#34;<br><a href=\""#
+                + r#"http://prom/graph?g0.expr=a&amp;b\">Source</a></li></ul>","#
+                + "\"m.mentions\":{},\"msgtype\":\"m.text\"}\n"
         );
         assert!(sent.result.is_ok());
     }
@@ -159,7 +180,7 @@ mod tests {
 
     #[tokio::test]
     async fn long_text_is_truncated_and_long_html_omitted() {
-        let text = "payload: {body: 'x{{ .CommonAnnotations.text }}', formatted_body: '{{ .CommonAnnotations.text }}'}, url:";
+        let text = "payload: {body: 'x{{ .CommonAnnotations.text }}', formatted_body: '<b>{{ .CommonAnnotations.text }}</b>'}, url:";
         let body =
             testing::send(&MINIMAL_CONFIG.replace("url:", text), with_long_text(7000)).await.json();
         assert_eq!(body["body"], format!("x{}…", "汉".repeat(6665)));

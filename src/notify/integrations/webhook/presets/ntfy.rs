@@ -3,10 +3,13 @@
 use serde_json::{Value, json};
 
 use crate::config::Secret;
+use crate::config::alertmanager::WebhookPreset;
 use crate::notify::attempt::Attempt;
 use crate::notify::integrations::webhook::preset::{
-    Draft, Limit, Preset, TEXT, TITLE, by_status, set,
+    Draft, Preset, Role, TEXT, TITLE, by_status, link, set,
 };
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
 
 #[derive(Debug)]
 pub(super) struct Ntfy;
@@ -18,17 +21,26 @@ impl Preset for Ntfy {
             "message": TEXT,
             "priority": by_status("4", "3"),
             "tags": [by_status("rotating_light", "white_check_mark")],
-            "click": "{{ template \"__alertmanagerURL\" . }}",
+            "click": link(),
         })
     }
 
-    fn numbers(&self) -> &'static [&'static str] {
-        &["priority"]
+    fn routing(&self) -> &'static [&'static str] {
+        &["topic", "priority"]
     }
 
-    /// A longer message would become an attachment.
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/message", Limit::Bytes(4096)), ("/title", Limit::Bytes(250))]
+    /// ntfy treats a message of 4,096 bytes as an attachment.
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![
+            ("/title", Role::Title(Limit::Bytes(250), Markup::Plain)),
+            ("/message", Role::Message(Limit::Bytes(4095), Markup::Plain)),
+            ("/priority", Role::Integer(WebhookPreset::NTFY_PRIORITIES)),
+            ("/click", Role::Link),
+        ]
+    }
+
+    fn max_request_bytes(&self) -> usize {
+        8191
     }
 
     /// Moves the topic from the URL into the body, because ntfy accepts JSON only at its root.
@@ -60,12 +72,14 @@ mod tests {
         assert_eq!(sent.seen[0].header("authorization"), Some("Bearer hunter2"));
         assert_eq!(
             sent.body(),
-            r#"{"click":"http://am.example/#/alerts?receiver=team","#.to_owned()
-                + r#""message":"FIRING HighCPU \u003ceu\u003e critical\nsummary: CPU ☃ is \"hot\"\n","priority":4,"#
-                + r#""tags":["rotating_light"],"title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","topic":"ops"}"#
+            r#"{"click":"http://am.example/#/ack?receiver=team&label.alertname=HighCPU","#
+                .to_owned()
+                + r#""message":"FIRING HighCPU <eu> critical\nsummary: CPU ☃ is \"hot\"\n","priority":4,"#
+                + r#""tags":["rotating_light"],"title":"[FIRING:1] HighCPU (<eu> critical)","topic":"ops"}"#
                 + "\n"
         );
         let body = testing::send(MINIMAL_CONFIG, resolved()).await.json();
+        assert_eq!(body["click"], "http://am.example/#/alerts?receiver=team");
         assert_eq!((&body["priority"], &body["tags"][0]), (&3.into(), &"white_check_mark".into()));
     }
 

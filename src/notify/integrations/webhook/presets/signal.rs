@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::notify::integrations::webhook::preset::{Limit, Preset, TEXT, TITLE};
+use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TITLE};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
+use crate::notify::response::ResponsePolicy;
 
 #[derive(Debug)]
 pub(super) struct Signal;
@@ -17,8 +20,13 @@ impl Preset for Signal {
     }
 
     /// Signal shows long text as an attachment, so this limit only keeps the size reasonable.
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/message", Limit::Bytes(65_536))]
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![("/message", Role::Message(Limit::Bytes(65_536), Markup::Plain))]
+    }
+
+    /// The API returns 400 for every failure to send, including network errors.
+    fn policy(&self) -> ResponsePolicy {
+        ResponsePolicy { retried: &[400], ..ResponsePolicy::default() }
     }
 }
 
@@ -36,7 +44,8 @@ mod tests {
         sent.post("/v2/send", "application/json");
         assert_eq!(
             sent.body(),
-            r#"{"message":"[FIRING:1] HighCPU (\u003ceu\u003e critical)\nFIRING HighCPU \u003ceu\u003e critical\n"#.to_owned()
+            r#"{"message":"[FIRING:1] HighCPU (<eu> critical)\nFIRING HighCPU <eu> critical\n"#
+                .to_owned()
                 + "summary: CPU ☃ is \\\"hot\\\"\\n\",\"number\":\"+100\",\"recipients\":[\"+200\",\"firing\"]}\n"
         );
         assert!(sent.result.is_ok());
@@ -64,7 +73,7 @@ mod tests {
 
     #[tokio::test]
     async fn classifies_statuses_and_redacts_secrets() {
-        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_status_handling(MINIMAL_CONFIG, &[400]).await;
         testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     }
 }

@@ -5,7 +5,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::net::Response;
-use crate::notify::integrations::webhook::preset::{Limit, Preset, TEXT, TITLE};
+use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TITLE};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
+use crate::notify::response::ResponsePolicy;
 
 #[derive(Debug)]
 pub(super) struct Twilio;
@@ -23,12 +26,12 @@ impl Preset for Twilio {
         &["To"]
     }
 
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/Body", Limit::Characters(1600))]
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![("/Body", Role::Message(Limit::Utf16(1600), Markup::Plain))]
     }
 
-    fn details(&self) -> fn(&Response) -> String {
-        details
+    fn policy(&self) -> ResponsePolicy {
+        ResponsePolicy { details, ..ResponsePolicy::default() }
     }
 }
 
@@ -77,7 +80,7 @@ mod tests {
             firing(),
         )
         .await;
-        assert_eq!(sent.body(), "Body=firing&MessagingServiceSid=MG1&To=%2B1");
+        assert_eq!(sent.body(), "MessagingServiceSid=MG1&To=%2B1&Body=firing");
         let receiver = testing::receiver(
             &MINIMAL_CONFIG.replace("$URL", "http://x").replace(", To: '+200'", ""),
         );
@@ -91,7 +94,7 @@ mod tests {
         let yaml =
             MINIMAL_CONFIG.replace("form: {", "form: {Body: '{{ .CommonAnnotations.text }}', ");
         let body = testing::send(&yaml, with_long_text(1601)).await.body();
-        let text = url::form_urlencoded::parse(body.as_bytes()).next().unwrap().1.into_owned();
+        let text = url::form_urlencoded::parse(body.as_bytes()).last().unwrap().1.into_owned();
         assert_eq!(text, format!("{}…", "汉".repeat(1599)));
     }
 

@@ -3,7 +3,14 @@
 use serde_json::{Value, json};
 
 use crate::notify::integrations::webhook::error_codes::ErrorCodes;
-use crate::notify::integrations::webhook::preset::{Limit, MARKDOWN, Preset, TITLE};
+use crate::notify::integrations::webhook::preset::{MARKDOWN, Preset, Role, TITLE};
+use crate::notify::limit::Limit;
+use crate::notify::markup::Markup;
+use crate::notify::response::ResponsePolicy;
+
+/// -1 means busy and 45009 rate limited.
+const CODES: ErrorCodes =
+    ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 45_009] };
 
 #[derive(Debug)]
 pub(super) struct WeCom;
@@ -13,13 +20,15 @@ impl Preset for WeCom {
         json!({"msgtype": "markdown", "markdown": {"content": format!("### {TITLE}\n{MARKDOWN}")}})
     }
 
-    fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/markdown/content", Limit::Bytes(4096)), ("/text/content", Limit::Bytes(2048))]
+    fn roles(&self) -> Vec<(&'static str, Role)> {
+        vec![
+            ("/markdown/content", Role::Message(Limit::Bytes(4096), Markup::Unescapable)),
+            ("/text/content", Role::Message(Limit::Bytes(2048), Markup::Plain)),
+        ]
     }
 
-    /// -1 means busy and 45009 rate limited.
-    fn codes(&self) -> Option<ErrorCodes> {
-        Some(ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 45_009] })
+    fn policy(&self) -> ResponsePolicy {
+        ResponsePolicy { check_body: |response| CODES.check(response), ..ResponsePolicy::default() }
     }
 }
 
@@ -37,11 +46,10 @@ mod tests {
         let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| ok(OK)).await;
         sent.post("/cgi-bin/webhook/send?key=hunter2-hunter2", "application/json");
         assert_eq!(
-            sent.body(),
-            r####"{"markdown":{"content":"### [FIRING:1] HighCPU (\u003ceu\u003e critical)\n"####
-                .to_owned()
-                + r#"**FIRING** HighCPU \u003ceu\u003e critical\n\n\u003e summary: CPU ☃ is \"hot\"\n\n"#
-                + "[Source](http://prom/graph?g0.expr=a\\u0026b)\\n\\n\"},\"msgtype\":\"markdown\"}\n"
+            sent.body().replace('\u{200b}', "·"),
+            r####"{"markdown":{"content":"### [FIRING:1] HighCPU (<·eu> critical)\n"####.to_owned()
+                + r#"**FIRING** HighCPU <·eu> critical\n\n> summary: CPU ☃ is \"hot\"\n\n"#
+                + "[Source](http://prom/graph?g0.expr=a&b)\\n\\n\"},\"msgtype\":\"markdown\"}\n"
         );
         assert!(sent.result.is_ok());
     }

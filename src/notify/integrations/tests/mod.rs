@@ -1,0 +1,7 @@
+//! What holds for every integration and preset, tested against mocks with the services' rules.
+
+mod escaping;
+mod limits;
+mod repairs;
+mod responses;
+mod services;

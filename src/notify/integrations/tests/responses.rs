@@ -1,0 +1,118 @@
+//! What a response means: a retry, the last resort, or the end.
+
+use std::sync::Mutex;
+
+use serde_json::Value;
+
+use super::services::{SERVICES, Service, json};
+use crate::model::{DeliveryOutcome, Notification};
+use crate::notify::testing::{firing, mixed};
+
+/// A plain webhook has no minimal form. Signal and WeChat reject with other responses than 400.
+const WITHOUT_LAST_RESORT_ON_400: [&str; 3] = ["webhook", "signal", "wechat"];
+
+/// The fields that identify an incident or a thread.
+const KEYS: [&str; 6] =
+    ["/dedup_key", "/alias", "/entity_id", "/groupKey", "/fields/labels", "/thread"];
+
+#[tokio::test]
+async fn rejected_content_is_followed_by_a_minimal_message_with_the_same_key() {
+    for (name, _) in
+        SERVICES.into_iter().filter(|(name, _)| !WITHOUT_LAST_RESORT_ON_400.contains(name))
+    {
+        let full = Service::start(name, "").await.send(mixed()).await;
+        let rejection = Mutex::new(Some(json(400, "bad content")));
+        let service =
+            Service::intercepted(name, "", move |_| rejection.lock().unwrap().take()).await;
+        let sent = service.send(mixed()).await;
+        assert_eq!((sent.outcome.error(), sent.log.accepted.len()), (None, 1), "{name}");
+        let minimal = &sent.log.accepted[0];
+        let text = minimal.to_string();
+        assert!(
+            text.contains("HighCPU") && text.contains("a:9100") && !text.contains("b:9100"),
+            "{name}: {text}"
+        );
+        assert_eq!(
+            KEYS.map(|key| minimal.pointer(key)),
+            KEYS.map(|key| full.message().pointer(key)),
+            "{name}"
+        );
+        let warnings = &sent.receipt.warnings;
+        assert!(
+            warnings[0].starts_with("tried a minimal message after a rejection: "),
+            "{name}: {warnings:?}"
+        );
+        assert_eq!(sent.receipt.omitted.len(), 1, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn the_last_resort_is_sent_once_and_only_for_content() {
+    for (name, status, body, requests) in [
+        ("pagerduty", 400, "", 2),
+        ("pagerduty", 401, "", 1),
+        ("slack", 404, "", 1),
+        ("slack", 200, r#"{"ok":false,"error":"msg_too_long"}"#, 2),
+        ("slack", 200, r#"{"ok":false,"error":"channel_not_found"}"#, 1),
+        ("wechat", 200, r#"{"errcode":45002}"#, 2),
+        ("wecom", 200, r#"{"errcode":40058}"#, 2),
+        (
+            "msteams",
+            200,
+            "Webhook message delivery failed with error: HTTP error 413 with ContextId",
+            2,
+        ),
+        ("webhook", 400, "", 1),
+    ] {
+        let service = Service::intercepted(name, "", move |_| Some(json(status, body))).await;
+        let sent = service.send(firing()).await;
+        assert!(matches!(sent.outcome, DeliveryOutcome::Failed { .. }), "{name}: {sent:?}");
+        assert_eq!(sent.log.rejected.len(), requests, "{name}: {status} {body}");
+    }
+}
+
+#[tokio::test]
+async fn the_last_resort_of_a_preset_keeps_only_where_it_goes() {
+    let keys = "payload: {topic: other, priority: 5, actions: nonsense},";
+    let reject = |message: &Value| message.get("actions").map(|_| json(400, "invalid"));
+    let sent = Service::intercepted("ntfy", keys, reject).await.send(firing()).await;
+    let minimal = &sent.log.accepted[0];
+    assert_eq!((&minimal["topic"], &minimal["priority"]), (&"other".into(), &5.into()));
+}
+
+#[tokio::test]
+async fn transient_errors_are_retried() {
+    for (name, status, body) in [
+        ("slack", 200, r#"{"ok":false,"error":"internal_error"}"#),
+        ("slack", 200, r#"{"ok":false,"error":"service_unavailable"}"#),
+        ("slack", 200, r#"{"ok":false,"error":"request_timeout"}"#),
+        ("slack", 200, r#"{"ok":false,"error":"rate_limited"}"#),
+        ("wechat", 200, r#"{"errcode":-1}"#),
+        ("wechat", 200, r#"{"errcode":45009}"#),
+        ("signal", 400, "Failed to send message"),
+        ("msteams", 200, "Microsoft Teams endpoint returned HTTP error 429 with ContextId"),
+        ("msteamsv2", 200, "Microsoft Teams endpoint returned HTTP error 429 with ContextId"),
+        ("pagerduty", 408, ""),
+    ] {
+        let service = Service::intercepted(name, "", move |_| Some(json(status, body))).await;
+        // A second attempt shows that the body was understood, not just unreadable.
+        let sent = service.send(Notification { attempt: 2, ..firing() }).await;
+        assert!(matches!(sent.outcome, DeliveryOutcome::Retry { .. }), "{name}: {sent:?}");
+        assert_eq!(sent.log.rejected.len(), 1, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn an_unreadable_2xx_response_is_retried_once() {
+    for name in ["slack", "telegram", "rocketchat", "wechat", "dingtalk", "feishu", "wecom"] {
+        let service = Service::intercepted(name, "", |_| Some(json(200, "<html>"))).await;
+        let first = service.send(firing()).await.outcome;
+        assert!(
+            matches!(first, DeliveryOutcome::Retry { unconfirmed: true, .. }),
+            "{name}: {first:?}"
+        );
+        let second = service.send(Notification { attempt: 2, ..firing() }).await;
+        assert_eq!(second.outcome.error(), None, "{name}");
+        assert!(second.receipt.warnings[0].starts_with("counted as delivered"), "{name}");
+    }
+}

@@ -1,0 +1,151 @@
+//! The body of a preset: a JSON value whose strings are templates, each rendered by its role.
+
+use serde_json::Value;
+
+use super::preset::{Preset, Role};
+use crate::notify::attempt::Attempt;
+use crate::notify::field::Field;
+use crate::notify::limit::Limit;
+use crate::notify::markup::Escaped;
+use crate::notify::notifier::Build;
+
+#[derive(Debug)]
+pub(super) struct Payload {
+    /// The preset's body with the configured `payload` merged in.
+    configured: Templates,
+    /// The preset's body with only the configured fields that say where it goes.
+    last_resort: Templates,
+}
+
+impl Payload {
+    /// `key` is the config key that `given` comes from.
+    pub(super) fn new(preset: &dyn Preset, key: &str, given: Value, build: &mut Build<'_>) -> Self {
+        let names = preset.required().iter().chain(preset.routing());
+        let kept = names.filter_map(|name| Some((*name, given.get(*name)?.clone()))).collect();
+        // Config checks should report each field once, so only the configured ones are registered.
+        let registered = build.fields.len();
+        let last_resort = Templates::new(preset, key, kept, build);
+        build.fields.truncate(registered);
+        Self { configured: Templates::new(preset, key, given, build), last_resort }
+    }
+
+    pub(super) fn render(&self, attempt: &mut Attempt) -> Value {
+        let templates = if attempt.is_last_resort() { &self.last_resort } else { &self.configured };
+        let mut body = templates.body.clone();
+        for slot in &templates.slots {
+            match (slot.render(attempt), body.pointer_mut(&slot.pointer)) {
+                (Some(value), Some(place)) => *place = value,
+                _ => remove(&mut body, &slot.pointer),
+            }
+        }
+        body
+    }
+}
+
+#[derive(Debug)]
+struct Templates {
+    body: Value,
+    /// The strings in `body`. Messages come last, because they report the others' template errors.
+    slots: Vec<Slot>,
+}
+
+impl Templates {
+    fn new(preset: &dyn Preset, key: &str, given: Value, build: &mut Build<'_>) -> Self {
+        let (default, roles, mut body) = (preset.body(), preset.roles(), preset.merge(given));
+        // A literal number is checked like a rendered one.
+        for (pointer, _) in roles.iter().filter(|(_, role)| matches!(role, Role::Integer(_))) {
+            if let Some(value) = body.pointer_mut(pointer).filter(|value| value.is_number()) {
+                *value = value.to_string().into();
+            }
+        }
+        let mut slots = Vec::new();
+        visit_strings(&body, key, "", &mut |key, pointer, source| {
+            let role =
+                roles.iter().find(|(known, _)| *known == pointer).map(|(_, role)| role.clone());
+            let field = match role {
+                Some(Role::Html) => build.html(key, source),
+                Some(Role::Title(_, markup) | Role::Message(_, markup)) => {
+                    let is_default =
+                        default.pointer(pointer).and_then(Value::as_str) == Some(source);
+                    let escaped = if is_default { Escaped::Everything } else { Escaped::Nothing };
+                    build.text(key, source).with_markup(markup, escaped)
+                }
+                _ => build.text(key, source),
+            };
+            slots.push(Slot { pointer: pointer.to_owned(), field, role });
+        });
+        slots.sort_by_key(|slot| matches!(slot.role, Some(Role::Message(..))));
+        Self { body, slots }
+    }
+}
+
+#[derive(Debug)]
+struct Slot {
+    pointer: String,
+    field: Field,
+    role: Option<Role>,
+}
+
+impl Slot {
+    /// Returns `None` to omit the field.
+    fn render(&self, attempt: &mut Attempt) -> Option<Value> {
+        let field = &self.field;
+        let text = match &self.role {
+            Some(Role::Title(limit, _)) => attempt.render_title_within(field, *limit),
+            Some(Role::Message(limit, _)) if field.is_empty() => {
+                attempt.render_optional_body(field, *limit)
+            }
+            Some(Role::Message(limit, _)) => attempt.render_body(field, *limit),
+            Some(Role::Html | Role::Link) if attempt.is_last_resort() => return None,
+            Some(Role::Html) => attempt.render_optional_body(field, Limit::None),
+            Some(Role::Link) => attempt.render_optional(field),
+            Some(Role::Integer(valid)) => {
+                let text = attempt.render(field);
+                let number = text.trim().parse().ok().filter(|number| valid.contains(number));
+                if number.is_none() && !text.trim().is_empty() {
+                    attempt.replaced(field, &text, "");
+                }
+                return number.map(|number: i64| number.into());
+            }
+            None => attempt.try_render_content(field).unwrap_or_else(|| attempt.plain_message()),
+        };
+        Some(text.into())
+    }
+}
+
+/// Calls `visit` with the config key, the JSON pointer and the text of each string in `value`.
+fn visit_strings(value: &Value, key: &str, pointer: &str, visit: &mut dyn FnMut(&str, &str, &str)) {
+    match value {
+        Value::String(text) => visit(key, pointer, text),
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                visit_strings(
+                    item,
+                    &format!("{key}[{index}]"),
+                    &format!("{pointer}/{index}"),
+                    visit,
+                );
+            }
+        }
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                let token = name.replace('~', "~0").replace('/', "~1");
+                visit_strings(
+                    value,
+                    &format!("{key}.{name}"),
+                    &format!("{pointer}/{token}"),
+                    visit,
+                );
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+fn remove(body: &mut Value, pointer: &str) {
+    if let Some((parent, name)) = pointer.rsplit_once('/')
+        && let Some(Value::Object(fields)) = body.pointer_mut(parent)
+    {
+        fields.remove(name);
+    }
+}

@@ -1,0 +1,112 @@
+//! Decides what a service's response means: delivered, worth a retry, or rejected.
+
+use ::http::StatusCode;
+
+use super::failure::{Cause, Failure};
+use crate::model::FailureReason;
+use crate::net::Response;
+
+/// Statuses that blame the message, not the destination or the credentials.
+const CONTENT_STATUSES: [u16; 6] = [400, 413, 414, 415, 422, 431];
+
+/// How an integration reads responses. 408, 429 and 5xx are always retried.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ResponsePolicy {
+    /// Additional statuses to retry.
+    pub(super) retried: &'static [u16],
+    /// Extracts the error details from a response whose status is not 2xx.
+    pub(super) details: fn(&Response) -> String,
+    /// Finds an error in the body. It turns a 2xx into a failure. With another status, it can only
+    /// make the failure retryable.
+    pub(super) check_body: fn(&Response) -> Result<(), Failure>,
+}
+
+impl Default for ResponsePolicy {
+    /// Goes by the status alone, and quotes the whole body.
+    fn default() -> Self {
+        Self { retried: &[], details: body_text, check_body: |_| Ok(()) }
+    }
+}
+
+impl ResponsePolicy {
+    pub(super) fn check(&self, response: &Response) -> Result<(), Failure> {
+        let reported = (self.check_body)(response);
+        if response.status.is_success() {
+            return reported;
+        }
+        let code = response.status.as_u16();
+        let mut error = format!("unexpected status code {code}");
+        let details = (self.details)(response);
+        if !details.is_empty() {
+            error.push_str(": ");
+            error.push_str(&details);
+        }
+        let failure = status_failure(response.status, error);
+        let transient =
+            reported.err().filter(|reported| reported.retry && reported.cause != Cause::Unreadable);
+        Err(Failure {
+            retry: failure.retry || transient.is_some() || self.retried.contains(&code),
+            retry_after: transient.and_then(|transient| transient.retry_after),
+            ..failure
+        })
+    }
+}
+
+/// Classifies an error status, whether it comes from the status line or from a body.
+pub(super) fn status_failure(status: StatusCode, error: String) -> Failure {
+    let code = status.as_u16();
+    let reason = match code {
+        401 | 403 => FailureReason::AuthError,
+        429 => FailureReason::RateLimited,
+        400..=499 => FailureReason::ClientError,
+        500..=599 => FailureReason::ServerError,
+        _ => FailureReason::Other,
+    };
+    let failure = match code {
+        // On 504, the proxy has already forwarded the request.
+        504 => Failure::retryable(error).unconfirmed(),
+        408 | 429 | 500..=599 => Failure::retryable(error),
+        _ if CONTENT_STATUSES.contains(&code) => Failure::permanent(error).content_rejected(),
+        _ => Failure::permanent(error),
+    };
+    failure.with_reason(reason)
+}
+
+pub(super) fn body_text(response: &Response) -> String {
+    String::from_utf8_lossy(&response.body).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn statuses_are_classified() {
+        let policy = |status: u16, retried: &'static [u16]| {
+            let response = Response {
+                status: StatusCode::from_u16(status).unwrap(),
+                headers: ::http::HeaderMap::new(),
+                body: "why".into(),
+                truncated: false,
+            };
+            let result = ResponsePolicy { retried, ..ResponsePolicy::default() }.check(&response);
+            result.map_err(|failure| (failure.retry, failure.reason, failure.error))
+        };
+        use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
+        assert_eq!(policy(200, &[]), Ok(()));
+        assert_eq!(policy(299, &[]), Ok(()));
+        for (status, retried, retry, reason) in [
+            (301, &[][..], false, Other),
+            (400, &[], false, ClientError),
+            (401, &[], false, AuthError),
+            (403, &[403], true, AuthError),
+            (408, &[], true, ClientError),
+            (429, &[], true, RateLimited),
+            (500, &[], true, ServerError),
+            (599, &[], true, ServerError),
+        ] {
+            let error = format!("unexpected status code {status}: why");
+            assert_eq!(policy(status, retried), Err((retry, reason, error)));
+        }
+    }
+}
