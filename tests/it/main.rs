@@ -39,6 +39,7 @@ mod legacy_config;
 mod limits;
 mod local_delivery;
 mod notify_test;
+mod ntfy;
 mod readme;
 mod real_peers;
 mod regexes;
