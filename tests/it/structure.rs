@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::readme::docs::markdown::{Page, code_spans, files, is_test, read, root};
+use crate::docs::markdown::{Page, code_spans, files, is_test, read, root};
 
 const ARCHITECTURE: &str = "docs/dev/architecture.md";
 const MAX_FILES_PER_FOLDER: usize = 25;

@@ -1,2 +1,0 @@
-#[path = "docs/mod.rs"]
-pub(crate) mod docs;
