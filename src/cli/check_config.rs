@@ -2,13 +2,13 @@
 //! except that it lists every error with its position.
 
 use std::io::IsTerminal as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
 
-use crate::config::{AlertmanagerFile, ConfigError, PrometheusConfig};
+use crate::config::{AlertmanagerFile, ConfigError, PrometheusConfig, WarningCode};
 use crate::daemon::{self, CheckedConfig, Features, Options, matcher_mode};
 use crate::model::MatcherMode;
 
@@ -21,11 +21,24 @@ pub(super) struct CheckConfig {
     #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "",
         value_parser = matcher_mode)]
     mode: MatcherMode,
+    /// Check the files together, also look for surprising settings, and exit 1 on any warning.
+    #[arg(long)]
+    lint: bool,
+    /// Do not report warnings with this code, such as unused-receiver. Repeatable.
+    #[arg(long = "lint-ignore", value_name = "CODE", value_delimiter = ',')]
+    ignored: Vec<WarningCode>,
+}
+
+/// What follows the names of the checked files in the output.
+struct Report {
+    text: String,
+    is_valid: bool,
+    warnings: usize,
 }
 
 impl CheckConfig {
-    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let mut files = self.files;
+    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
+        let mut files = std::mem::take(&mut self.files);
         if files.is_empty() {
             if std::io::stdin().is_terminal() {
                 bail!("no configuration to check: pass a file, or pipe one to standard input");
@@ -35,36 +48,47 @@ impl CheckConfig {
         if let Some(file) = files.iter().find(|file| !file.exists()) {
             bail!("path '{}' does not exist", file.display());
         }
-        let mut failed = 0;
-        for file in &files {
-            print!("Checking '{}'", file.display());
-            let (report, is_valid) = check(file, self.mode);
-            println!("{report}");
-            failed += u32::from(!is_valid);
+        let (mut failed, mut warnings) = (0, 0);
+        for files in files.chunks(if self.lint { files.len() } else { 1 }) {
+            let names: Vec<_> = files.iter().map(|file| format!("'{}'", file.display())).collect();
+            print!("Checking {}", names.join(", "));
+            let report = self.check(files);
+            println!("{}", report.text);
+            failed += if report.is_valid { 0 } else { files.len() };
+            warnings += report.warnings;
         }
         if failed > 0 {
             bail!("failed to validate {failed} file(s)");
         }
+        if self.lint && warnings > 0 {
+            bail!("{warnings} warning(s): fix them, or pass --lint-ignore=CODE");
+        }
         Ok(ExitCode::SUCCESS)
     }
-}
 
-/// Returns the report that follows the file's name, and whether the file is valid.
-fn check(file: &Path, mode: MatcherMode) -> (String, bool) {
-    let features = Features { matcher_mode: mode, ..Features::default() };
-    let options = Options { config_files: vec![file.to_owned()], features, ..Options::default() };
-    let CheckedConfig { config, warnings } = match daemon::check(&options) {
-        Ok(checked) => checked,
-        Err(error) => return (format!("  FAILED: {}\n", render_error(&error)), false),
-    };
-    let mut report = "  SUCCESS\nFound:\n".to_owned();
-    report.extend(config.prometheus.as_deref().map(prometheus_summary));
-    report.extend(config.alertmanager.as_deref().map(alertmanager_summary));
-    report.extend(warnings.iter().map(|warning| format!(" - warning: {warning}\n")));
-    if config.alertmanager.as_ref().is_some_and(|file| !file.templates.is_empty()) {
-        report.push_str("  SUCCESS\n");
+    fn check(&self, files: &[PathBuf]) -> Report {
+        let features = Features { matcher_mode: self.mode, ..Features::default() };
+        let options = Options { config_files: files.to_vec(), features, ..Options::default() };
+        let CheckedConfig { config, mut warnings } = match daemon::check(&options) {
+            Ok(checked) => checked,
+            Err(error) => {
+                let text = format!("  FAILED: {}\n", render_error(&error));
+                return Report { text, is_valid: false, warnings: 0 };
+            }
+        };
+        if self.lint {
+            warnings.extend(config.lint());
+        }
+        warnings.retain(|warning| !self.ignored.contains(&warning.code));
+        let mut text = "  SUCCESS\nFound:\n".to_owned();
+        text.extend(config.prometheus.as_deref().map(prometheus_summary));
+        text.extend(config.alertmanager.as_deref().map(alertmanager_summary));
+        text.extend(warnings.iter().map(|warning| format!(" - warning: {warning}\n")));
+        if config.alertmanager.as_ref().is_some_and(|file| !file.templates.is_empty()) {
+            text.push_str("  SUCCESS\n");
+        }
+        Report { text, is_valid: true, warnings: warnings.len() }
     }
-    (report, true)
 }
 
 /// Formats one error per line, or with source excerpts on a terminal.
@@ -104,8 +128,10 @@ mod tests {
         std::fs::write(directory.path().join("good.tmpl"), "{{ define \"mine\" }}x{{ end }}")
             .unwrap();
         std::fs::write(directory.path().join("bad.tmpl"), "{{ if }}").unwrap();
-        let (report, is_valid) = check(&file, MatcherMode::Fallback);
-        (report.replace(&format!("{}/", directory.path().display()), ""), is_valid)
+        let mode = MatcherMode::Fallback;
+        let command = CheckConfig { files: Vec::new(), mode, lint: false, ignored: Vec::new() };
+        let Report { text, is_valid, .. } = command.check(&[file]);
+        (text.replace(&format!("{}/", directory.path().display()), ""), is_valid)
     }
 
     #[test]
@@ -113,7 +139,7 @@ mod tests {
         let receivers = "receivers: [{name: a, webhook_configs: [{url: 'http://x/'}]}, {name: b}]";
         let (output, is_valid) = report(&format!(
             "route: {{receiver: a}}\n{receivers}\ninhibit_rules: [null]\ntemplates: ['g*.tmpl', \
-             none]\n"
+             none*]\n"
         ));
         let expected = "  SUCCESS\nFound:\n - global config\n - route\n - 1 inhibit rules\n - 2 receivers\n \
                         - 2 templates\n  SUCCESS\n";
@@ -135,8 +161,8 @@ mod tests {
                        ['{{ .B.. }}']}}";
         let others = "discord_configs: [{webhook_url: 'http://x/', username: '{{', title: '{{ \
                       template \"mine\" . }}'}], hipchat_configs: [{room_id: '{{ x }}', \
-                      auth_token: x, from: '{{ template \"none\" }}'}], email_configs: [{to: a, \
-                      from: b, smarthost: 'c:1', html: '{{ template \"none\" }}'}]";
+                      auth_token: x, from: '{{ template \"none\" }}'}], email_configs: [{to: a@x, \
+                      from: b@x, smarthost: 'c:1', html: '{{ template \"none\" }}'}]";
         let (output, is_valid) = report(&format!(
             "route: {{receiver: a, labels: {{x: '{{{{ end }}}}'}}}}\nreceivers: [{{name: a, webhook_configs: [{webhook}], {others}}}]\n\
              templates: [good.tmpl]\n"
@@ -144,13 +170,13 @@ mod tests {
         assert!(is_valid && !output.contains("hunter2"), "{output}");
         let warnings: Vec<&str> = output.lines().filter(|line| line.contains("warning")).collect();
         insta::assert_snapshot!(warnings.join("\n"), @r#"
-        - warning: a.yml:1:8: labels.x: template: :1: unexpected {{end}}
-        - warning: a.yml:2:41: receiver a/webhook/0: headers.X-A: line 1 is not a template
-        - warning: a.yml:2:41: receiver a/webhook/0: url: line 1 is not a template
-        - warning: a.yml:2:41: receiver a/webhook/0: payload.a[0]: template: :1: unexpected <.> in operand
-        - warning: a.yml:2:332: receiver a/email/0: html: html/template::1:12: no such template "none"
-        - warning: a.yml:2:247: receiver a/hipchat/0: room_id: template: :1: function "x" not defined
-        - warning: a.yml:2:247: receiver a/hipchat/0: from: template: :1:12: executing "" at <{{template "none"}}>: template "none" not defined
+        - warning: a.yml:1:8: labels.x: template: :1: unexpected {{end}} [invalid-template]
+        - warning: a.yml:2:41: receiver a/webhook/0: headers.X-A: line 1 is not a template [invalid-template]
+        - warning: a.yml:2:41: receiver a/webhook/0: url: line 1 is not a template [invalid-template]
+        - warning: a.yml:2:41: receiver a/webhook/0: payload.a[0]: template: :1: unexpected <.> in operand [invalid-template]
+        - warning: a.yml:2:332: receiver a/email/0: html: html/template::1:12: no such template "none" [invalid-template]
+        - warning: a.yml:2:247: receiver a/hipchat/0: room_id: template: :1: function "x" not defined [invalid-template]
+        - warning: a.yml:2:247: receiver a/hipchat/0: from: template: :1:12: executing "" at <{{template "none"}}>: template "none" not defined [invalid-template]
         "#);
     }
 }

@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::alertmanager::AlertmanagerFile;
+use super::alertmanager::{AlertmanagerFile, lint};
 use super::error::ConfigError;
 use super::kind::FileKind;
 use super::prometheus::PrometheusConfig;
 use super::text_file;
 use super::tocsin::TocsinFile;
+use super::warning::{Remarks, Warning};
 use crate::model::{MatcherMode, Timestamp};
 
 /// The current configuration, with at most one file of each kind.
@@ -168,6 +169,20 @@ impl Config {
     #[must_use]
     pub fn forwards(&self) -> bool {
         self.prometheus.as_ref().is_some_and(|file| !file.alerting.alertmanagers.is_empty())
+    }
+
+    /// The warnings and file references of each file.
+    pub fn remarks(&self) -> impl Iterator<Item = &Remarks> {
+        let prometheus = self.prometheus.iter().map(|file| &file.remarks);
+        let alertmanager = self.alertmanager.iter().map(|file| &file.remarks);
+        prometheus.chain(alertmanager).chain(self.tocsin.iter().map(|file| &file.remarks))
+    }
+
+    /// The findings that only `check-config --lint` reports.
+    #[must_use]
+    pub fn lint(&self) -> Vec<Warning> {
+        let Some(file) = &self.alertmanager else { return Vec::new() };
+        lint::findings(file, |receiver| file.is_routed(receiver))
     }
 
     /// Reads files, at most one of each kind, without applying them.

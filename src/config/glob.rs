@@ -22,7 +22,8 @@ pub(crate) fn files(pattern: &Path) -> Vec<PathBuf> {
     found
 }
 
-fn has_meta(segment: &str) -> bool {
+/// Returns true if the text has a wildcard or an escape.
+pub(crate) fn has_meta(segment: &str) -> bool {
     segment.contains(['*', '?', '[', '\\'])
 }
 

@@ -10,7 +10,8 @@ use super::alerting::AlertingConfig;
 use super::error::ConfigError;
 use super::expand::expand;
 use super::suggest::nearest;
-use super::yaml::{Decode, Fields, Value, read};
+use super::warning::Remarks;
+use super::yaml::{Decode, Fields, Value, read_with_remarks};
 use crate::model::{LabelSet, NameValidation};
 
 /// The part of a `prometheus.yml` that a notifier needs.
@@ -23,6 +24,7 @@ pub struct PrometheusConfig {
     pub name_validation: NameValidation,
     /// `alerting`.
     pub alerting: AlertingConfig,
+    pub remarks: Remarks,
 }
 
 /// Top-level sections that a notifier ignores.
@@ -45,7 +47,9 @@ impl PrometheusConfig {
         text: &str,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self, ConfigError> {
-        read(path, text, |root| root.fields(|fields| Self::decode(fields, environment)))
+        let decode = |root: &Value<'_>| root.fields(|fields| Self::decode(fields, environment));
+        let (config, remarks) = read_with_remarks(path, text, None, decode)?;
+        Ok(Self { remarks, ..config })
     }
 
     pub(super) fn decode(

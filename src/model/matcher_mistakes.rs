@@ -52,8 +52,7 @@ impl MatcherMistake {
     }
 
     /// Finds characters that were not meant to be part of the name or value.
-    #[must_use]
-    pub fn typo(matcher: &SilenceMatcher) -> Option<Self> {
+    fn typo(matcher: &SilenceMatcher) -> Option<Self> {
         let SilenceMatcher { kind, name, value } = matcher;
         let problem =
             if let Some(found) = name.chars().chain(value.chars()).find_map(name_invisible) {

@@ -1,5 +1,8 @@
 //! `check-config`, startup and reload report the same errors and warnings for a file.
 
+mod text_files;
+mod warnings;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Output;
@@ -29,7 +32,8 @@ const INVALID_ALERTMANAGER_FILES: [&str; 14] = [
 ];
 
 /// Files that load with a warning, because the problem affects only one receiver.
-const FILES_WITH_WARNINGS: [&str; 11] = [
+const FILES_WITH_WARNINGS: [&str; 12] = [
+    "route: {receiver: a, routes: [{matchers: [a=“b”]}, {}, {}]}\nreceivers: [{name: a, webhook_configs: [{url_file: none, payload: '{{ .Labels }}'}]}]",
     "route: {receiver: a}\nreceivers: [{name: a, pagerduty_configs: [{routing_key: '${PD_KEY}'}]}]",
     "route: {receiver: a}\nreceivers: [{name: a}]",
     "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: 'http://svc.<NAMESPACE>.svc/'}]}]",

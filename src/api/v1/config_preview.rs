@@ -71,7 +71,7 @@ where
             ));
         };
         let before = delivery.plan();
-        let notices = &file.warnings;
+        let notices = &file.remarks.warnings;
         let after = Plan::new(PlanDefinition::from_config(&file, before.options().clone()));
         let after = after.map_err(|error| bad(&error))?;
         let mut report = compare(before, &after, &live, history.as_ref())?;

@@ -7,6 +7,7 @@ use super::settings::Key;
 use crate::config::duration::serialize_optional_duration;
 use crate::config::http::HttpClientConfig;
 use crate::config::url::SecretUrl;
+use crate::config::warning::WarningCode;
 use crate::config::yaml::{Decode, Fields};
 
 settings! {
@@ -71,8 +72,10 @@ impl EventRecorderConfig {
     pub(super) fn decode_supported(fields: &mut Fields<'_>) -> Option<Self> {
         if let Some(outputs) = fields.value_of("kafka_outputs").filter(|outputs| !outputs.is_null())
         {
-            outputs.notice(
-                "ignored, because tocsin has no Kafka client. Use webhook_outputs or file_outputs with a program that forwards the events.",
+            outputs.warn(
+                WarningCode::NoEffect,
+                "ignored, because tocsin has no Kafka client; use webhook_outputs or file_outputs \
+                 with a program that forwards the events",
             );
         }
         Self::decode(fields)

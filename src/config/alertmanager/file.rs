@@ -10,11 +10,12 @@ use super::global::GlobalConfig;
 use super::inhibit::InhibitRuleConfig;
 use super::receiver::ReceiverConfig;
 use super::route::{DefinedNames, RouteConfig};
-use super::time_interval;
-use crate::config::error::{ConfigError, Diagnostic, read_file};
+use super::{receiver_checks, route_checks, time_interval};
+use crate::config::error::{ConfigError, read_file};
 use crate::config::glob::is_valid;
 use crate::config::http::TlsConfig;
-use crate::config::yaml::{Decode, Fields, read_with_warnings};
+use crate::config::warning::{Remarks, WarningCode};
+use crate::config::yaml::{Decode, Fields, read_with_remarks};
 use crate::model::{Allowance, MatcherMode, NamedTimeInterval};
 
 /// An `alertmanager.yml`.
@@ -39,9 +40,8 @@ pub struct AlertmanagerFile {
     pub time_intervals: Vec<NamedTimeInterval>,
     /// `event_recorder`.
     pub event_recorder: Option<EventRecorderConfig>,
-    /// Warnings, such as ambiguous matchers and sections that tocsin ignores.
     #[serde(skip)]
-    pub warnings: Vec<Diagnostic>,
+    pub remarks: Remarks,
 }
 
 impl AlertmanagerFile {
@@ -72,12 +72,17 @@ impl AlertmanagerFile {
         mode: MatcherMode,
         allowance: Option<Allowance>,
     ) -> Result<Self, ConfigError> {
-        let (mut file, notices) = read_with_warnings(path, text, allowance, |root| {
+        let (file, remarks) = read_with_remarks(path, text, allowance, |root| {
             // Alertmanager resolves only a few relative paths against the file's directory.
-            root.resolving_paths(false).fields(|fields| Self::decode(fields, mode))?
+            let file =
+                root.resolving_paths(false).fields(|fields| Self::decode(fields, mode))??;
+            if !root.has_errors() {
+                route_checks::check(&root.get("route")?, &file.route);
+                receiver_checks::check(&root.get("receivers")?, &file.receivers, &file.global);
+            }
+            Some(file)
         })?;
-        file.warnings = notices;
-        Ok(file)
+        Ok(Self { remarks, ..file })
     }
 
     /// Prints the configuration like Alertmanager's `/api/v2/status` does, with defaults filled in
@@ -154,7 +159,7 @@ impl AlertmanagerFile {
             mute_time_intervals,
             time_intervals,
             event_recorder,
-            warnings: Vec::new(),
+            remarks: Remarks::default(),
         })
     }
 }
@@ -218,6 +223,9 @@ fn check_tracing(fields: &mut Fields<'_>) {
         let _timeout: Option<std::time::Duration> = fields.get("timeout");
     });
     if checked.is_some() {
-        value.notice("ignored, because tocsin does not send traces");
+        value.warn(
+            WarningCode::NoEffect,
+            "ignored, because tocsin does not send traces; remove the section",
+        );
     }
 }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use crate::config::warning::WarningCode;
 use crate::config::yaml::{Decode, Fields, Value};
 use crate::model::{
-    MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, Regex, is_legacy_label_name,
+    MatchType, Matcher, MatcherMistake, MatcherMode, MatcherNotice, Matchers, MistakeKind, Regex,
+    SilenceMatcher, is_legacy_label_name,
 };
 
 /// The matchers from all three keys. Each key's own value is kept for printing the config.
@@ -35,6 +37,7 @@ impl ConfiguredMatchers {
             let text = if value.is_null() { String::null() } else { String::decode(&value) };
             let matcher = text.as_ref().map(|text| Matcher::new(MatchType::Equal, name, text));
             if let (Some(text), Some(Ok(matcher))) = (text, matcher) {
+                report(&value, MatcherMistake::of(&(&matcher).into()));
                 matchers.equal.insert(name.to_owned(), text);
                 all.push(matcher);
             }
@@ -43,6 +46,8 @@ impl ConfiguredMatchers {
         {
             check_name(name, &value);
             if let Some((text, matcher)) = decode_regex(name, &value) {
+                let written = SilenceMatcher { value: text.as_str().into(), ..(&matcher).into() };
+                report(&value, MatcherMistake::of(&written));
                 matchers.regex.insert(name.to_owned(), text);
                 all.push(matcher);
             }
@@ -52,6 +57,8 @@ impl ConfiguredMatchers {
         all.extend(listed);
         matchers.all = Matchers::from(all);
         matchers.all.sort();
+        let all: Vec<SilenceMatcher> = matchers.all.iter().map(Into::into).collect();
+        report(fields.value(), MatcherMistake::conflict(&all));
         matchers
     }
 }
@@ -67,6 +74,16 @@ pub(in crate::config) fn decode_matchers(
         items.iter().filter_map(|item| decode_list(item, mode)).flatten().collect();
     matchers.sort();
     Matchers::from(matchers)
+}
+
+fn report(value: &Value<'_>, mistake: Option<MatcherMistake>) {
+    let Some(mistake) = mistake else { return };
+    let code = match mistake.kind {
+        MistakeKind::Typo => WarningCode::MatcherTypo,
+        MistakeKind::Pattern => WarningCode::MatcherPattern,
+        MistakeKind::Conflict => WarningCode::ConflictingMatchers,
+    };
+    value.warn(code, mistake);
 }
 
 fn check_name(name: &str, value: &Value<'_>) {
@@ -102,22 +119,23 @@ fn decode_list(item: &Value<'_>, mode: MatcherMode) -> Option<Matchers> {
         Some(mut allowance) => mode.parse_list_within(&text, &mut allowance),
         None => mode.parse_list(&text),
     };
-    match parsed {
-        Ok(parsed) => {
-            match parsed.notice {
-                Some(MatcherNotice::Incompatible { error, suggestion }) => item.notice(format!(
-                    "{text:?} is invalid in the UTF-8 matcher syntax ({error}); write {suggestion:?} instead"
-                )),
-                Some(MatcherNotice::Disagreement) if !parsed.value.is_empty() => item.notice(format!(
-                    "{text:?} has a different meaning in the UTF-8 matcher syntax; using the classic syntax"
-                )),
-                _ => {}
-            }
-            Some(parsed.value)
-        }
-        Err(error) => {
-            item.error(error.to_string());
-            None
-        }
-    }
+    let parsed = parsed.map_err(|error| item.error(error.to_string())).ok()?;
+    let mistakes: Vec<_> =
+        parsed.value.iter().filter_map(|matcher| MatcherMistake::of(&matcher.into())).collect();
+    let ambiguity = match parsed.notice {
+        // The suggestion would preserve the mistake.
+        _ if !mistakes.is_empty() => None,
+        Some(MatcherNotice::Incompatible { error, suggestion }) => Some(format!(
+            "{text:?} is invalid in the UTF-8 matcher syntax ({error}); write {suggestion:?} instead"
+        )),
+        Some(MatcherNotice::Disagreement) if !parsed.value.is_empty() => Some(format!(
+            "{text:?} has a different meaning in the UTF-8 matcher syntax; using the classic \
+             syntax, so write {}",
+            parsed.value
+        )),
+        _ => None,
+    };
+    ambiguity.into_iter().for_each(|message| item.warn(WarningCode::AmbiguousMatcher, message));
+    mistakes.into_iter().for_each(|mistake| report(item, Some(mistake)));
+    Some(parsed.value)
 }

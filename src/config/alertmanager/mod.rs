@@ -12,9 +12,12 @@ mod file;
 mod global;
 mod inhibit;
 mod integration;
+pub(super) mod lint;
 mod matchers;
 mod receiver;
+mod receiver_checks;
 mod route;
+mod route_checks;
 mod time_interval;
 
 #[cfg(test)]

@@ -54,6 +54,27 @@ pub struct RouteConfig {
     pub position: Position,
 }
 
+/// The `group_interval` and `repeat_interval` in effect on a route.
+#[derive(Debug, Clone, Copy)]
+pub struct Intervals {
+    pub group: Duration,
+    pub repeat: Duration,
+}
+
+impl Intervals {
+    /// What the root route inherits.
+    pub const DEFAULT: Self =
+        Self { group: Duration::from_mins(5), repeat: Duration::from_hours(4) };
+
+    /// The intervals of a route that inherits these.
+    pub(super) fn for_route(self, route: &RouteConfig) -> Self {
+        Self {
+            group: route.group_interval.unwrap_or(self.group),
+            repeat: route.repeat_interval.unwrap_or(self.repeat),
+        }
+    }
+}
+
 /// A value with its file position, for errors that are found after decoding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Located<T> {
@@ -142,6 +163,11 @@ impl RouteConfig {
             matchers: matchers.all,
             position: fields.position(),
         }
+    }
+
+    /// Returns true if the route has its own `group_interval` or `repeat_interval`.
+    pub(super) fn sets_intervals(&self) -> bool {
+        self.group_interval.is_some() || self.repeat_interval.is_some()
     }
 
     /// Iterates over this route and its descendants in pre-order.

@@ -46,7 +46,7 @@ fn integrations(global: &str, receiver: &str) -> Vec<IntegrationConfig> {
 fn kafka_outputs_load_with_a_warning() {
     let kafka = "event_recorder: {kafka_outputs: [{brokers: ['kafka:9092'], topic: alerts}]}";
     let file = read(&format!("{kafka}\nroute: {{receiver: a}}\n{ONE_RECEIVER}"));
-    let notices: Vec<_> = file.warnings.iter().map(ToString::to_string).collect();
+    let notices: Vec<_> = file.remarks.warnings.iter().map(ToString::to_string).collect();
     assert!(
         matches!(&notices[..], [notice] if notice.contains("kafka_outputs: ignored")),
         "{notices:?}"
@@ -60,7 +60,7 @@ fn matcher_mode_selects_the_grammar() {
     };
     let parsed = |matchers: &str, mode| {
         parse_as(&text(matchers), mode).map(|file| {
-            let notices: Vec<_> = file.warnings.iter().map(ToString::to_string).collect();
+            let notices: Vec<_> = file.remarks.warnings.iter().map(ToString::to_string).collect();
             (file.route.routes[0].matchers.to_string(), notices.join("\n"))
         })
     };

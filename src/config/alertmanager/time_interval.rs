@@ -3,6 +3,7 @@
 use jiff::tz::TimeZone;
 use serde::{Serialize, Serializer};
 
+use crate::config::warning::WarningCode;
 use crate::config::yaml::{Always, Decode, Fields, Value};
 use crate::model::{NamedTimeInterval, Range, TimeInterval, TimeRange};
 
@@ -48,7 +49,7 @@ fn decode(item: &Value<'_>) -> Option<TimeInterval> {
         times: ranges(fields, "times", |item| item.fields(time_of_day)?),
         weekdays: ranges(fields, "weekdays", |item| decode_range(item, weekdays)),
         days_of_month: ranges(fields, "days_of_month", |item| decode_range(item, days_of_month)),
-        months: ranges(fields, "months", |item| decode_range(item, months)),
+        months: ranges(fields, "months", decode_months),
         years: ranges(fields, "years", |item| decode_range(item, years)),
         location: fields.value_of("location").and_then(|value| decode_location(&value)),
     })
@@ -111,6 +112,14 @@ fn days_of_month(text: &str) -> Result<Range, String> {
         return Err(format!("end day {} is always before start day {}", range.end, range.begin));
     }
     Ok(range)
+}
+
+fn decode_months(item: &Value<'_>) -> Option<Range> {
+    let range = decode_range(item, months)?;
+    if range.begin < 1 || range.end > 12 {
+        item.warn(WarningCode::InvalidValue, "no such month exists; write 1 to 12, or a name");
+    }
+    Some(range)
 }
 
 fn months(text: &str) -> Result<Range, String> {

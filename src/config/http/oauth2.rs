@@ -12,7 +12,7 @@ use super::tls::TlsConfig;
 use crate::config::position::Position;
 use crate::config::secret::Secret;
 use crate::config::url::Url;
-use crate::config::yaml::Fields;
+use crate::config::yaml::{Decode as _, Fields};
 
 /// `oauth2`: where and how to fetch a token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -174,7 +174,9 @@ impl JwtBearer {
         );
         let key: Secret = fields.get_or_default("client_certificate_key");
         // Prometheus does not resolve this particular path against the file's directory.
-        let file = fields.text("client_certificate_key_file").map(PathBuf::from);
+        let file = fields.value_of("client_certificate_key_file").filter(|file| !file.is_null());
+        let file = file.and_then(|file| PathBuf::decode(&file.resolving_paths(false)));
+        let file = file.filter(|file| !file.as_os_str().is_empty());
         let algorithm = match fields.text("signature_algorithm").as_deref() {
             None | Some("RS256") => SignatureAlgorithm::RS256,
             Some("RS384") => SignatureAlgorithm::RS384,

@@ -6,27 +6,31 @@ use std::path::Path;
 
 pub use expected_alert::ExpectedAlertConfig;
 
-use super::error::{ConfigError, Diagnostic};
-use super::yaml::{Fields, read_with_warnings};
+use super::error::ConfigError;
+use super::warning::Remarks;
+use super::yaml::{Fields, read_with_remarks};
 use crate::model::MatcherMode;
 
 /// A `tocsin.yml`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TocsinFile {
     pub expected_alerts: Vec<ExpectedAlertConfig>,
-    pub warnings: Vec<Diagnostic>,
+    pub remarks: Remarks,
 }
 
 impl TocsinFile {
     /// Parses `text`, the contents of `path`.
     pub fn parse(path: &Path, text: &str, mode: MatcherMode) -> Result<Self, ConfigError> {
-        let (file, warnings) = read_with_warnings(path, text, None, |root| {
+        let (file, remarks) = read_with_remarks(path, text, None, |root| {
             root.fields(|fields| Self::decode(fields, mode))
         })?;
-        Ok(Self { warnings, ..file })
+        Ok(Self { remarks, ..file })
     }
 
     pub(super) fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> Self {
-        Self { expected_alerts: expected_alert::decode_all(fields, mode), warnings: Vec::new() }
+        Self {
+            expected_alerts: expected_alert::decode_all(fields, mode),
+            remarks: Remarks::default(),
+        }
     }
 }

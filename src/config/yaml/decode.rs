@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::value::Value;
 use crate::config::paths::resolve_path;
 use crate::config::secret::Secret;
+use crate::config::warning::WarningCode;
 use crate::model::parse_duration;
 
 /// A type that can be decoded from a YAML value.
@@ -42,8 +43,10 @@ impl Decode for Secret {
         }
         if scalar.is_some_and(|scalar| scalar.text.starts_with("${") && scalar.text.ends_with('}'))
         {
-            value.notice(
-                "looks like an environment variable, but variables are not expanded in this file",
+            value.warn(
+WarningCode::UnexpandedVariable,
+"looks like an environment variable, but variables are not expanded in this file; write the \
+                 value itself, or read it from a file with the matching _file key",
             );
         }
         scalar.map(|scalar| Self::new(&scalar.text))
@@ -133,11 +136,13 @@ impl Decode for PathBuf {
     /// stays empty.
     fn decode(value: &Value<'_>) -> Option<Self> {
         let text = String::decode(value)?;
-        Some(
-            value
-                .directory()
-                .map_or_else(|| Self::from(&text), |directory| resolve_path(directory, &text)),
-        )
+        let path = value
+            .directory()
+            .map_or_else(|| Self::from(&text), |directory| resolve_path(directory, &text));
+        if !text.is_empty() {
+            value.refer_to(&path);
+        }
+        Some(path)
     }
 
     fn null() -> Option<Self> {

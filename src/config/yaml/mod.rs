@@ -34,4 +34,4 @@ pub use node::parse;
 pub use scalar::Scalar;
 pub use serialize::{Always, always};
 pub use untrusted::reinterpret;
-pub use value::{Value, read, read_with_warnings};
+pub use value::{Value, read, read_with_remarks};

@@ -14,6 +14,7 @@ use super::node::{Node, NodeKind, parse};
 use super::scalar::Scalar;
 use crate::config::error::{ConfigError, Diagnostic, SourceLine};
 use crate::config::position::Position;
+use crate::config::warning::{FileReference, FileRole, Remarks, Warning, WarningCode};
 use crate::model::Allowance;
 
 /// Parses `text` and decodes its root with `decode`. The error lists all diagnostics in file order.
@@ -24,23 +25,23 @@ pub fn read<T>(
     text: &str,
     decode: impl FnOnce(&Value<'_>) -> Option<T>,
 ) -> Result<T, ConfigError> {
-    read_with_warnings(file, text, None, decode).map(|(value, _)| value)
+    read_with_remarks(file, text, None, decode).map(|(value, _)| value)
 }
 
-/// Like [`read`], but also returns the warnings in file order. For untrusted input, `allowance`
+/// Like [`read`], but also returns warnings and file references. For untrusted input, `allowance`
 /// limits the cost of regular expressions.
-pub fn read_with_warnings<T>(
+pub fn read_with_remarks<T>(
     file: &Path,
     text: &str,
     allowance: Option<Allowance>,
     decode: impl FnOnce(&Value<'_>) -> Option<T>,
-) -> Result<(T, Vec<Diagnostic>), ConfigError> {
+) -> Result<(T, Remarks), ConfigError> {
     let context = FileContext {
         file: Arc::from(file),
         directory: file.parent().map(Path::to_owned).unwrap_or_default(),
         text,
         errors: RefCell::default(),
-        notices: RefCell::default(),
+        remarks: RefCell::default(),
         allowance: allowance.map(RefCell::new),
     };
     let decoded = match parse(text) {
@@ -56,8 +57,12 @@ pub fn read_with_warnings<T>(
         }
     };
     let errors = context.errors.into_inner();
+    let mut remarks = context.remarks.into_inner();
+    let place = |warning: &Warning| warning.position.as_ref().map(|at| (at.line(), at.column()));
+    remarks.warnings.sort_by_key(place);
+    remarks.warnings.dedup();
     match decoded {
-        Some(value) if errors.is_empty() => Ok((value, sorted(context.notices.into_inner()))),
+        Some(value) if errors.is_empty() => Ok((value, remarks)),
         _ => Err(ConfigError::Invalid(sorted(errors))),
     }
 }
@@ -75,7 +80,7 @@ pub(super) struct FileContext<'a> {
     directory: PathBuf,
     text: &'a str,
     errors: RefCell<Vec<Diagnostic>>,
-    notices: RefCell<Vec<Diagnostic>>,
+    remarks: RefCell<Remarks>,
     allowance: Option<RefCell<Allowance>>,
 }
 
@@ -179,19 +184,42 @@ impl<'a> Value<'a> {
         self.record(self.key.unwrap_or(self.node), message.into(), Some(help.into()), false);
     }
 
-    /// Reports a warning at the value.
-    pub fn notice(&self, message: impl Into<String>) {
-        let mut notices = self.context.notices.borrow_mut();
-        if notices.len() < MAX_DIAGNOSTICS {
-            let (position, path) = (self.position(), self.path.to_string());
-            notices.push(Diagnostic {
-                position,
-                path,
-                message: message.into(),
-                help: None,
-                line: None,
-            });
+    /// Reports a warning at the value. `message` states the problem and then the fix.
+    pub fn warn(&self, code: WarningCode, message: impl fmt::Display) {
+        let warnings = &mut self.context.remarks.borrow_mut().warnings;
+        if warnings.len() < MAX_DIAGNOSTICS {
+            warnings.push(Warning::at(code, &self.position(), format!("{}: {message}", self.path)));
         }
+    }
+
+    /// Records that the value names a file.
+    pub(super) fn refer_to(&self, path: &Path) {
+        let key = self.path.to_string();
+        let Some(role) = FileRole::of(&key) else { return };
+        let files = &mut self.context.remarks.borrow_mut().files;
+        // A value may be decoded again, with its path resolved.
+        files.pop_if(|last| last.key == key);
+        let in_working_directory = path.is_relative() && !self.resolves_paths;
+        let (path, position) = (path.to_owned(), self.position());
+        files.push(FileReference { path, role, key, position, in_working_directory });
+    }
+
+    /// Returns true if the file has an error so far.
+    #[must_use]
+    pub fn has_errors(&self) -> bool {
+        !self.context.errors.borrow().is_empty()
+    }
+
+    #[must_use]
+    pub fn is_mapping(&self) -> bool {
+        matches!(self.node.kind, NodeKind::Mapping(_))
+    }
+
+    /// Returns the value at `key` of a mapping, unless it is missing or null.
+    #[must_use]
+    pub fn get(&self, key: &str) -> Option<Self> {
+        let (_, value) = self.entries().into_iter().find(|(name, _)| *name == key)?;
+        (!value.is_null()).then_some(value)
     }
 
     /// Returns the elements of a list. Null is an empty list, and any other type is reported as an
@@ -238,7 +266,7 @@ impl<'a> Value<'a> {
     /// Decodes a mapping, then reports each key that `decode` did not request. Null is an empty
     /// mapping.
     pub fn fields<T>(&self, decode: impl FnOnce(&mut Fields<'a>) -> T) -> Option<T> {
-        if !matches!(self.node.kind, NodeKind::Mapping(_)) && !self.is_null() {
+        if !self.is_mapping() && !self.is_null() {
             self.expected_collection("a mapping of keys to values");
             return None;
         }

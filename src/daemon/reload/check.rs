@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use prometheus::Registry;
 
-use super::reloader::NO_DELIVERY_WARNING;
 use super::wiring::Wiring;
-use crate::config::Config;
+use crate::config::{Config, Warning};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::{Options, SIDECAR_ADDRESS, clock};
 
@@ -16,7 +15,7 @@ use crate::daemon::{Options, SIDECAR_ADDRESS, clock};
 pub struct CheckedConfig {
     pub config: Arc<Config>,
     /// The warnings that a startup would log.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 /// Loads the configuration files and builds everything that depends on them. Sends nothing, writes
@@ -33,9 +32,6 @@ pub fn check(options: &Options) -> anyhow::Result<CheckedConfig> {
     let mut wiring =
         Wiring::new(&options, &engine, vec![SIDECAR_ADDRESS], "http://localhost", &registry)?;
     wiring.coordinator.reload(clock::now())?;
-    let mut warnings = wiring.delivery.borrow().warnings();
-    if !wiring.coordinator.status().delivers {
-        warnings.push(NO_DELIVERY_WARNING.to_owned());
-    }
+    let warnings = wiring.delivery.borrow().warnings.clone();
     Ok(CheckedConfig { config: Arc::clone(wiring.coordinator.current()), warnings })
 }

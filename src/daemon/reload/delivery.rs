@@ -7,7 +7,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::template_files::load_templates;
-use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, TocsinFile};
+use super::warnings;
+use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, TocsinFile, Warning};
 use crate::daemon::options::DeliveryMode;
 use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
@@ -32,6 +33,8 @@ pub(crate) struct PreparedDelivery {
     pub(crate) context: Option<Arc<NotifyContext>>,
     /// The file and line of each route and inhibition rule.
     pub(crate) rules: Rules,
+    /// Problems in any config file that do not prevent startup.
+    pub(crate) warnings: Vec<Warning>,
 }
 
 /// Rebuilds local delivery at each reload. Everything that can fail happens before the commit.
@@ -64,7 +67,10 @@ pub(crate) fn subscribe(
                 PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
             }
         };
-        let prepared = Arc::new(PreparedDelivery { tocsin: config.tocsin.clone(), ..prepared });
+        let templates = prepared.context.as_ref().map(|context| &context.templates);
+        let warnings = warnings::collect(config, templates, &prepared.integrations);
+        let prepared =
+            Arc::new(PreparedDelivery { tocsin: config.tocsin.clone(), warnings, ..prepared });
         let publish = publish.clone();
         let forwards = config.forwards();
         let is_fallback =
@@ -82,7 +88,7 @@ pub(crate) fn subscribe(
                 log_delivery_mode(plan.options(), forwards);
             }
             prepared.file.iter().for_each(|file| log_unused(file));
-            for warning in prepared.warnings() {
+            for warning in &prepared.warnings {
                 tracing::warn!(component = "configuration", "{warning}");
             }
             publish.send_replace(prepared);
@@ -124,9 +130,8 @@ fn prepare(
         integrations,
         unrouted,
         file: Some(Arc::clone(file)),
-        tocsin: None,
         context: Some(context),
-        rules: Rules::default(),
+        ..PreparedDelivery::default()
     })
 }
 
@@ -185,33 +190,5 @@ impl PreparedDelivery {
     /// Returns true if notifications are only recorded, not sent.
     pub(crate) fn is_shadow(&self) -> bool {
         self.plan.as_ref().is_some_and(|plan| plan.options().shadow)
-    }
-
-    /// Problems that do not prevent startup, each with its file position: suspicious settings,
-    /// integrations that cannot work, and invalid templates.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let own = self.tocsin.iter().flat_map(|file| &file.warnings);
-        let mut warnings: Vec<String> = own.map(ToString::to_string).collect();
-        let (Some(file), Some(context)) = (&self.file, &self.context) else { return warnings };
-        warnings.extend(file.warnings.iter().map(ToString::to_string));
-        for route in file.route.walk() {
-            for (name, source) in &route.labels {
-                let template = context.templates.text(source);
-                if let Err(error) = template.and_then(|template| template.check()) {
-                    warnings.push(format!("{}: labels.{name}: {error}", route.position));
-                }
-            }
-        }
-        for integration in &self.integrations {
-            let location = format!("{}: receiver {}", integration.position(), integration.id());
-            if let Some(reason) = integration.broken_reason() {
-                warnings.push(format!("{location}: every notification will fail: {reason}"));
-            }
-            let broken = integration.broken_templates().into_iter();
-            warnings.extend(
-                broken.map(|invalid| format!("{location}: {}: {}", invalid.field, invalid.error)),
-            );
-        }
-        warnings
     }
 }

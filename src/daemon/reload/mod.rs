@@ -3,6 +3,8 @@
 pub(super) mod check;
 pub(super) mod delivery;
 pub(super) mod intake_rules;
+mod referenced_files;
 pub(super) mod reloader;
 pub(super) mod template_files;
+mod warnings;
 pub(super) mod wiring;

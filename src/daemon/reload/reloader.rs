@@ -36,7 +36,6 @@ impl Reloader {
         let watched = coordinator.paths().iter().chain(web_config_file).cloned().collect();
         let watcher = auto_reload.then(|| FileWatcher::new(watched, FILE_POLL_INTERVAL));
         coordinator.reload(clock::now())?;
-        warn_if_undeliverable(coordinator.status());
         let (requests, receiver) = mpsc::channel(MAX_QUEUED_RELOADS);
         let (publish, status) = watch::channel(Arc::new(coordinator.status().clone()));
         // Reading a file can hang, so the task gets its own thread.
@@ -94,7 +93,6 @@ fn reload(coordinator: &mut Coordinator, changed: &[PathBuf]) -> Result<(), Stri
     match &result {
         Ok(()) => {
             tracing::info!(component = "configuration", "Completed loading of configuration file");
-            warn_if_undeliverable(coordinator.status());
         }
         Err(error) => {
             tracing::error!(
@@ -112,12 +110,6 @@ fn reload(coordinator: &mut Coordinator, changed: &[PathBuf]) -> Result<(), Stri
 pub(crate) const NO_DELIVERY_WARNING: &str = "alerts are not delivered anywhere: add an \
                                               Alertmanager to alerting.alertmanagers, or route \
                                               them to a receiver with an integration";
-
-fn warn_if_undeliverable(status: &ReloadStatus) {
-    if !status.delivers {
-        tracing::warn!(component = "configuration", "{NO_DELIVERY_WARNING}");
-    }
-}
 
 async fn next_sighup(hangups: &mut Option<tokio::signal::unix::Signal>) {
     if let Some(hangups) = hangups

@@ -1,0 +1,52 @@
+//! Opens the files that a configuration names, so that a problem shows before an alert needs them.
+
+use std::path::Path;
+
+use crate::config::{FileReference, FileRole, Warning, WarningCode, glob, text_file};
+use crate::discovery::check_targets_file;
+use crate::model::name_invisible;
+
+/// Returns a warning for each file that is missing or unusable. A wildcard may match nothing.
+pub(super) fn check(reference: &FileReference) -> Vec<Warning> {
+    let is_pattern = matches!(reference.role, FileRole::Templates | FileRole::Targets);
+    let paths = if is_pattern && glob::has_meta(&reference.path.to_string_lossy()) {
+        glob::files(&reference.path)
+    } else {
+        vec![reference.path.clone()]
+    };
+    let warnings = paths.iter().filter_map(|path| {
+        let (code, problem) = match std::fs::metadata(path) {
+            Err(error) if reference.in_working_directory => {
+                let fix = "this path is relative to the working directory, so make it absolute";
+                (WarningCode::MissingFile, format!("{error}; {fix}"))
+            }
+            Err(error) => {
+                (WarningCode::MissingFile, format!("{error}; create the file or correct the path"))
+            }
+            // Reading a pipe or a device could block, or use up its content.
+            Ok(metadata) if !metadata.is_file() && !metadata.is_dir() => return None,
+            Ok(_) => (WarningCode::InvalidFile, check_content(path, reference.role).err()?),
+        };
+        let message = format!("{}: {}: {problem}", reference.key, path.display());
+        Some(Warning::at(code, &reference.position, message))
+    });
+    warnings.collect()
+}
+
+fn check_content(path: &Path, role: FileRole) -> Result<(), String> {
+    let read = || text_file::read(path).map_err(|error| error.to_string());
+    match role {
+        FileRole::Targets => check_targets_file(path),
+        FileRole::Templates => read().map(drop),
+        FileRole::Credentials => {
+            text_file::read_pem(path).map(drop).map_err(|error| error.to_string())
+        }
+        FileRole::Secret => match read()?.trim() {
+            "" => Err("the file is empty; write the value into it".to_owned()),
+            secret => secret
+                .chars()
+                .find_map(name_invisible)
+                .map_or(Ok(()), |found| Err(format!("the value contains {found}; remove it"))),
+        },
+    }
+}

@@ -1,0 +1,116 @@
+//! Collects the warnings about a configuration. Startup and reload log them, and `check-config`
+//! prints them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::referenced_files;
+use super::reloader::NO_DELIVERY_WARNING;
+use crate::config::{AlertmanagerFile, Config, Position, Warning, WarningCode, glob};
+use crate::notify::Integration;
+use crate::template::{self, Template, TemplateSet, WarningKind};
+
+/// `templates` and `integrations` are those that were built from `config`.
+pub(super) fn collect(
+    config: &Config,
+    templates: Option<&TemplateSet>,
+    integrations: &[Arc<Integration>],
+) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for remarks in config.remarks() {
+        warnings.extend(remarks.warnings.iter().cloned());
+        warnings.extend(remarks.files.iter().flat_map(referenced_files::check));
+    }
+    if let Some((file, templates)) = config.alertmanager.as_deref().zip(templates) {
+        let mut checker = Checker { warnings: &mut warnings, in_files: BTreeSet::new() };
+        checker.route_labels(file, templates);
+        integrations.iter().for_each(|integration| checker.integration(integration));
+        checker.template_files(file, templates);
+    }
+    if !config.delivers() {
+        let code = WarningCode::NoDelivery;
+        warnings.push(Warning { code, position: None, message: NO_DELIVERY_WARNING.to_owned() });
+    }
+    warnings
+}
+
+/// Checks templates and integrations.
+struct Checker<'w> {
+    warnings: &'w mut Vec<Warning>,
+    /// Mistakes in template files. Many receivers may reach the same one.
+    in_files: BTreeSet<template::Warning>,
+}
+
+impl Checker<'_> {
+    fn route_labels(&mut self, file: &AlertmanagerFile, templates: &TemplateSet) {
+        for route in file.route.walk() {
+            for (name, source) in &route.labels {
+                let key = format!("labels.{name}");
+                match templates
+                    .text(source)
+                    .and_then(|template| template.check().map(|()| template))
+                {
+                    Ok(template) => self.template(&route.position, &key, &template),
+                    Err(error) => {
+                        self.warn(WarningCode::InvalidTemplate, &route.position, &key, &error);
+                    }
+                }
+            }
+        }
+    }
+
+    fn integration(&mut self, integration: &Integration) {
+        let position = integration.position();
+        let key = |field: &str| format!("receiver {}: {field}", integration.id());
+        if let Some(reason) = integration.broken_reason() {
+            let key = key("every notification will fail");
+            self.warn(WarningCode::BrokenIntegration, position, &key, &reason);
+        }
+        for invalid in integration.broken_templates() {
+            self.warn(WarningCode::InvalidTemplate, position, &key(&invalid.field), &invalid.error);
+        }
+    }
+
+    fn template(&mut self, position: &Position, key: &str, template: &Template) {
+        for found in template.lint() {
+            if found.file.is_empty() {
+                self.warn(code_of(found.kind), position, key, &found.message);
+            } else {
+                self.in_files.insert(found);
+            }
+        }
+    }
+
+    fn template_files(mut self, file: &AlertmanagerFile, templates: &TemplateSet) {
+        self.in_files.extend(templates.lint());
+        // Templates know their files by base name, and the last file of a name wins.
+        let paths: Vec<PathBuf> =
+            file.templates.iter().flat_map(|pattern| glob::files(pattern)).collect();
+        for found in self.in_files {
+            let path = paths.iter().rev().find(|path| path.ends_with(&found.file));
+            let path = path.map_or_else(|| Path::new(&found.file), PathBuf::as_path);
+            let line = u32::try_from(found.line).unwrap_or(u32::MAX);
+            let position = Position::new(path.into(), line, 1);
+            self.warnings.push(Warning::at(code_of(found.kind), &position, found.message));
+        }
+    }
+
+    fn warn(
+        &mut self,
+        code: WarningCode,
+        position: &Position,
+        key: &str,
+        problem: &dyn std::fmt::Display,
+    ) {
+        self.warnings.push(Warning::at(code, position, format!("{key}: {problem}")));
+    }
+}
+
+fn code_of(kind: WarningKind) -> WarningCode {
+    match kind {
+        WarningKind::DuplicateDefinition => WarningCode::DuplicateTemplate,
+        WarningKind::MissingData => WarningCode::TemplateWithoutData,
+        WarningKind::UnknownField => WarningCode::UnknownTemplateField,
+    }
+}

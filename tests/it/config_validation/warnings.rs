@@ -1,0 +1,200 @@
+//! Each warning code has a mistake that causes it, and a correction that causes no warning.
+
+use std::collections::HashSet;
+
+use tocsin::config::WarningCode;
+use tokio::process::Command;
+
+const HOOK: &str = "webhook_configs: [{url: 'http://x/'}]";
+const EMAIL: &str = "smarthost: 'x:25', from: a@x, to: b@x";
+
+/// The files next to every configuration.
+const FILES: [(&str, &[u8]); 10] = [
+    ("key", b"s3cret\n"),
+    ("empty", b"\n"),
+    ("pasted", "s3cret\u{200b}".as_bytes()),
+    ("legacy", b"s3cr\xe9t"),
+    ("one.tmpl", b"{{ define `list` }}{{ range .Alerts }}x{{ end }}{{ end }}"),
+    ("two.tmpl", b"\n{{ define `list` }}y{{ end }}"),
+    ("field.tmpl", b"{{ define `job` }}\n\n{{ .Labels.job }}{{ end }}"),
+    ("legacy.tmpl", b"\nSt\xf6rung"),
+    ("good.json", br#"[{"targets": ["x:1"]}]"#),
+    ("bad.json", br#"{"targets": ["x:1"]}"#),
+];
+
+/// A code, a configuration with `<<mistake>><<correction>>`, and parts of the warning.
+type Case = (&'static str, String, &'static [&'static str]);
+
+/// The child routes start on line 4.
+fn routes(routes: &[&str]) -> String {
+    let routes: String = routes.iter().flat_map(|route| ["    - ", route, "\n"]).collect();
+    format!(
+        "route:\n  receiver: a\n  routes:\n{routes}receivers: [{{name: a, {HOOK}}}]\n\
+         time_intervals: [{{name: t, time_intervals: []}}]\n"
+    )
+}
+
+/// The integrations are on line 3, and the other top-level keys on line 4.
+fn receiver(integrations: &str, other: &str) -> String {
+    format!("route: {{receiver: a}}\nreceivers:\n  - {{name: a, {integrations}}}\n{other}\n")
+}
+
+fn integration(kind: &str, settings: &str, other: &str) -> String {
+    receiver(&format!("{kind}_configs: [{{{settings}}}]"), other)
+}
+
+fn slack(text: &str, templates: &str) -> String {
+    let settings = format!("api_url: 'http://x/', text: '{text}'");
+    integration("slack", &settings, &format!("templates: [{templates}]"))
+}
+
+fn key_file(name: &str) -> String {
+    integration("pagerduty", &format!("routing_key_file: {name}"), "")
+}
+
+fn targets(name: &str) -> String {
+    format!("alerting:\n  alertmanagers:\n    - file_sd_configs: [{{files: [{name}]}}]\n")
+}
+
+#[rustfmt::skip]
+fn route_cases() -> Vec<Case> {
+    vec![
+        ("ambiguous-matcher", routes(&[r#"matchers: ['a=<<b c>><<"b c">>']"#]), &["a.yml:4:"]),
+        ("matcher-typo", routes(&[r#"matchers: [a=<<“b”>><<"b">>]"#]), &["a.yml:4:18: route.routes[0].matchers[0]: ", "U+201C", r#"write a="b""#]),
+        ("matcher-typo", routes(&[r#"matchers: [a=<<'b'>><<"b">>]"#]), &[r#"write a="b""#]),
+        ("matcher-typo", routes(&["matchers: [a=b<<\u{200b}>><<>>]"]), &["zero-width space"]),
+        ("matcher-typo", routes(&["match_re: {a: <<‘b|c’>><<b|c>>}"]), &[r#"write a=~"b|c""#]),
+        ("matcher-pattern", routes(&[r#"matchers: ['a<<=>><<=~>>"b|c"']"#]), &["a.yml:4:", r#"write a=~"b|c""#]),
+        ("matcher-pattern", routes(&["<<match: {a: '*'}>><<match_re: {a: '.*'}>>"]), &[r#"write a=~".*""#]),
+        ("conflicting-matchers", routes(&["matchers: [<<a=b, a=c>><<a=~b|c>>]"]), &["a.yml:4:", r#"write a=~"b|c""#]),
+        ("unreachable-route", routes(&["{matchers: [a=b]<<>><<, continue: true>>}", "match: {a: b}"]), &["a.yml:5:", "line 4 has the same matchers"]),
+        ("unreachable-route", routes(&["{<<>><<matchers: [c=d]>>}", "matchers: [a=b]"]), &["a.yml:5:", "line 4 has no matchers"]),
+        ("unreachable-route", routes(&["{matchers: [a=b], routes: [{matchers: [<<a>><<x>>=c]}]}", "matchers: [a=c]"]), &["a.yml:4:", r#"a parent route needs a="b""#]),
+        ("interval-not-inherited", routes(&["{mute_time_intervals: [t], routes: [{<<>><<mute_time_intervals: [t]>>}]}"]), &["a.yml:4:", "mute_time_intervals on line 4"]),
+        ("interval-not-inherited", routes(&["{active_time_intervals: [t], routes: [{<<>><<active_time_intervals: []>>}]}"]), &["active_time_intervals: []"]),
+        ("short-repeat", routes(&["{repeat_interval: 1m<<>><<, group_interval: 1m>>, routes: [{}]}"]), &["a.yml:4:", "repeat every 5m"]),
+        ("invalid-value", receiver(HOOK, "time_intervals: [{name: t, time_intervals: [{months: ['11:<<13>><<12>>']}]}]"), &["a.yml:4:", "1 to 12"]),
+        ("shadowed-route", routes(&["{matchers: [a=~b]<<>><<, continue: true>>}", "matchers: [c=d, a=~b]"]), &["a.yml:5:", "line 4"]),
+        ("late-repeat", routes(&["{repeat_interval: <<12m>><<15m>>, routes: [{}]}"]), &["a.yml:4:", "repeat every 15m"]),
+        ("unused-receiver", receiver(HOOK, &format!("  - {{name: b<<, {HOOK}>><<>>}}")), &["a.yml:4:", "\"b\""]),
+        ("broad-inhibition", receiver(HOOK, "inhibit_rules: [{source_matchers: [a=b], target_matchers: [a=c]<<>><<, equal: [x]>>}]"), &["a.yml:4:", "add equal"]),
+        ("broad-inhibition", receiver(HOOK, "inhibit_rules: [{source_matchers: [a=b], target_matchers: [alertname<<!>><<>>=c]}]"), &["a.yml:4:"]),
+    ]
+}
+
+#[rustfmt::skip]
+fn receiver_cases() -> Vec<Case> {
+    let proxy = "global: {http_config: {proxy_url: 'http://p'}}";
+    let tls = "global: {http_config: {tls_config: {server_name: x}}}";
+    let email = |settings: &str, other| integration("email", &format!("{EMAIL}{settings}"), other);
+    vec![
+        ("no-delivery", receiver(&format!("<<>><<{HOOK}>>"), ""), &["not delivered anywhere"]),
+        ("broken-integration", integration("webhook", "url: 'http://x:<<99999>><<9>>/'", ""), &["a.yml:3:", "every notification will fail"]),
+        ("invalid-value", integration("pagerduty", "routing_key: k, severity: <<high>><<critical>>", ""), &["a.yml:3:", "\"high\"", "critical, error"]),
+        ("invalid-value", integration("opsgenie", "api_key: k, priority: <<warning>><<'{{ .CommonLabels.p }}'>>", ""), &["P1, P2"]),
+        ("invalid-value", integration("pushover", "token: t, user_key: u, priority: <<3>><<-1>>", ""), &["-2, -1"]),
+        ("invalid-value", integration("victorops", "api_key: k, routing_key: r, message_type: <<PAGE>><<INFO>>", ""), &["INFO"]),
+        ("invalid-value", integration("mattermost", "webhook_url: 'http://x/', priority: {priority: <<high>><<Urgent>>}", ""), &["urgent"]),
+        ("invalid-value", integration("webhook", "url: 'http://x/t', preset: ntfy, payload: {priority: <<8>><<5>>}", ""), &["1 to 5"]),
+        ("copy-header", email(", headers: {cc: 'C <<<c>><<b>>@x>'}", ""), &["a.yml:3:", "headers.cc: adds no recipients"]),
+        ("copy-header", email(", headers: {<<Bcc>><<To>>: b@x}", ""), &["every recipient can read it"]),
+        ("setting-not-inherited", integration("webhook", "url: 'http://x/', http_config: {<<>><<proxy_url: 'http://p'>>}", proxy), &["a.yml:3:", "its proxy"]),
+        ("setting-not-inherited", integration("webhook", "url: 'http://x/', http_config: {<<>><<proxy_from_environment: false>>}", proxy), &["its proxy"]),
+        ("setting-not-inherited", integration("webhook", "url: 'http://x/', http_config: {<<>><<tls_config: {}>>}", tls), &["its tls_config"]),
+        ("setting-not-inherited", email("<<>><<, tls_config: {server_name: x}>>", tls), &["a.yml:3:", "smtp_tls_config"]),
+        ("no-effect", integration("pagerduty", "<<service>><<routing>>_key: k, severity: info", ""), &["a.yml:3:", "severity: has no effect"]),
+        ("no-effect", receiver(HOOK, "<<tracing: {endpoint: x, tls_config: {ca_file: none}}>><<>>"), &["a.yml:4:", "tracing"]),
+        ("retired-service", integration("msteams<<>><<v2>>", "webhook_url: 'http://x/'", ""), &["a.yml:3:", "msteamsv2_configs"]),
+        ("unexpanded-variable", integration("pagerduty", "<<routing_key: '${KEY}'>><<routing_key_file: key>>", ""), &["a.yml:3:", "_file"]),
+    ]
+}
+
+#[rustfmt::skip]
+fn file_cases() -> Vec<Case> {
+    vec![
+        ("invalid-template", slack("{{ template `<<none>><<list>>` . }}", "one.tmpl"), &["a.yml:3:", "none"]),
+        ("duplicate-template", slack("x", "one.tmpl<<, two.tmpl>><<>>"), &["two.tmpl:2:", "one.tmpl:1"]),
+        ("template-without-data", slack("{{ template `list` <<>><<.>> }}", "one.tmpl"), &["a.yml:3:", "text: template \"list\""]),
+        ("unknown-template-field", slack("{{ .<<>><<Common>>Annotations.summary }}", ""), &["a.yml:3:", ".CommonAnnotations"]),
+        ("unknown-template-field", slack("{{ template `job` <<.>><<index .Alerts 0>> }}", "field.tmpl"), &["field.tmpl:3:"]),
+        ("missing-file", key_file("<<none>><<key>>"), &["a.yml:3:", "routing_key_file: none: No such file", "working directory"]),
+        ("missing-file", slack("x", "none<<>><<*>>.tmpl"), &["a.yml:4:", "none.tmpl"]),
+        ("missing-file", targets("<<none>><<good>>.json"), &["a.yml:3:", "none.json"]),
+        ("invalid-file", key_file("<<empty>><<key>>"), &["a.yml:3:", "is empty"]),
+        ("invalid-file", key_file("<<pasted>><<key>>"), &["zero-width space"]),
+        ("invalid-file", key_file("<<legacy>><<key>>"), &["Windows-1252"]),
+        ("invalid-file", slack("x", "<<l>><<o>>*.tmpl"), &["a.yml:4:", "legacy.tmpl: line 2 is not valid UTF-8"]),
+        ("invalid-file", targets("'<<b>><<g>>*.json'"), &["a.yml:3:", "bad.json"]),
+    ]
+}
+
+/// Runs `check-config` on `a.yml`. Returns the exit code and the warnings.
+async fn check(config: &str, flags: &[&str]) -> (Option<i32>, Vec<String>) {
+    let directory = tempfile::tempdir().expect("a directory");
+    for (name, bytes) in FILES.into_iter().chain([("a.yml", config.as_bytes())]) {
+        std::fs::write(directory.path().join(name), bytes).expect("a file");
+    }
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+    command.args(["check-config", "a.yml"]).args(flags).current_dir(&directory).kill_on_drop(true);
+    let output = command.output().await.expect("the binary");
+    let text = String::from_utf8(output.stdout).expect("UTF-8");
+    assert!(!text.contains("FAILED") && !text.contains("s3cr"), "{config}\n{text}");
+    let warnings = text.lines().filter_map(|line| line.strip_prefix(" - warning: "));
+    (output.status.code(), warnings.map(str::to_owned).collect())
+}
+
+async fn assert_cases(cases: Vec<Case>) {
+    let choice = regex::Regex::new("<<([^<>]*)>><<([^<>]*)>>").expect("a regex");
+    for (code, config, parts) in cases {
+        let (status, warnings) = check(&choice.replace(&config, "$1"), &["--lint"]).await;
+        let [warning] = &warnings[..] else { panic!("{config}\n{warnings:#?}") };
+        assert_eq!(status, Some(1), "{config}");
+        assert!(warning.ends_with(&format!(" [{code}]")), "{config}\n{warning}");
+        assert!(parts.iter().all(|part| warning.contains(part)), "{parts:?}\n{warning}");
+        let corrected = check(&choice.replace(&config, "$2"), &["--lint"]).await;
+        assert_eq!(corrected, (Some(0), Vec::new()), "{config}");
+    }
+}
+
+#[tokio::test]
+async fn route_mistakes_warn_until_corrected() {
+    assert_cases(route_cases()).await;
+}
+
+#[tokio::test]
+async fn receiver_mistakes_warn_until_corrected() {
+    assert_cases(receiver_cases()).await;
+}
+
+#[tokio::test]
+async fn template_and_file_mistakes_warn_until_corrected() {
+    assert_cases(file_cases()).await;
+}
+
+#[test]
+fn every_code_is_tested_and_documented() {
+    let cases = [route_cases(), receiver_cases(), file_cases()].concat();
+    let tested: HashSet<&str> = cases.iter().map(|(code, ..)| *code).collect();
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/warnings.md");
+    let page = std::fs::read_to_string(page).expect("the page");
+    for name in WarningCode::ALL.iter().map(|code| code.name()) {
+        assert!(tested.contains(name), "{name} has no case");
+        assert!(page.contains(&format!("| `{name}` |")), "{name} is not documented");
+    }
+}
+
+#[tokio::test]
+async fn only_lint_fails_on_warnings_and_codes_can_be_ignored() {
+    let config = routes(&["{matchers: [a=b|c], repeat_interval: 12m}"]);
+    for (flags, status, count) in [
+        (&[][..], 0, 1),
+        (&["--lint"], 1, 2),
+        (&["--lint", "--lint-ignore=late-repeat"], 1, 1),
+        (&["--lint", "--lint-ignore=late-repeat,matcher-pattern"], 0, 0),
+        (&["--lint-ignore=matcher-pattern"], 0, 0),
+        (&["--lint", "--lint-ignore=late-repaet"], 2, 0),
+    ] {
+        let (found, warnings) = check(&config, flags).await;
+        assert_eq!((found, warnings.len()), (Some(status), count), "{flags:?}: {warnings:#?}");
+    }
+}
