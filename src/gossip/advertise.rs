@@ -13,22 +13,32 @@ const ROUTE_PROBE_IPS: [IpAddr; 2] = [
 
 /// Returns `explicit` (`--cluster.advertise-address`), or else the listen address. With a wildcard
 /// listener, returns the local address of the IPv4 or IPv6 default route, which must be private
-/// unless `allow_public`.
+/// unless `allow_public`. Without such a route, returns an address of any interface.
 pub(super) fn advertise_addr(
     explicit: Option<SocketAddr>,
     listening: SocketAddr,
     allow_public: bool,
 ) -> Result<SocketAddr, GossipError> {
-    if let Some(explicit) = explicit {
-        let port = if explicit.port() == 0 { listening.port() } else { explicit.port() };
-        return Ok(SocketAddr::new(explicit.ip().to_canonical(), port));
-    }
-    if !listening.ip().is_unspecified() {
-        return Ok(SocketAddr::new(listening.ip().to_canonical(), listening.port()));
-    }
-    let local_ips: Vec<IpAddr> = ROUTE_PROBE_IPS.into_iter().filter_map(outgoing_ip).collect();
-    let ip = choose_ip(&local_ips, allow_public).ok_or(GossipError::NoAdvertiseAddress)?;
-    Ok(SocketAddr::new(ip, listening.port()))
+    let wanted = explicit.filter(|explicit| explicit.port() != 0).unwrap_or(listening);
+    let mut given = explicit.iter().chain([&listening]).map(|addr| addr.ip().to_canonical());
+    let outgoing_ips = || Vec::from_iter(ROUTE_PROBE_IPS.into_iter().filter_map(outgoing_ip));
+    let ip = given
+        .find(|ip| !ip.is_unspecified())
+        .or_else(|| choose_ip(&outgoing_ips(), allow_public))
+        .or_else(|| choose_ip(&interface_ips(), allow_public))
+        .ok_or(GossipError::NoAdvertiseAddress)?;
+    Ok(SocketAddr::new(ip, wanted.port()))
+}
+
+/// The addresses of the interfaces that are up, except loopback and link-local ones. IPv4 first.
+fn interface_ips() -> Vec<IpAddr> {
+    let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+    let usable = interfaces.iter().filter(|interface| {
+        interface.is_oper_up() && !interface.is_loopback() && !interface.is_link_local()
+    });
+    let mut ips: Vec<IpAddr> = usable.map(if_addrs::Interface::ip).collect();
+    ips.sort_by_key(IpAddr::is_ipv6);
+    ips
 }
 
 fn choose_ip(local_ips: &[IpAddr], allow_public: bool) -> Option<IpAddr> {
@@ -69,6 +79,8 @@ mod tests {
         assert_eq!(advertised("203.0.113.7:0"), addr("203.0.113.7:9094"));
         assert_eq!(advertised("[::ffff:10.1.2.3]:5"), addr("10.1.2.3:5"));
         assert_eq!(advertise_addr(None, addr("127.0.0.1:7"), false).unwrap(), addr("127.0.0.1:7"));
+        let port_only = advertise_addr(Some(addr("0.0.0.0:5")), addr("127.0.0.1:7"), false);
+        assert_eq!(port_only.unwrap(), addr("127.0.0.1:5"));
     }
 
     #[test]

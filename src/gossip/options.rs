@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
 
 use super::cluster;
 use super::membership::Config;
@@ -163,7 +164,8 @@ pub struct ClusterOptions {
     pub reconnect_timeout: Duration,
 
     /// Config file that enables mutual TLS for all cluster traffic.
-    #[arg(long = "cluster.tls-config", help_heading = HEADING, value_name = "FILE")]
+    #[arg(long = "cluster.tls-config", help_heading = HEADING, value_name = "FILE",
+        value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub tls_config: Option<PathBuf>,
 
     /// Advertise a public IP if this host has no private one. Without --cluster.tls-config, cluster
@@ -257,7 +259,7 @@ impl ClusterOptions {
         let mut options = PeerOptions::new(&name, listen, context.clock.clone(), rng.u64(..));
         options.cluster = cluster::Options {
             membership: self.membership(),
-            peers: self.peers.clone(),
+            peers: self.peers.iter().map(|peer| without_needless_brackets(peer)).collect(),
             reconnect_interval: self.reconnect_interval,
             reconnect_timeout: self.reconnect_timeout,
             retention: context.retention,
@@ -287,13 +289,23 @@ impl ClusterOptions {
 /// Parses `ip:port`, or `:port` for all interfaces.
 fn parse_addr(flag: &'static str, text: &str) -> Result<SocketAddr, GossipError> {
     let bad = || GossipError::BadAddress { flag, text: text.to_owned() };
-    if let Some(port) = text.strip_prefix(':') {
+    let address = without_needless_brackets(text);
+    if let Some(port) = address.strip_prefix(':') {
         return Ok(SocketAddr::new(
             IpAddr::V4(Ipv4Addr::UNSPECIFIED),
             port.parse().map_err(|_error| bad())?,
         ));
     }
-    text.parse().map_err(|_error| bad())
+    address.parse().map_err(|_error| bad())
+}
+
+/// `[10.0.0.1]:9094` → `10.0.0.1:9094`. Go allows brackets around any host, and the Prometheus
+/// operator always writes them.
+fn without_needless_brackets(address: &str) -> String {
+    match address.strip_prefix('[').and_then(|rest| rest.split_once("]:")) {
+        Some((host, port)) if !host.contains(':') => format!("{host}:{port}"),
+        _ => address.to_owned(),
+    }
 }
 
 fn is_host_and_port(peer: &str) -> bool {
@@ -358,6 +370,19 @@ mod tests {
         assert_eq!(named.peer_options(&context()).unwrap().cluster.name, "a");
         let fallback = PeerContext { sorts_last: true, ..context() };
         assert_eq!(named.peer_options(&fallback).unwrap().cluster.name, "~a");
+    }
+
+    #[test]
+    fn any_host_may_be_in_brackets() {
+        let options = ClusterOptions {
+            advertise_address: "[10.0.0.2]:9094".into(),
+            peers: ["[10.0.0.3]:9094", "[am]:9094", "[::1]:9094"].map(str::to_owned).to_vec(),
+            ..listening("[10.0.0.1]:9094")
+        };
+        let options = options.peer_options(&context()).unwrap();
+        assert_eq!(options.listen, "10.0.0.1:9094".parse().unwrap());
+        assert_eq!(options.advertise, "10.0.0.2:9094".parse().ok());
+        assert_eq!(options.cluster.peers, ["10.0.0.3:9094", "am:9094", "[::1]:9094"]);
     }
 
     #[test]
