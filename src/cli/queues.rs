@@ -59,6 +59,13 @@ fn render(queues: &Value) -> String {
         };
         lines.push(format!("{problem}. {waiting} alert changes are pending."));
     }
+    for failure in queues["discoveryErrors"].as_array().unwrap_or(&none) {
+        lines.push(format!(
+            "Discovery error: {}: {}",
+            text(&failure["source"]),
+            text(&failure["error"])
+        ));
+    }
     for queue in alertmanagers {
         lines.push(text(&queue["alertmanager"]));
         let behind = if queue["behind"] == true { ", more pending in the store" } else { "" };

@@ -108,6 +108,7 @@ impl Daemon {
             configuration: wiring.status_text,
             prepared: wiring.delivery,
             manager: wiring.manager,
+            discovery_failures: wiring.discovery_failures,
             upstream: wiring.upstream,
             metrics: DaemonMetrics::new(registry)?,
             delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),

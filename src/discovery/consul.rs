@@ -11,6 +11,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
 use url::Url;
 
+use super::failures::Listed;
 use super::metrics::Metrics;
 use super::outage::{Outage, Severity};
 use super::refresh::Updates;
@@ -26,6 +27,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_BODY_BYTES: usize = 64 << 20;
 /// Limit on watched services. Each needs its own connection.
 const MAX_SERVICES: usize = 10_000;
+/// How much of an error response is shown.
+const MAX_ERROR_CHARS: usize = 200;
 
 /// Discovers targets in Consul's catalog. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -45,6 +48,8 @@ struct Query {
     /// The earliest time for the next request.
     due: Instant,
     outage: Outage,
+    /// Set while the result is empty although it should not be.
+    empty: Option<Listed>,
 }
 
 #[derive(Deserialize)]
@@ -129,6 +134,7 @@ impl ConsulDiscovery {
         let mut catalog = self.query("services", &["catalog", "services"], &config.filter);
         loop {
             let wanted = self.selected(self.next(&mut catalog).await);
+            self.note_empty(&mut catalog, wanted.is_empty(), "services");
             let gone = watched.extract_if(.., |service, _| !wanted.contains(service));
             let gone = gone.map(|(service, task)| {
                 task.abort();
@@ -182,8 +188,12 @@ impl ConsulDiscovery {
             ("__meta_consul_service", &service),
             ("__meta_consul_dc", &datacenter),
         ]);
+        // A service that only the catalog names may well have no instance that passes the filters.
+        let is_expected = self.config.services.contains(&service);
         loop {
             let instances: Vec<Instance> = self.next(&mut query).await;
+            let name = format!("service {service}");
+            self.note_empty(&mut query, is_expected && instances.is_empty(), &name);
             let targets = instances
                 .iter()
                 .map(|instance| instance.target(&self.config.tag_separator))
@@ -195,6 +205,28 @@ impl ConsulDiscovery {
                     labels: labels.clone(),
                 }])
                 .await;
+        }
+    }
+
+    /// Reports an empty result. Consul returns one, and no error, for what the token may not read.
+    fn note_empty(&self, query: &mut Query, is_empty: bool, name: &str) {
+        if !is_empty {
+            query.empty = None;
+            return;
+        }
+        // A change of the token's policy does not advance the index, so poll instead of blocking.
+        query.index = 0;
+        if query.empty.is_none() {
+            let source = format!("consul {name}");
+            let hint = "nothing found; check services, tags and filters, and that the token has \
+                        service:read and node:read";
+            tracing::warn!(
+                component = "discovery manager notify",
+                source,
+                hint,
+                "Consul returned no targets"
+            );
+            query.empty = Some(self.metrics.failures.list(&source, hint));
         }
     }
 
@@ -216,12 +248,12 @@ impl ConsulDiscovery {
             .extend_pairs(
                 config.node_meta.iter().map(|(key, value)| ("node-meta", format!("{key}:{value}"))),
             );
-        Query { call, url, index: 0, due: Instant::now(), outage: Outage::default() }
+        let outage = Outage::new(format!("consul {call}"), self.metrics.failures.clone());
+        Query { call, url, index: 0, due: Instant::now(), outage, empty: None }
     }
 
     /// Repeats the query until its result changes.
     async fn next<T: DeserializeOwned>(&self, query: &mut Query) -> T {
-        let source = format!("consul {}", query.call);
         loop {
             sleep_until(query.due).await;
             let begin = Instant::now();
@@ -232,7 +264,7 @@ impl ConsulDiscovery {
                 .observe(&["catalog", query.call], begin.elapsed().as_secs_f64());
             match response {
                 Ok((index, response)) => {
-                    query.outage.succeeded(&source);
+                    query.outage.succeeded();
                     let is_new = index == 0 || index != query.index;
                     // An index that goes backwards means the server lost its state. Start over.
                     query.index = if index < query.index { 0 } else { index };
@@ -242,8 +274,7 @@ impl ConsulDiscovery {
                 }
                 Err(error) => {
                     self.metrics.consul_failures.inc();
-                    query.due =
-                        Instant::now() + query.outage.failed(&source, &error, Severity::Transient);
+                    query.due = Instant::now() + query.outage.failed(&error, Severity::Transient);
                 }
             }
         }
@@ -251,7 +282,8 @@ impl ConsulDiscovery {
 
     async fn fetch<T: DeserializeOwned>(&self, query: &Query) -> Result<(u64, T), String> {
         let mut url = query.url.clone();
-        if query.index > 0 {
+        // A retry does not block, so that the recovery shows at once.
+        if query.index > 0 && !query.outage.is_ongoing() {
             let wait = format!("{}s", BLOCKING_WAIT.as_secs());
             url.query_pairs_mut()
                 .extend_pairs([("index", query.index.to_string()), ("wait", wait)]);
@@ -268,7 +300,13 @@ impl ConsulDiscovery {
         }
         let response = self.client.send(request).await.map_err(|error| error.to_string())?;
         if response.status != StatusCode::OK {
-            return Err(format!("server returned HTTP status {}", response.status_text()));
+            let body = String::from_utf8_lossy(&response.body);
+            let reason: String = body.trim().chars().take(MAX_ERROR_CHARS).collect();
+            let colon = if reason.is_empty() { "" } else { ": " };
+            return Err(format!(
+                "server returned HTTP status {}{colon}{reason}",
+                response.status_text()
+            ));
         }
         if response.truncated {
             return Err(format!("the response is larger than {} MiB", MAX_BODY_BYTES >> 20));

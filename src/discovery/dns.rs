@@ -1,5 +1,5 @@
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use hickory_resolver::Resolver;
 use hickory_resolver::config::{
@@ -10,6 +10,7 @@ use hickory_resolver::net::{DnsError, NetError, NoRecords};
 use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 
+use super::failures::Listed;
 use super::metrics::{Metrics, RefreshMetrics};
 use super::refresh::{Updates, poll};
 use super::target_group::{ADDRESS, TargetGroup, join_host_port};
@@ -31,6 +32,8 @@ pub(super) struct DnsDiscovery {
     config: Arc<DnsSdConfig>,
     metrics: Metrics,
     read_config: Arc<ReadConfig>,
+    /// The errors of the last refresh.
+    listed: Arc<Mutex<Vec<Listed>>>,
 }
 
 impl fmt::Debug for DnsDiscovery {
@@ -54,7 +57,7 @@ impl DnsDiscovery {
         metrics: Metrics,
         read_config: Arc<ReadConfig>,
     ) -> Self {
-        Self { config: Arc::new(config.clone()), metrics, read_config }
+        Self { config: Arc::new(config.clone()), metrics, read_config, listed: Arc::default() }
     }
 
     pub(super) async fn run(self, refresh: RefreshMetrics, updates: Updates) {
@@ -70,19 +73,23 @@ impl DnsDiscovery {
             lookups.spawn(async move { (index, discovery.name(&name).await) });
         }
         let mut groups: Vec<(usize, TargetGroup)> = Vec::new();
+        let mut listed = Vec::new();
         while let Some(done) = lookups.join_next().await {
-            if let Ok((index, Some(group))) = done {
-                groups.push((index, group));
+            match done {
+                Ok((index, Ok(group))) => groups.push((index, group)),
+                Ok((_, Err(error))) => listed.push(error),
+                Err(_panicked) => {}
             }
         }
+        *self.listed.lock().unwrap_or_else(PoisonError::into_inner) = listed;
         groups.sort_by_key(|(index, _)| *index);
         groups.into_iter().map(|(_, group)| group).collect()
     }
 
-    async fn name(&self, name: &str) -> Option<TargetGroup> {
+    async fn name(&self, name: &str) -> Result<TargetGroup, Listed> {
         self.metrics.dns_lookups.inc();
         match self.lookup(name).await {
-            Ok(records) => Some(group(&self.config, name, &records)),
+            Ok(records) => Ok(group(&self.config, name, &records)),
             Err(error) => {
                 self.metrics.dns_lookup_failures.inc();
                 tracing::error!(
@@ -91,7 +98,7 @@ impl DnsDiscovery {
                     err = %error,
                     "Error refreshing DNS targets"
                 );
-                None
+                Err(self.metrics.failures.list(&format!("dns {name}"), &error))
             }
         }
     }

@@ -9,6 +9,7 @@ use ::notify::{RecommendedWatcher, RecursiveMode, Watcher as _};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::failures::Listed;
 use super::metrics::Metrics;
 use super::refresh::{Updates, ticker};
 use super::target_group::TargetGroup;
@@ -28,7 +29,7 @@ pub(super) struct FileDiscovery {
     known: BTreeMap<PathBuf, usize>,
     /// The last error of each file. An error is logged only once, because writing to a log in the
     /// watched directory triggers another read.
-    errors: BTreeMap<PathBuf, String>,
+    errors: BTreeMap<PathBuf, (String, Listed)>,
 }
 
 /// The result of reading all files.
@@ -155,7 +156,7 @@ impl FileDiscovery {
                 }
                 Err(error) => {
                     self.metrics.file_read_errors.inc();
-                    if errors.get(&path) != Some(&error) {
+                    if errors.get(&path).is_none_or(|(logged, _)| *logged != error) {
                         tracing::error!(
                             component = "discovery manager notify",
                             file = %name,
@@ -163,7 +164,8 @@ impl FileDiscovery {
                             "Error reading file"
                         );
                     }
-                    self.errors.insert(path.clone(), error);
+                    let listed = self.metrics.failures.list(&format!("file {name}"), &error);
+                    self.errors.insert(path.clone(), (error, listed));
                     if let Some(known) = known {
                         self.known.insert(path, known);
                     }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::error::DiscoveryError;
+use super::failures::Failures;
 use super::metrics::Metrics;
 use super::provider::Provider;
 use super::refresh::{Update, Updates};
@@ -91,6 +92,12 @@ impl Manager {
             last_emission: None,
         };
         (Self(shared), task, receiver)
+    }
+
+    /// The current errors of the running providers.
+    #[must_use]
+    pub fn failures(&self) -> Failures {
+        self.0.metrics.failures.clone()
     }
 
     /// Builds the providers that are not running yet. The only side effect is on

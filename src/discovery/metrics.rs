@@ -5,11 +5,13 @@ use prometheus::{
     Opts, Registry,
 };
 
+use super::failures::{Failures, Listed};
 use crate::metrics::SummaryVec;
 
-/// Service discovery metrics, under Prometheus's names. Cheap to clone.
+/// Service discovery metrics, under Prometheus's names, and the current errors. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Metrics {
+    pub(super) failures: Failures,
     pub(super) failed_configs: IntGauge,
     pub(super) discovered_targets: IntGaugeVec,
     pub(super) received_updates: IntCounter,
@@ -41,6 +43,7 @@ impl Metrics {
     pub fn new(registry: &Registry) -> prometheus::Result<Self> {
         let manager = |name: &str, help: &str| Opts::new(name, help).const_label("name", "notify");
         let metrics = Self {
+            failures: Failures::default(),
             failed_configs: IntGauge::with_opts(manager(
                 "prometheus_sd_failed_configs",
                 "Discovery sections that could not be set up in the last config load.",
@@ -207,6 +210,11 @@ pub(super) struct RefreshMetrics {
 }
 
 impl RefreshMetrics {
+    /// Lists the error of a refresh.
+    pub(super) fn list(&self, error: &str) -> Listed {
+        self.metrics.failures.list(self.mechanism, error)
+    }
+
     pub(super) fn observe(&self, took: Duration, succeeded: bool) {
         let labels = [self.mechanism, self.config.as_str()];
         self.metrics.refresh_duration.observe(&labels, took.as_secs_f64());

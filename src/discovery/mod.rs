@@ -12,6 +12,7 @@ mod consul;
 #[cfg(feature = "dns-sd")]
 mod dns;
 mod error;
+mod failures;
 mod file;
 mod http;
 mod kubernetes;
@@ -25,6 +26,7 @@ mod target_group;
 #[cfg(test)]
 mod tests;
 
+pub use failures::Failures;
 pub use file::check_targets_file;
 pub use manager::{Manager, ManagerTask};
 pub use metrics::Metrics;

@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use super::failures::{Failures, Listed};
 use crate::backoff::Backoff;
 
 /// Retry backoff. It starts short, because a restarting server is usually back soon.
@@ -7,8 +8,11 @@ const RETRY_BACKOFF: Backoff =
     Backoff { initial: Duration::from_millis(200), max: Duration::from_secs(10) };
 
 /// Tracks consecutive failures of a source, to back off and to log each distinct error once.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Outage {
+    source: String,
+    list: Failures,
+    listed: Option<Listed>,
     failures: u32,
     reported: Option<String>,
 }
@@ -23,13 +27,23 @@ pub(super) enum Severity {
 }
 
 impl Outage {
-    /// Records a failure of `source`. Returns the delay before the retry.
-    pub(super) fn failed(&mut self, source: &str, error: &str, severity: Severity) -> Duration {
+    pub(super) fn new(source: String, list: Failures) -> Self {
+        Self { source, list, listed: None, failures: 0, reported: None }
+    }
+
+    /// Whether the last request failed.
+    pub(super) fn is_ongoing(&self) -> bool {
+        self.failures > 0
+    }
+
+    /// Records a failure. Returns the delay before the retry.
+    pub(super) fn failed(&mut self, error: &str, severity: Severity) -> Duration {
         let should_log = self.failures > 0 || severity == Severity::Persistent;
+        self.listed = should_log.then(|| self.list.list(&self.source, error));
         if should_log && self.reported.as_deref() != Some(error) {
             tracing::error!(
                 component = "discovery manager notify",
-                source,
+                source = self.source,
                 err = %error,
                 "Service discovery failed; keeping the previous targets"
             );
@@ -40,12 +54,19 @@ impl Outage {
         pause
     }
 
-    pub(super) fn succeeded(&mut self, source: &str) {
+    /// Stops listing the error once a long request has been accepted. The backoff stays until that
+    /// request succeeds.
+    pub(super) fn reconnected(&mut self) {
+        self.listed = None;
+    }
+
+    pub(super) fn succeeded(&mut self) {
+        self.listed = None;
         self.failures = 0;
         if self.reported.take().is_some() {
             tracing::info!(
                 component = "discovery manager notify",
-                source,
+                source = self.source,
                 "Service discovery recovered"
             );
         }

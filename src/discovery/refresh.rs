@@ -50,11 +50,13 @@ pub(super) async fn poll<F>(
     F: Future<Output = Result<Vec<TargetGroup>, String>>,
 {
     let mut ticker = ticker(interval);
+    let mut _listed;
     loop {
         ticker.tick().await;
         let begin = Instant::now();
         let result = refresh().await;
         metrics.observe(begin.elapsed(), result.is_ok());
+        _listed = result.as_ref().err().map(|error| metrics.list(error));
         match result {
             Ok(groups) => updates.send(groups).await,
             Err(error) => {

@@ -26,6 +26,7 @@ use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::metrics::DaemonMetrics;
 use super::upstream::Upstream;
 use crate::config::AlertmanagerFile;
+use crate::discovery::Failures;
 use crate::events::Recorder;
 use crate::forward::Manager;
 use crate::gossip::ClusterView;
@@ -48,6 +49,7 @@ pub struct Handle {
     /// Alertmanager's event recorder, if its feature is enabled.
     pub(super) events: Option<Recorder>,
     pub(super) manager: Manager,
+    pub(super) discovery_failures: Failures,
     pub(super) upstream: Arc<Upstream>,
     pub(super) reloader: Reloader,
     pub(super) cluster: Option<ClusterPeer>,

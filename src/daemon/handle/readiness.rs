@@ -7,7 +7,7 @@ use super::Handle;
 use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
 use crate::engine::DeliveryRole;
 use crate::journal::Status;
-use crate::model::format_duration;
+use crate::model::{format_duration, printable_line};
 
 /// How long `/-/ready?verbose` waits for the engine.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,13 +37,17 @@ impl Handle {
             ("history".to_owned(), self.history_state()),
         ];
         details.extend(self.heartbeats_state().map(|state| ("expected alerts".to_owned(), state)));
+        details.extend(self.discovery_failures.current().iter().map(|failure| {
+            let line = format!("{}: {}", failure.source, failure.error);
+            ("discovery".to_owned(), printable_line(&line))
+        }));
         let unreadable = self.unreadable.borrow().describe();
         details.extend(unreadable.map(|files| ("unreadable files".to_owned(), files)));
         Readiness { ready: self.ready.load(Ordering::Acquire), details }
     }
 
-    /// The lines of `/-/ready?verbose` that need the engine: the fallback's state, unreadable
-    /// silences, failing receivers and missed alerts.
+    /// The lines of `/-/ready?verbose` that need the engine: failing Alertmanagers, the fallback's
+    /// state, unreadable silences, failing receivers and missed alerts.
     pub async fn delivery_health(&self) -> Vec<(String, String)> {
         let view =
             tokio::time::timeout(ENGINE_TIMEOUT, self.engine.forwarding()).await.ok().flatten();
@@ -59,7 +63,20 @@ impl Handle {
         let is_active = self.engine.notifying() == DeliveryRole::Fallback;
         let fallback = view.fallback(is_active).map(|state| ("fallback".to_owned(), state));
         let alerts = ("alerts".to_owned(), view.missed.to_string());
-        fallback.into_iter().chain(silences).chain(receivers).chain([alerts]).collect()
+        let forwarding = self.forwarding_errors().await.into_iter();
+        forwarding.chain(fallback).chain(silences).chain(receivers).chain([alerts]).collect()
+    }
+
+    /// The last error of each failing Alertmanager.
+    async fn forwarding_errors(&self) -> Vec<(String, String)> {
+        let queues = tokio::time::timeout(ENGINE_TIMEOUT, self.manager.queues()).await;
+        let failing = queues.unwrap_or_default().into_iter().filter(|queue| queue.failing);
+        failing
+            .filter_map(|queue| {
+                let line = format!("{}: {}", queue.alertmanager, queue.last_response?.error);
+                Some(("forwarding".to_owned(), printable_line(&line)))
+            })
+            .collect()
     }
 
     fn journal_state(&self) -> String {

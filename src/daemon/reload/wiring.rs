@@ -39,6 +39,7 @@ pub(crate) struct Wiring {
     pub(crate) copies_silences: bool,
     pub(crate) manager: forward::Manager,
     pub(crate) discovery: discovery::ManagerTask,
+    pub(crate) discovery_failures: discovery::Failures,
     pub(crate) targets: mpsc::Receiver<TargetSets>,
 }
 
@@ -93,6 +94,7 @@ impl Wiring {
             copies_silences,
             manager,
             discovery,
+            discovery_failures: discovery_manager.failures(),
             targets,
         })
     }

@@ -26,7 +26,10 @@ pub(super) fn add(labels: &mut Labels, metadata: &Metadata, service: &Service) {
         labels.meta("service_cluster_ip", spec.cluster_ip.as_str());
     }
     if spec.kind == "LoadBalancer" {
-        labels.meta("service_loadbalancer_ip", load_balancer(service));
+        let addresses = load_balancer(service);
+        // Prometheus 3.17 moves the assigned IPs to the second label.
+        labels.meta("service_loadbalancer_ip", addresses.as_str());
+        labels.meta("service_loadbalancer_ips", addresses);
     }
 }
 

@@ -106,11 +106,12 @@ impl Watcher {
     /// Runs until the receiver of the changes is dropped.
     pub(super) async fn run(self) {
         let source = format!("kubernetes {}", self.collection.kind.name());
-        let (mut cursor, mut outage) = (None, Outage::default());
+        let mut outage = Outage::new(source, self.metrics.failures.clone());
+        let mut cursor = None;
         loop {
-            let failure = match self.step(&mut cursor).await {
+            let failure = match self.step(&mut cursor, &mut outage).await {
                 Ok(()) => {
-                    outage.succeeded(&source);
+                    outage.succeeded();
                     continue;
                 }
                 Err(WatchError::Stopped) => return,
@@ -122,14 +123,18 @@ impl Watcher {
                 cursor = None;
             }
             let severity = if is_rejected { Severity::Persistent } else { Severity::Transient };
-            sleep(outage.failed(&source, &failure.to_string(), severity)).await;
+            sleep(outage.failed(&failure.to_string(), severity)).await;
         }
     }
 
     /// Runs one list or one watch.
-    async fn step(&self, cursor: &mut Option<Cursor>) -> Result<(), WatchError> {
+    async fn step(
+        &self,
+        cursor: &mut Option<Cursor>,
+        outage: &mut Outage,
+    ) -> Result<(), WatchError> {
         match cursor.as_mut().filter(|cursor| cursor.listed.elapsed() < RELIST_INTERVAL) {
-            Some(cursor) => self.watch(cursor).await,
+            Some(cursor) => self.watch(cursor, outage).await,
             None => {
                 let (version, objects) = self.list().await?;
                 let count = objects.len();
@@ -189,7 +194,7 @@ impl Watcher {
     }
 
     /// Sends changes until the watch ends.
-    async fn watch(&self, cursor: &mut Cursor) -> Result<(), WatchError> {
+    async fn watch(&self, cursor: &mut Cursor, outage: &mut Outage) -> Result<(), WatchError> {
         let seconds = WATCH_DURATION.as_secs().to_string();
         let parameters = [
             ("watch", "true"),
@@ -203,6 +208,7 @@ impl Watcher {
         if response.status() != StatusCode::OK {
             return Err(error_from_response(&response.read_to_end().await?));
         }
+        outage.reconnected();
         let mut buffer = BytesMut::new();
         let mut has_events = false;
         while let Some(line) =
