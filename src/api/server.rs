@@ -25,7 +25,7 @@ use super::http::get_limit::{self, GetLimit};
 use super::http::min_rate::SendMonitor;
 use super::http::request_body::BodyLimits;
 use super::http::response::{self, Response};
-use super::http::route::{NoRoute, Route, route, strip_route_prefix};
+use super::http::route::{NoRoute, Route, redirect, route, strip_route_prefix};
 use super::http::web_config::WebConfig;
 use super::metrics::{self, ApiMetrics};
 use super::ui_files::UiFiles;
@@ -112,6 +112,12 @@ impl Api {
                 let response =
                     response::text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
                 response::with_header(response, ALLOW, allowed)
+            }
+            Err(NoRoute::NotFound)
+                if let Some((status, location)) =
+                    redirect(&self.config.route_prefix, &method, request.uri()) =>
+            {
+                response::redirect(status, location)
             }
             Err(NoRoute::NotFound) if in_api_v2 => response::framework_error(
                 StatusCode::NOT_FOUND,

@@ -82,6 +82,13 @@ pub(super) fn own_names(external_url: &str) -> Vec<String> {
 /// host name and the listening port.
 pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String {
     if let Some(external) = &options.external_url {
+        if !url::Url::parse(external).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
+            tracing::warn!(
+                url = external,
+                "--web.external-url must start with http:// or https://, or the links in \
+                 notifications do not work"
+            );
+        }
         return external.trim_end_matches('/').to_owned();
     }
     let host = host_name();

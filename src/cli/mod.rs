@@ -37,6 +37,7 @@ mod virtual_run;
 use std::ffi::OsString;
 use std::fmt;
 use std::io::Write as _;
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
@@ -191,10 +192,24 @@ fn print(text: fmt::Arguments<'_>) {
 }
 
 fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
-    let mut command = CommandLine::command();
+    let program = arguments.first().and_then(|path| Path::new(path).file_name()?.to_str());
+    let mut command = command_named(program.unwrap_or_default());
     let mut matches = command.try_get_matches_from_mut(arguments)?;
     reject_ignored_flags(&mut command, &matches)?;
     CommandLine::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+}
+
+/// The command definition for a program name. Under Alertmanager's names, tocsin has their
+/// defaults, and `amtool` never starts a server.
+fn command_named(program: &str) -> clap::Command {
+    let command = CommandLine::command();
+    match program {
+        "alertmanager" => {
+            command.mut_arg("config_files", |flag| flag.default_value("alertmanager.yml"))
+        }
+        "amtool" => command.subcommand_required(true).arg_required_else_help(true),
+        _ => command,
+    }
 }
 
 /// Rejects a flag that precedes a subcommand which would ignore it.

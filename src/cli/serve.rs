@@ -29,7 +29,7 @@ pub(super) fn run(options: Options) -> anyhow::Result<ExitCode> {
     start_logging(options.log_level, options.log_format);
     until_signalled(async |stop| {
         let files = Disk::in_storage(&options.storage_path);
-        serve_until(options, files, stop).await.map(|()| ExitCode::SUCCESS)
+        serve_until(options.without_empty_values(), files, stop).await.map(|()| ExitCode::SUCCESS)
     })
 }
 

@@ -3,8 +3,10 @@
 use crate::model::MatcherMode;
 use crate::notify::SeriesLabels;
 
-/// Alertmanager features that are accepted and ignored.
-const IGNORED: [&str; 3] = ["alert-names-in-metrics", "group-key-in-metrics", "auto-gomemlimit"];
+/// Alertmanager features that are accepted and ignored. The muted alerts in a peer's notification
+/// log are understood with or without `muted-alerts-in-nflog`.
+const IGNORED: [&str; 4] =
+    ["muted-alerts-in-nflog", "alert-names-in-metrics", "group-key-in-metrics", "auto-gomemlimit"];
 
 /// The enabled features.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args, FromArgMatches as _};
 
 use super::clock;
@@ -25,9 +26,10 @@ use crate::{history, journal};
 pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9095);
 
 /// Boolean flags, which can be negated as `--no-FLAG`.
-pub const BOOLEAN_FLAGS: [&str; 9] = [
+pub const BOOLEAN_FLAGS: [&str; 10] = [
     "alertmanager.drain-notification-queue-on-shutdown",
     "alerts.relabel",
+    "auto-gomemlimit",
     "cluster.allow-insecure-public-advertise-address-discovery",
     "config.auto-reload",
     "history.enabled",
@@ -94,7 +96,8 @@ pub struct Options {
     pub socket_group: Option<String>,
 
     /// File that configures TLS and authentication, in Prometheus's exporter-toolkit format.
-    #[arg(long = "web.config.file", help_heading = WEB, value_name = "FILE")]
+    #[arg(long = "web.config.file", help_heading = WEB, value_name = "FILE",
+        value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub web_config_file: Option<PathBuf>,
 
     /// URL at which users reach tocsin, for links in notifications. Default: the host name and the
@@ -131,12 +134,13 @@ pub struct Options {
     pub max_connections: usize,
 
     /// Maximum concurrent GET requests. 0 means the number of CPUs, but at least 8.
-    #[arg(long = "web.get-concurrency", help_heading = WEB, value_name = "N", default_value_t = 0)]
+    #[arg(long = "web.get-concurrency", help_heading = WEB, value_name = "N", default_value_t = 0,
+        value_parser = negative_is_zero(str::parse::<usize>))]
     pub get_concurrency: usize,
 
     /// Timeout for handling a request. 0 means none.
     #[arg(long = "web.timeout", help_heading = WEB, value_name = "DURATION", default_value = "0s",
-        value_parser = parse_duration)]
+        value_parser = negative_is_zero(parse_duration))]
     pub request_timeout: Duration,
 
     /// Timeout for reading a request body.
@@ -284,12 +288,12 @@ pub struct Options {
 
     /// Maximum number of silences, including expired ones. 0 means unlimited.
     #[arg(long = "silences.max-silences", help_heading = NOTIFICATIONS, value_name = "N",
-        default_value_t = 0)]
+        default_value_t = 0, value_parser = negative_is_zero(str::parse::<usize>))]
     pub max_silences: usize,
 
     /// Maximum size of one silence. 0 means unlimited.
     #[arg(long = "silences.max-silence-size-bytes", help_heading = NOTIFICATIONS,
-        value_name = "BYTES", default_value_t = 0, value_parser = parse_size::<usize>)]
+        value_name = "BYTES", default_value_t = 0, value_parser = negative_is_zero(parse_size::<usize>))]
     pub max_silence_size: usize,
 
     /// Delay all notifications for this long after startup.
@@ -336,6 +340,17 @@ pub struct Options {
     pub log_silences: bool,
 
     /// Ignored: tocsin has no Go garbage collector.
+    #[arg(long = "auto-gomemlimit", help_heading = IGNORED, num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set,
+        value_name = "BOOL")]
+    pub _gomemlimit: bool,
+
+    /// Ignored, like --auto-gomemlimit.
+    #[arg(long = "auto-gomemlimit.refresh-interval", help_heading = IGNORED,
+        value_name = "DURATION", default_value = "0s", value_parser = parse_duration)]
+    pub _gomemlimit_refresh_interval: Duration,
+
+    /// Ignored, like --auto-gomemlimit.
     #[arg(long = "auto-gomemlimit.ratio", help_heading = IGNORED, value_name = "RATIO",
         default_value_t = 0.9)]
     pub _gomemlimit_ratio: f64,
@@ -355,6 +370,15 @@ impl Default for Options {
 }
 
 impl Options {
+    /// Unsets the optional flags whose value is empty, which is their default in Alertmanager.
+    #[must_use]
+    pub fn without_empty_values(mut self) -> Self {
+        self.web_config_file.take_if(|path| path.as_os_str().is_empty());
+        self.cluster.tls_config.take_if(|path| path.as_os_str().is_empty());
+        self.external_url.take_if(|url| url.is_empty());
+        self
+    }
+
     pub(crate) fn journal(&self) -> journal::Options {
         journal::Options {
             retention_bytes: self.journal_size,
@@ -464,6 +488,16 @@ impl std::str::FromStr for UiMode {
             "read-only" => Ok(Self::ReadOnly),
             _ => Err(format!("unknown web UI mode {text:?}: expected full or read-only")),
         }
+    }
+}
+
+/// Wraps the parser of a limit for which Alertmanager reads a negative value as 0.
+fn negative_is_zero<T: Default, E>(
+    parse: fn(&str) -> Result<T, E>,
+) -> impl Fn(&str) -> Result<T, E> + Clone {
+    move |text| match text.strip_prefix('-') {
+        Some(magnitude) => parse(magnitude).map(|_| T::default()),
+        None => parse(text),
     }
 }
 

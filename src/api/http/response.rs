@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use http::StatusCode;
 use http::header::{
-    ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue,
+    ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, LOCATION,
 };
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Frame;
@@ -37,6 +37,13 @@ pub fn empty(status: StatusCode) -> Response {
 #[must_use]
 pub fn text(status: StatusCode, text: impl Into<Bytes>) -> Response {
     with_body(status, Some("text/plain; charset=utf-8"), text)
+}
+
+#[must_use]
+pub fn redirect(status: StatusCode, location: HeaderValue) -> Response {
+    let mut response = empty(status);
+    response.headers_mut().insert(LOCATION, location);
+    response
 }
 
 /// A response whose body is already encoded as JSON.

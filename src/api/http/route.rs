@@ -1,7 +1,7 @@
 //! Maps a method and path to a handler. The set of routes is closed, so it is safe as a metric
 //! label.
 
-use http::Method;
+use http::{HeaderValue, Method, StatusCode, Uri};
 
 /// An endpoint, identified by its path below the route prefix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -205,6 +205,25 @@ pub fn strip_route_prefix<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
         rest if rest.starts_with('/') => Some(rest),
         _ => None,
     }
+}
+
+/// Where to redirect a request that has no route: from `/` to the route prefix, or to the same path
+/// without repeated slashes.
+#[must_use]
+pub fn redirect(prefix: &str, method: &Method, uri: &Uri) -> Option<(StatusCode, HeaderValue)> {
+    let is_read = matches!(*method, Method::GET | Method::HEAD);
+    if uri.path() == "/" && is_read {
+        return Some((StatusCode::FOUND, prefix.parse().ok()?));
+    }
+    let mut path: Vec<u8> = uri.path().into();
+    path.dedup_by(|next, previous| (*previous, *next) == (b'/', b'/'));
+    let mut location = String::from_utf8(path).ok()?;
+    route(method, strip_route_prefix(prefix, &location)?).ok()?;
+    location.extend(uri.query().into_iter().flat_map(|query| ["?", query]));
+    // After a 301, a client would repeat a push as a GET and count its 200 as delivered.
+    let status =
+        if is_read { StatusCode::MOVED_PERMANENTLY } else { StatusCode::PERMANENT_REDIRECT };
+    Some((status, location.parse().ok()?))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::model::{Outcome, Timestamp};
 
 /// The Alertmanager version that the API reports. Clients use it to detect features, and some
 /// reject versions that they do not know. tocsin's own version is in `revision`.
-pub const ALERTMANAGER_VERSION: &str = "0.34.0";
+pub const ALERTMANAGER_VERSION: &str = "0.35.0";
 
 /// Updated on each scrape.
 #[derive(Debug)]

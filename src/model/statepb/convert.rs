@@ -1,6 +1,6 @@
 //! Converts silences and log entries to and from protobuf.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -146,11 +146,13 @@ pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEnt
         .into_iter()
         .filter_map(|(name, value)| Some((name, value_of(value)?)))
         .collect();
+    let muted = BTreeSet::from_iter(pb.muted_alerts);
+    let notified = |hashes: Vec<u64>| hashes.into_iter().filter(|hash| !muted.contains(hash));
     let entry = LogEntry {
         timestamp: time_or_epoch(pb.timestamp)?,
         expires_at: time_or_epoch(mesh.expires_at)?,
-        firing: pb.firing_alerts.into(),
-        resolved: pb.resolved_alerts.into(),
+        firing: notified(pb.firing_alerts).collect(),
+        resolved: notified(pb.resolved_alerts).collect(),
         receiver_data: (!data.is_empty()).then(|| Arc::new(data)),
         by,
         peer: (1..=MAX_PEER_BYTES).contains(&pb.peer.len()).then(|| pb.peer.into()),
@@ -306,6 +308,20 @@ mod tests {
         let receiver = MeshEntry::decode(bytes.clone()).unwrap().entry.unwrap().receiver.unwrap();
         assert_eq!(receiver.integration, "~slack");
         assert_eq!(decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(), (key, estimate));
+    }
+
+    #[test]
+    fn alerts_that_a_peer_logged_as_muted_are_not_notified() {
+        let entry = Entry {
+            receiver: Some(Receiver::default()),
+            firing_alerts: vec![1, 2],
+            resolved_alerts: vec![3, 4],
+            muted_alerts: vec![4, 1],
+            ..Entry::default()
+        };
+        let bytes = MeshEntry { entry: Some(entry), expires_at: None }.encode_to_vec();
+        let (_, entry) = decode_log_entry(&bytes.into(), NotifiedBy::Peer).unwrap();
+        assert_eq!((&*entry.firing, &*entry.resolved), (&[2][..], &[3][..]));
     }
 
     #[test]

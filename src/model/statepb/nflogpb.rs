@@ -41,6 +41,10 @@ pub struct Entry {
     /// What the integration keeps between notifications (0.31 and later).
     #[prost(btree_map = "string, message", tag = "8")]
     pub receiver_data: BTreeMap<String, ReceiverDataValue>,
+    /// The hashes among the firing and resolved ones that were muted, and so not notified (0.35 and
+    /// later, with the feature `muted-alerts-in-nflog`).
+    #[prost(uint64, repeated, tag = "9")]
+    pub muted_alerts: Vec<u64>,
     /// A tocsin extension that Alertmanager ignores: the peer that sent the notification.
     #[prost(string, tag = "1000")]
     pub peer: String,
