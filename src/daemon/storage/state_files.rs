@@ -7,7 +7,7 @@
 
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -187,6 +187,7 @@ fn write(path: &Path, entries: impl Iterator<Item = Bytes>) -> io::Result<Writte
 pub(crate) fn replace_file(path: &Path, data: &[u8]) -> io::Result<()> {
     let partial = with_suffix(path, &format!("{:016x}", fastrand::u64(..)));
     let written = private_file(&partial).and_then(|mut file| {
+        inherit_access(&file, path);
         file.write_all(data)?;
         file.sync_all()
     });
@@ -196,6 +197,29 @@ pub(crate) fn replace_file(path: &Path, data: &[u8]) -> io::Result<()> {
         return Err(error);
     }
     path.parent().map_or(Ok(()), |directory| fs::File::open(directory)?.sync_all())
+}
+
+/// Gives `file` the owner and mode of the file at `path` that it replaces, so that an Alertmanager
+/// that runs as another user can take the directory back. A new file gets the directory's owner.
+fn inherit_access(file: &fs::File, path: &Path) {
+    let set_owner = |like: &fs::Metadata| fchown(file, Some(like.uid()), Some(like.gid()));
+    let Ok(old) = fs::metadata(path) else {
+        // Only root may give a file away.
+        drop(path.parent().map(|directory| set_owner(&fs::metadata(directory)?)));
+        return;
+    };
+    let mode = file.set_permissions(fs::Permissions::from_mode(old.mode() & 0o777));
+    let owner = set_owner(&old).inspect_err(|_| drop(fchown(file, None, Some(old.gid()))));
+    let is_world_readable = old.mode() & 0o004 != 0;
+    if let Err(err) = mode.and(if is_world_readable { Ok(()) } else { owner }) {
+        tracing::warn!(
+            component = "state",
+            file = %path.display(),
+            uid = old.uid(),
+            %err,
+            "Cannot keep a file's owner and mode; chown it before you go back to Alertmanager"
+        );
+    }
 }
 
 /// Creates a file that only the owner can read. Silences and the log reveal who does what and who
