@@ -1,5 +1,7 @@
 //! AWS Signature Version 4.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 
 use crate::config::position::Position;
@@ -20,6 +22,13 @@ pub struct SigV4Config {
     pub role_arn: Option<String>,
     /// `external_id`, only with a role.
     pub external_id: Option<String>,
+    /// `session_name` of the role. This and `tags` are skipped if unset, so that an entry without
+    /// them keeps the hash under which its pending changes are stored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub session_name: Option<String>,
+    /// `tags` of the role's session.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tags: BTreeMap<String, String>,
     /// `use_fips_sts_endpoint`.
     pub use_fips_sts_endpoint: bool,
     /// `service_name`, `aps` by default.
@@ -50,8 +59,16 @@ impl SigV4Config {
                 "must provide a AWS SigV4 Access key and Secret Key if credentials are specified in the SigV4 config",
             );
         }
-        if external_id.is_some() && role_arn.is_none() {
-            fields.error_at_keys(&["external_id"], "external_id can only be used with role_arn");
+        let session_name = fields.text("session_name");
+        let tags: BTreeMap<String, String> = fields.get_or_default("tags");
+        for (key, is_set) in [
+            ("external_id", external_id.is_some()),
+            ("session_name", session_name.is_some()),
+            ("tags", !tags.is_empty()),
+        ] {
+            if is_set && role_arn.is_none() {
+                fields.error_at_keys(&[key], &format!("{key} can only be used with role_arn"));
+            }
         }
         Self {
             region: fields.text("region"),
@@ -61,6 +78,8 @@ impl SigV4Config {
             profile: fields.text("profile"),
             role_arn,
             external_id,
+            session_name,
+            tags,
             use_fips_sts_endpoint: fields.get_or_default("use_fips_sts_endpoint"),
             service_name: fields.text("service_name").unwrap_or_else(|| default_service.to_owned()),
             position: fields.position(),

@@ -10,12 +10,18 @@ use super::scalar::Scalar;
 
 /// Parses `text` as YAML 1.1, or returns it as a string if that fails. The whole text must be
 /// valid. Alertmanager parses only a prefix, which turns `[FIRING:1] HighCPU` into the list
-/// `["FIRING:1"]`.
+/// `["FIRING:1"]`. Quotes around the whole text mark it as a string, and are removed.
 pub fn reinterpret(text: String) -> Value {
     match parse_whole(&text).map(|root| value(&root)) {
+        Ok(Value::String(inner)) if is_quoted(&text) => Value::String(inner),
         Err(_) | Ok(Value::String(_)) => Value::String(text),
         Ok(parsed) => parsed,
     }
+}
+
+fn is_quoted(text: &str) -> bool {
+    let text = text.trim();
+    ['"', '\''].into_iter().any(|quote| text.starts_with(quote) && text.ends_with(quote))
 }
 
 fn value(node: &Node) -> Value {
@@ -84,6 +90,16 @@ fn parse_whole(text: &str) -> Result<Arc<Node>, SyntaxError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn quotes_keep_a_string_from_being_converted() {
+        for (text, string) in
+            [("\"15129\"", "15129"), ("'yes'\n", "yes"), ("\"a\" # b", "\"a\" # b")]
+        {
+            assert_eq!(reinterpret(text.to_owned()), string);
+        }
+        assert_eq!(reinterpret("15129".to_owned()), 15129);
+    }
 
     #[test]
     fn one_document_without_anchors_is_read() {

@@ -33,8 +33,28 @@ pub(in crate::net) struct Signer {
 
 #[derive(Debug)]
 struct Role {
-    arn: String,
-    external_id: Option<String>,
+    /// The form fields of the `AssumeRole` request.
+    fields: Vec<(String, String)>,
+}
+
+impl Role {
+    /// Returns `None` without a `role_arn`.
+    fn of(config: &SigV4Config) -> Option<Self> {
+        let fixed = [
+            ("Action", "AssumeRole"),
+            ("DurationSeconds", ROLE_SECONDS),
+            ("RoleArn", config.role_arn.as_deref()?),
+            ("RoleSessionName", config.session_name.as_deref().unwrap_or("tocsin")),
+        ];
+        let external_id = config.external_id.as_deref().map(|id| ("ExternalId", id));
+        let named = fixed.into_iter().chain(external_id);
+        let mut fields = Vec::from_iter(named.map(|(name, value)| (name.into(), value.into())));
+        for (number, (key, value)) in (1..).zip(&config.tags) {
+            fields.push((format!("Tags.member.{number}.Key"), key.clone()));
+            fields.push((format!("Tags.member.{number}.Value"), value.clone()));
+        }
+        Some(Self { fields })
+    }
 }
 
 #[derive(Debug)]
@@ -59,10 +79,7 @@ impl Signer {
             message: format!("sigv4: {message}"),
         };
         let (region, source) = chain::resolve(config, env).map_err(setup)?;
-        let role = config
-            .role_arn
-            .clone()
-            .map(|arn| Role { arn, external_id: config.external_id.clone() });
+        let role = Role::of(config);
         let needs_sts = role.is_some() || matches!(source, CredentialSource::WebIdentity { .. });
         let sts = needs_sts.then(|| Sts::new(&region, config, env)).transpose().map_err(setup)?;
         let service = config.service_name.clone();
@@ -133,13 +150,8 @@ impl Signer {
         };
         match (&self.role, &self.sts) {
             (Some(role), Some(sts)) => {
-                let mut fields = vec![
-                    ("Action", "AssumeRole"),
-                    ("DurationSeconds", ROLE_SECONDS),
-                    ("RoleArn", role.arn.as_str()),
-                    ("RoleSessionName", "tocsin"),
-                ];
-                fields.extend(role.external_id.as_deref().map(|id| ("ExternalId", id)));
+                let fields = role.fields.iter().map(|(name, value)| (&**name, &**value));
+                let fields = Vec::from_iter(fields);
                 sts.role.get(|_| true, sts.fetch(&self.region, &fields, Some(&own))).await
             }
             _ => Ok(own),

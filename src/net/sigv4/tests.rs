@@ -107,6 +107,8 @@ fn config() -> SigV4Config {
         profile: None,
         role_arn: None,
         external_id: None,
+        session_name: None,
+        tags: [].into(),
         use_fips_sts_endpoint: false,
         service_name: "aps".to_owned(),
         position: Position::default(),
@@ -215,7 +217,13 @@ async fn a_role_is_assumed_once() {
         _ => None,
     };
     let role_arn = Some("arn:aws:iam::1:role/x".to_owned());
-    let config = SigV4Config { role_arn, external_id: Some("ext".to_owned()), ..config() };
+    let config = SigV4Config {
+        role_arn,
+        external_id: Some("ext".to_owned()),
+        session_name: Some("alerts".to_owned()),
+        tags: [("team".to_owned(), "db".to_owned())].into(),
+        ..config()
+    };
     let signer = Signer::with_env(&config, &env).unwrap();
     for _ in 0..2 {
         let mut headers = HeaderMap::new();
@@ -228,6 +236,9 @@ async fn a_role_is_assumed_once() {
     assert_eq!(seen.len(), 1);
     let form = String::from_utf8(seen[0].body.to_vec()).unwrap();
     assert!(form.contains("Action=AssumeRole&") && form.contains("ExternalId=ext"), "{form}");
+    for field in ["&RoleSessionName=alerts&", "&Tags.member.1.Key=team&Tags.member.1.Value=db"] {
+        assert!(form.contains(field), "{form}");
+    }
     assert!(seen[0].header("authorization").unwrap().contains("/eu-west-1/sts/aws4_request"));
 }
 

@@ -14,6 +14,8 @@ fn config(keys: Option<AwsKeys>) -> SigV4Config {
         profile: None,
         role_arn: None,
         external_id: None,
+        session_name: None,
+        tags: [].into(),
         use_fips_sts_endpoint: false,
         service_name: "aps".to_owned(),
         position: Position::default(),
