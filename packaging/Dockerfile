@@ -1,7 +1,10 @@
 # docker build -f packaging/Dockerfile -t tocsin .
 # docker run -v ./prometheus.yml:/etc/tocsin/prometheus.yml:ro -v tocsin:/data -p 127.0.0.1:9095:9095 tocsin
 #
-# tocsin alone: no shell, no libraries. With other arguments give all, since they replace those below.
+# To replace prom/alertmanager:
+# docker build -f packaging/Dockerfile --target alertmanager -t tocsin-alertmanager .
+#
+# The images have no shell and no libraries. Arguments replace all of CMD.
 
 FROM rust:1.95 AS build
 RUN apt-get -qq update
@@ -9,9 +12,28 @@ RUN apt-get -qq install -y valgrind
 WORKDIR /src
 COPY . .
 RUN packaging/build.sh
-RUN mkdir -p target/data
+RUN mkdir -p target/data target/links
+RUN ln -sf /usr/bin/tocsin target/links/alertmanager
+RUN ln -sf /usr/bin/tocsin target/links/amtool
 
-FROM scratch
+# Alertmanager's user, paths, port and command.
+FROM scratch AS alertmanager
+COPY --from=build /src/target/packages/tocsin /usr/bin/tocsin
+COPY --from=build /src/target/links /bin
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+COPY --from=build /src/packaging/alertmanager/passwd /etc/passwd
+COPY --from=build /src/packaging/alertmanager/group /etc/group
+COPY --from=build /src/packaging/alertmanager/alertmanager.yml /etc/alertmanager/alertmanager.yml
+COPY --from=build --chown=65534:65534 /src/target/data /alertmanager
+USER 65534:65534
+EXPOSE 9093
+VOLUME /alertmanager
+WORKDIR /alertmanager
+ENTRYPOINT ["/bin/alertmanager"]
+CMD ["--config.file=/etc/alertmanager/alertmanager.yml", "--storage.path=/alertmanager"]
+
+# The last stage is the default target.
+FROM scratch AS sidecar
 COPY --from=build /src/target/packages/tocsin /usr/bin/tocsin
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build --chown=65532:65532 /src/target/data /data

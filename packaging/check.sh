@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tries what build.sh and packages.sh have made: the image's root, which has nothing but tocsin, and each package from
+# Tries what build.sh and packages.sh have made: the images' roots, which have nothing but tocsin, and each package from
 # its installation to its removal. As root; each in a copy of the machine's root, with loopback and processes of its
 # own, so that nothing stays behind. Needs dnsmasq, rpm and systemd.
 set -euo pipefail
@@ -9,49 +9,92 @@ tocsin=$PWD/target/packages/tocsin
 # What `tocsin demo --stand-ins` looks for.
 listen=127.0.0.1:19095
 
-# Lays out what the last stage of the Dockerfile describes.
-image() {
-  local root=$1 line from='' owner source
+# The arguments of each instruction $2 in the Dockerfile's stage $1.
+instructions() { sed -n "/^FROM .* AS $1\$/,/^\$/s/^$2 //p" packaging/Dockerfile; }
+
+# Runs the commands of the build stage. This machine has the packages that they need.
+build_stage() {
+  local line
   while read -ra line; do
-    case ${line[0]:-} in
-      FROM) from=${line[1]} ;;
-      RUN) [ "${line[1]}" = apt-get ] || "${line[@]:1}" ;; # This machine has what build.sh needs.
-      COPY)
-        [ "$from" = scratch ] || continue
-        owner=0:0
-        [[ ${line[2]} != --chown=* ]] || owner=${line[2]#--chown=}
-        source=${line[-2]/#\/src\//$PWD/}
-        mkdir -p "$(dirname "$root${line[-1]}")"
-        cp -r "$source" "$root${line[-1]}"
-        chown "$owner" "$root${line[-1]}"
-        ;;
-    esac
-  done <packaging/Dockerfile
+    [ "${line[0]}" = apt-get ] || "${line[@]}" </dev/null
+  done < <(instructions build RUN)
 }
 
-# The arguments of an instruction such as ENTRYPOINT, one a line.
-instruction() { sed -n "s/^$1 //p" packaging/Dockerfile | tr -d '[]",' | tr ' ' '\n'; }
+# Lays out the filesystem of stage $1 in the directory $2, with the devices and processes that an engine mounts.
+unpack() {
+  local root=$2 line owner
+  mount -t tmpfs none "$root"
+  while read -ra line; do
+    owner=0:0
+    [[ ${line[1]} != --chown=* ]] || owner=${line[1]#--chown=}
+    mkdir -p "$(dirname "$root${line[-1]}")"
+    cp -r "${line[-2]/#\/src\//$PWD/}" "$root${line[-1]}"
+    chown "$owner" "$root${line[-1]}"
+  done < <(instructions "$1" COPY)
+  mkdir "$root"/{dev,proc}
+  mount --rbind /dev "$root/dev"
+  mount -t proc proc "$root/proc"
+}
+
+# The default command of stage $1, one word a line.
+default_command() { { instructions "$1" ENTRYPOINT; instructions "$1" CMD; } | tr -d '[]",' | tr ' ' '\n'; }
+
+# Waits until tocsin responds at the address $1. $2 is the program to ask with.
+await() {
+  for _ in $(seq 300); do
+    ! "$2" queues --tocsin.url="http://$1" >/dev/null 2>&1 || return 0
+    sleep 0.1
+  done
+  echo "tocsin did not start" >&2
+  return 1
+}
 
 try_image() {
   local root command
   root=$(mktemp -d)
-  mount -t tmpfs none "$root"
-  image "$root"
-  # What an engine mounts: devices, processes, the configuration, and who answers for names.
-  mkdir "$root"/{dev,proc}
-  mount --rbind /dev "$root/dev"
-  mount -t proc proc "$root/proc"
+  unpack sidecar "$root"
   "$tocsin" demo --write "$root/etc/tocsin" >/dev/null
   sed -i 's/127.0.0.1:19093/anything.example.org:19093/' "$root"/etc/tocsin/{,examples/}alertmanager*.yml
   echo 'nameserver 127.0.0.1' >"$root/etc/resolv.conf"
   dnsmasq --no-resolv --no-hosts --address=/example.org/127.0.0.1 --listen-address=127.0.0.1 --bind-interfaces \
     --keep-in-foreground --user=root --pid-file &
 
-  mapfile -t command < <(instruction ENTRYPOINT; instruction CMD)
-  chroot --userspec="$(instruction USER)" "$root" "${command[@]}" --config.file=/etc/tocsin/alertmanager.yml \
+  mapfile -t command < <(default_command sidecar)
+  chroot --userspec="$(instructions sidecar USER)" "$root" "${command[@]}" --config.file=/etc/tocsin/alertmanager.yml \
     --delivery.local=always --web.listen-address="$listen" --log.level=error &
   "$tocsin" demo --stand-ins </dev/null
   [ -n "$(ls "$root/data")" ]
+}
+
+# Runs the image with its defaults, as Docker does, and expects a silence to survive a restart and a crash.
+try_alertmanager_image() {
+  local root command user run service signal counts=() url=--alertmanager.url=http://127.0.0.1:9093
+  root=$(mktemp -d)
+  unpack alertmanager "$root"
+  # The container's own address, which it advertises to peers. There is no default route.
+  ip link add name eth0 type veth peer name host0
+  ip address add 172.17.0.2/16 dev eth0
+  ip link set eth0 up
+  ip link set host0 up
+  # A volume that Alertmanager has used.
+  mount -t tmpfs -o uid=65534,gid=65534,mode=755 none "$root$(instructions alertmanager VOLUME)"
+  mount -o remount,ro "$root"
+
+  mapfile -t command < <(default_command alertmanager)
+  user=$(instructions alertmanager USER)
+  run=(unshare --root="$root" --wd="$(instructions alertmanager WORKDIR)" --setuid="${user%:*}" --setgid="${user#*:}")
+  "${run[@]}" /bin/amtool check-config /etc/alertmanager/alertmanager.yml
+  for signal in TERM KILL TERM; do
+    "${run[@]}" "${command[@]}" &
+    service=$!
+    await 127.0.0.1:9093 "$tocsin"
+    "${run[@]}" /bin/amtool silence add "alertname=Before$signal" --comment=kept --author=check "$url"
+    counts+=("$("${run[@]}" /bin/amtool silence query -q "$url" | wc -l)")
+    kill "-$signal" "$service"
+    wait "$service" || [ "$signal" = KILL ]
+  done
+  diff <(echo 1 2 3) <(echo "${counts[@]}")
+  [ "$(stat -c %u "$root/alertmanager/silences")" = 65534 ]
 }
 
 try_package() {
@@ -85,12 +128,7 @@ start() {
   read -ra command < <(sed -n "s|^ExecStart=||; s|\$ARGS|$ARGS|p" $unit)
   setpriv --reuid="$user" --regid="$user" --init-groups systemd-socket-activate --listen=$listen "${command[@]}" &
   service=$!
-  for _ in $(seq 300); do
-    ! tocsin queues --tocsin.url=http://$listen >/dev/null 2>&1 || return 0
-    sleep 0.1
-  done
-  echo "tocsin did not start" >&2
-  return 1
+  await "$listen" tocsin
 }
 
 stop() {
@@ -132,7 +170,8 @@ installed() {
 
 case ${1:-} in
   '')
-    for what in "try_image" "try_package deb" "try_package rpm"; do
+    build_stage
+    for what in try_image try_alertmanager_image "try_package deb" "try_package rpm"; do
       echo "--- $what"
       unshare --mount --net --pid --fork --kill-child --mount-proc "$0" "$what"
     done
