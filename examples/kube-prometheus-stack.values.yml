@@ -1,16 +1,14 @@
-# Values for the chart kube-prometheus-stack: tocsin in each pod of Prometheus.
+# Additions to your values for the kube-prometheus-stack chart: tocsin in each Prometheus pod.
 #
-#   helm upgrade monitoring prometheus-community/kube-prometheus-stack --reuse-values -f kube-prometheus-stack.values.yml
+# Do not pass this file to Helm: its lists would replace yours. Append them to your own values, by hand or with yq:
 #
-# Prometheus goes on sending to the chart's Alertmanagers itself, and to tocsin as well: an Alertmanager takes an alert that
-# it hears of twice for one, and what Prometheus could not deliver comes from tocsin.
+#   yq '. *+ load("kube-prometheus-stack.values.yml")' my-values.yml >values-with-tocsin.yml
+#
+# Prometheus sends to the chart's Alertmanagers and to tocsin. Alertmanager deduplicates the two copies.
 
 prometheus:
   prometheusSpec:
-    # A pair: while one pod is moved, the other goes on.
-    replicas: 2
-
-    # The containers of a pod share 127.0.0.1. The operator has put external labels on the alerts and relabelled them.
+    # The containers of a pod share 127.0.0.1. Prometheus has already added external labels and relabeled the alerts.
     additionalAlertManagerConfigs:
       - static_configs:
           - targets: ["127.0.0.1:9095"]
@@ -22,14 +20,14 @@ prometheus:
 
     containers:
       - name: tocsin
-        # Your own image: packaging/Dockerfile.
+        # Build it from packaging/Dockerfile.
         image: registry.example.org/tocsin:0.2.0
         args:
           - --config.file=/etc/tocsin/prometheus.yml
           - --storage.path=/data
           - --web.listen-address=127.0.0.1:9095
-        # The kubelet cannot reach 127.0.0.1 of the pod. There is no probe of readiness: Prometheus is asked for its data
-        # whatever tocsin does.
+        # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
+        # any container, including this one, is not running.
         livenessProbe:
           exec:
             command: [/usr/bin/tocsin, queues]
@@ -56,7 +54,7 @@ prometheus:
       - name: tocsin-config
         configMap:
           name: tocsin
-      # Survives the container, not the pod. For more, mount the volume of Prometheus's data with a subPath instead.
+      # Survives container restarts only. To outlive the pod, mount Prometheus's data volume with a subPath instead.
       - name: tocsin-data
         emptyDir:
           sizeLimit: 4Gi
@@ -66,16 +64,18 @@ extraManifests:
     kind: ConfigMap
     metadata:
       name: tocsin
+      namespace: '{{ include "kube-prometheus-stack.namespace" . }}'
     data:
-      # The chart's service account may look these up.
+      # The Alertmanagers that the chart gives Prometheus. If you set alertingEndpoints, list those instead.
       prometheus.yml: |
         alerting:
           alertmanagers:
-            - kubernetes_sd_configs:
+            - path_prefix: "{{ .Values.alertmanager.alertmanagerSpec.routePrefix }}"
+              kubernetes_sd_configs:
                 - role: endpointslice
                   namespaces:
                     own_namespace: true
               relabel_configs:
                 - source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name]
-                  regex: alertmanager-operated;(http-)?web
+                  regex: {{ include "kube-prometheus-stack.fullname" . }}-alertmanager;{{ .Values.alertmanager.alertmanagerSpec.portName }}
                   action: keep

@@ -1,15 +1,15 @@
-# Prometheus with tocsin as its sidecar: the containers of a pod share 127.0.0.1, so Prometheus pushes to
-# 127.0.0.1:9095 and tocsin delivers to the Alertmanagers that it finds by DNS. Prometheus sends to them itself as well, for
-# the case that tocsin is down: an Alertmanager takes an alert that it hears of twice for one.
+# Prometheus with tocsin as its sidecar. Prometheus pushes to 127.0.0.1:9095, and tocsin forwards to the Alertmanagers
+# that it finds by DNS. Prometheus also sends to them directly, in case tocsin is down. Alertmanager deduplicates the
+# two copies.
 #
-# For the Prometheus operator see prometheus-operator.yml, for its chart kube-prometheus-stack.values.yml.
+# For the Prometheus operator see prometheus-operator.yml, and for its chart kube-prometheus-stack.values.yml.
 
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prometheus
 data:
-  # ConfigMaps are mounted as a whole, never with subPath: only then does a change arrive in the pod.
+  # Mount ConfigMaps as directories. With subPath, changes never reach the pod.
   prometheus.yml: |
     global:
       evaluation_interval: 15s
@@ -74,6 +74,8 @@ spec:
         runAsNonRoot: true
         runAsUser: 65534
         fsGroup: 65534
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: prometheus
           image: prom/prometheus:v3.14.0
@@ -88,6 +90,11 @@ spec:
           ports:
             - name: web
               containerPort: 9090
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           volumeMounts:
             - name: prometheus-config
               mountPath: /etc/prometheus
@@ -95,7 +102,7 @@ spec:
               mountPath: /prometheus
 
         - name: tocsin
-          # Your own image: packaging/Dockerfile.
+          # Build it from packaging/Dockerfile.
           image: registry.example.org/tocsin:0.2.0
           args:
             - --config.file=/etc/tocsin/prometheus.yml
@@ -103,7 +110,8 @@ spec:
             - --web.listen-address=127.0.0.1:9095
             # Rule engines in other containers of the pod mount this directory.
             - --web.listen-address=unix:/run/tocsin/tocsin.sock
-          # The kubelet cannot reach 127.0.0.1 of the pod.
+          # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
+          # any container, including this one, is not running.
           livenessProbe:
             exec:
               command: [/usr/bin/tocsin, queues]

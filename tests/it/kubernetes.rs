@@ -1,6 +1,9 @@
 //! Kubernetes discovery with the unchanged `alerting:` sections of the Prometheus operator and the
 //! Helm chart, against an unreliable API server.
 
+mod control_plane;
+mod real_cluster;
+
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Stdio;
@@ -13,6 +16,9 @@ use crate::harness::{
     Api, ApiServer, Authority, Fault, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually, firing,
     free_port, server_config,
 };
+
+/// The service that the operator creates for all Alertmanagers of a namespace.
+const OPERATED: &str = "alertmanager-operated";
 
 const OPERATOR: &str = "\
 global:
@@ -124,9 +130,9 @@ fn metadata(name: &str, labels: Value) -> Value {
     json!({ "name": name, "namespace": "monitoring", "labels": labels })
 }
 
-/// Points the operator's Endpoints and EndpointSlice at `sink`.
-fn point_to(server: &ApiServer, sink: &Sink) {
-    let (address, name) = (sink.address(), "alertmanager-operated");
+/// Points the Endpoints and EndpointSlice of the service `name` at `sink`.
+fn point_to(server: &ApiServer, name: &str, sink: &Sink) {
+    let address = sink.address();
     let ports = json!([
         { "name": "web", "port": address.port(), "protocol": "TCP" },
         { "name": "mesh-tcp", "port": 1, "protocol": "TCP" },
@@ -141,7 +147,7 @@ fn point_to(server: &ApiServer, sink: &Sink) {
     server.set(
         "endpointslices",
         json!({
-            "metadata": metadata("alertmanager-operated-x", json!({ "kubernetes.io/service-name": name })),
+            "metadata": metadata(&format!("{name}-x"), json!({ "kubernetes.io/service-name": name })),
             "addressType": "IPv4",
             "endpoints": [{ "addresses": [address.ip()], "conditions": { "ready": true } }],
             "ports": ports,
@@ -153,14 +159,14 @@ async fn operators_alertmanagers_are_followed(role: &str, port_name: &str) {
     let (server, tocsin) =
         start_in_cluster(&OPERATOR.replace("ROLE", role).replace("PORT_NAME", port_name)).await;
     let (first, second) = (Sink::start().await, Sink::start().await);
-    server.set("services", json!({ "metadata": metadata("alertmanager-operated", json!({})) }));
+    server.set("services", json!({ "metadata": metadata(OPERATED, json!({})) }));
     server.set("services", json!({ "metadata": metadata("grafana", json!({})) }));
-    point_to(&server, &first);
+    point_to(&server, OPERATED, &first);
     wait_for_active(&tocsin, &[first.address().to_string()]).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     first.wait_for(1).await;
 
-    point_to(&server, &second);
+    point_to(&server, OPERATED, &second);
     wait_for_active(&tocsin, &[second.address().to_string()]).await;
     for trouble in [Fault::Disconnect, Fault::Expire, Fault::Down] {
         server.inject(trouble);
@@ -171,7 +177,7 @@ async fn operators_alertmanagers_are_followed(role: &str, port_name: &str) {
     })
     .await;
     wait_for_active(&tocsin, &[second.address().to_string()]).await;
-    point_to(&server, &first);
+    point_to(&server, OPERATED, &first);
     server.inject(Fault::Up);
     wait_for_active(&tocsin, &[first.address().to_string()]).await;
     assert!(
@@ -256,16 +262,36 @@ fn mount(root: &str, container: &Value, volumes: &Value, all: &[&Value]) {
     }
 }
 
-/// Runs the tocsin container of an example with its arguments and files, and asserts that its
-/// liveness probe succeeds. With `discovers`, it must also discover the Alertmanager.
-async fn example_runs(file: &str, discovers: bool) {
+/// The documents of an example, with the Helm expressions of a release `stack` filled in.
+fn example(file: &str) -> Vec<Value> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples").join(file);
-    let text = std::fs::read_to_string(path).expect("the example");
+    let mut text = std::fs::read_to_string(path).expect("the example");
+    for (expression, value) in [
+        (r#"include "kube-prometheus-stack.namespace" ."#, "monitoring"),
+        (r#"include "kube-prometheus-stack.fullname" ."#, "stack"),
+        (".Values.alertmanager.alertmanagerSpec.portName", "web"),
+        (".Values.alertmanager.alertmanagerSpec.routePrefix", "/am"),
+    ] {
+        text = text.replace(&format!("{{{{ {expression} }}}}"), value);
+    }
     let documents: Vec<Value> =
         text.split("\n---\n").map(|document| reinterpret(document.to_owned())).collect();
     assert!(documents.iter().all(Value::is_object), "{file} is YAML");
+    documents
+}
+
+/// Runs the tocsin container of an example with its arguments and files, and asserts that its
+/// liveness probe succeeds. It must discover only `service`, with this path prefix.
+async fn example_runs(file: &str, service: Option<(&str, &str)>) {
+    let documents = example(file);
     let all: Vec<&Value> = documents.iter().flat_map(mappings).collect();
-    assert!(all.iter().any(|one| one["replicas"] == 2), "{file}: expected two replicas");
+    let is_manifest = documents[0]["kind"].is_string();
+    let replicas = all.iter().find_map(|one| one["replicas"].as_u64());
+    assert_eq!(
+        replicas,
+        is_manifest.then_some(2),
+        "{file}: Helm values must keep the user's replicas"
+    );
     let name = json!("tocsin");
     let in_pod =
         all.iter().find_map(|pod| Some((named(&pod["containers"], &name)?, &pod["volumes"])));
@@ -277,8 +303,12 @@ async fn example_runs(file: &str, discovers: bool) {
     mount(&root, container, volumes, &all);
     let (server, sink, port) =
         (start_server(directory.path()).await, Sink::start().await, free_port());
-    server.set("services", json!({ "metadata": metadata("alertmanager-operated", json!({})) }));
-    point_to(&server, &sink);
+    let other = Sink::start().await;
+    for name in [OPERATED, "stack-alertmanager"] {
+        server.set("services", json!({ "metadata": metadata(name, json!({})) }));
+        let is_wanted = service.is_some_and(|(wanted, _)| wanted == name);
+        point_to(&server, name, if is_wanted { &sink } else { &other });
+    }
     let arguments = container["args"].as_array().expect("arguments").iter().map(|argument| {
         let argument = argument
             .as_str()
@@ -303,8 +333,8 @@ async fn example_runs(file: &str, discovers: bool) {
         .expect("the binary");
     let tocsin = Api::new(port);
     eventually(file, || async { tocsin.get("/-/ready").await }).await;
-    if discovers {
-        wait_for_active(&tocsin, &[sink.address().to_string()]).await;
+    if let Some((_, prefix)) = service {
+        wait_for_active(&tocsin, &[format!("{}{prefix}", sink.address())]).await;
     }
 
     let probe = container["livenessProbe"]["exec"]["command"].as_array().expect("a probe");
@@ -322,8 +352,8 @@ async fn example_runs(file: &str, discovers: bool) {
 #[tokio::test]
 #[ignore = "needs root"]
 async fn the_example_manifests_run_unchanged() {
-    example_runs("kube-prometheus-stack.values.yml", true).await;
-    example_runs("prometheus-operator.yml", true).await;
+    example_runs("kube-prometheus-stack.values.yml", Some(("stack-alertmanager", "/am"))).await;
+    example_runs("prometheus-operator.yml", Some((OPERATED, ""))).await;
     // This example needs the cluster's DNS, which the test does not provide.
-    example_runs("kubernetes-sidecar.yml", false).await;
+    example_runs("kubernetes-sidecar.yml", None).await;
 }

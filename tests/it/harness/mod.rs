@@ -9,6 +9,7 @@ mod in_process;
 #[path = "../../../src/net/smtp/mock.rs"]
 mod mail_server;
 mod mock_server;
+mod namespace;
 mod peers;
 mod sink;
 mod tocsin;
@@ -33,6 +34,7 @@ pub(crate) use mail_server::{Behaviour, MailServer};
 pub(crate) use mock_server::{
     LOOPBACK, MockResponse, MockServer, RecordedRequest, ok, server_config,
 };
+pub(crate) use namespace::{in_own_network, shell, spawn_logged};
 pub(crate) use peers::{Alertmanager, Prometheus, peers_directory, program};
 pub(crate) use sink::{Reply, Sink};
 pub(crate) use tocsin::{Tocsin, TocsinBuilder};
