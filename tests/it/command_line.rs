@@ -1,5 +1,7 @@
 //! The command line: help, errors, exit codes and subcommands.
 
+mod drop_in;
+
 use std::path::Path;
 use std::process::{Output, Stdio};
 

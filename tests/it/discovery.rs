@@ -1,6 +1,9 @@
 //! Discovery of Alertmanagers through files, HTTP and DNS: dropped targets, and what happens when a
 //! source fails.
 
+mod consul;
+mod errors;
+
 use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;
 use std::sync::{Arc, Mutex};

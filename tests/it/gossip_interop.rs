@@ -10,6 +10,7 @@ mod malformed;
 mod membership;
 mod network;
 mod node;
+mod operator;
 mod proxy;
 mod sink;
 mod state_sync;

@@ -1,0 +1,54 @@
+//! Discovery and forwarding errors in `tocsin queues` and `/-/ready?verbose`.
+
+use super::alertmanagers;
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually, firing};
+
+async fn reports(tocsin: &Tocsin) -> [String; 2] {
+    [tocsin.printed(&["queues"]).await, tocsin.get("/-/ready?verbose").await.expect("a response")]
+}
+
+pub(super) async fn wait_for_error(tocsin: &Tocsin, error: &str) {
+    eventually(error, || async {
+        reports(tocsin).await.iter().all(|report| report.contains(error)).then_some(())
+    })
+    .await;
+}
+
+pub(super) async fn wait_for_no_error(tocsin: &Tocsin) {
+    eventually("no error is shown", || async {
+        let [queues, ready] = reports(tocsin).await;
+        let shown = queues.contains("Discovery error")
+            || ready.contains("\ndiscovery: ")
+            || ready.contains("\nforwarding: ");
+        (!shown).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_discovery_error_is_shown_until_it_is_fixed_or_its_section_removed() {
+    let server = Sink::start().await;
+    server.set_reply(Reply::Status(503));
+    let file = "file_sd_configs: [{files: [alertmanagers.json]}]";
+    let both = format!("{file}\nhttp_sd_configs: [{{url: 'http://{}/'}}]", server.address());
+    let tocsin =
+        TocsinBuilder::new(&alertmanagers(&both)).file("alertmanagers.json", "[{").start().await;
+    wait_for_error(&tocsin, "alertmanagers.json: ").await;
+    wait_for_error(&tocsin, "server returned HTTP status 503").await;
+    tocsin.set_targets(&[]);
+    tocsin.set_config(&alertmanagers(file));
+    assert_eq!(tocsin.reload().await.0, 200);
+    wait_for_no_error(&tocsin).await;
+}
+
+#[tokio::test]
+async fn a_forwarding_error_is_shown_until_a_request_succeeds() {
+    let sink = Sink::start().await;
+    sink.set_reply(Reply::Status(404));
+    let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_error(&tocsin, "404 Not Found; if the Alertmanager has a route prefix").await;
+    tocsin.wait_for_log(&["404 Not Found", "path_prefix"]).await;
+    sink.set_reply(Reply::Ok);
+    wait_for_no_error(&tocsin).await;
+}
