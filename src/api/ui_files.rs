@@ -133,9 +133,12 @@ impl UiFiles {
 }
 
 impl Bundle {
-    fn new(files: Vec<(String, Bytes)>) -> Self {
+    fn new(mut files: Vec<(String, Bytes)>) -> Self {
         let mut hash = Xxh64::new(0);
-        for (name, text) in &files {
+        for (name, text) in &mut files {
+            if name.ends_with(".js") || name.ends_with(".css") {
+                *text = compact(&String::from_utf8_lossy(text)).into();
+            }
             hash.update(name.as_bytes());
             hash.update(text);
         }
@@ -145,6 +148,27 @@ impl Bundle {
     fn get(&self, name: &str) -> Option<&Bytes> {
         self.files.iter().find(|(known, _)| known == name).map(|(_, text)| text)
     }
+}
+
+/// Removes indentation and whole-line comments, which a phone on a slow network would otherwise
+/// download. Line numbers stay the same.
+fn compact(source: &str) -> String {
+    let mut compacted = String::with_capacity(source.len());
+    let mut in_comment = false;
+    for line in source.lines().map(str::trim_start) {
+        let code = if in_comment || line.starts_with("/*") {
+            let rest = line.split_once("*/").map(|(_, rest)| rest);
+            in_comment = rest.is_none();
+            rest.unwrap_or_default()
+        } else if line.starts_with("//") {
+            ""
+        } else {
+            line
+        };
+        compacted.push_str(code);
+        compacted.push('\n');
+    }
+    compacted
 }
 
 fn not_found() -> Response {
@@ -171,6 +195,12 @@ mod tests {
             read_ui_folder(&folder).into_iter().map(|(name, _)| name).collect();
         on_disk.sort();
         assert_eq!(on_disk, EMBEDDED.map(|(name, _)| name));
+    }
+
+    #[test]
+    fn compacting_keeps_code_and_line_numbers() {
+        let source = "// a\n/**\n * b\n */\n* {\n  /** c */ (d);\n  e('https://f'); // g\n";
+        assert_eq!(compact(source), "\n\n\n\n* {\n (d);\ne('https://f'); // g\n");
     }
 
     #[tokio::test]
