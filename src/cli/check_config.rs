@@ -8,13 +8,16 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 
-use crate::config::{AlertmanagerFile, ConfigError, PrometheusConfig, WarningCode};
-use crate::daemon::{self, CheckedConfig, Features, Options, matcher_mode};
+use crate::config::{
+    AlertmanagerFile, ConfigError, FileKind, PrometheusConfig, TocsinFile, WarningCode,
+};
+use crate::daemon::{self, CheckedConfig, ESCALATION_IN_FALLBACK, Features, Options, matcher_mode};
 use crate::model::MatcherMode;
 
 #[derive(Debug, Args)]
 pub(super) struct CheckConfig {
-    /// Files to check, each a prometheus.yml or an alertmanager.yml. Default: standard input.
+    /// Files to check, each a prometheus.yml, an alertmanager.yml or a tocsin.yml. With a
+    /// tocsin.yml they are checked together. Default: standard input.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Syntax of matchers and label names: classic-mode or utf8-strict-mode.
@@ -49,7 +52,10 @@ impl CheckConfig {
             bail!("path '{}' does not exist", file.display());
         }
         let (mut failed, mut warnings) = (0, 0);
-        for files in files.chunks(if self.lint { files.len() } else { 1 }) {
+        // A `tocsin.yml` extends the other files.
+        let is_tocsin = |file: &PathBuf| FileKind::of_file(file) == Some(FileKind::Tocsin);
+        let is_one_config = self.lint || files.iter().any(is_tocsin);
+        for files in files.chunks(if is_one_config { files.len() } else { 1 }) {
             let names: Vec<_> = files.iter().map(|file| format!("'{}'", file.display())).collect();
             print!("Checking {}", names.join(", "));
             let report = self.check(files);
@@ -79,10 +85,15 @@ impl CheckConfig {
         if self.lint {
             warnings.extend(config.lint());
         }
+        if config.alertmanager.is_none() && config.prometheus.is_none() {
+            // The files that deliver were not passed.
+            warnings.retain(|warning| warning.code != WarningCode::NoDelivery);
+        }
         warnings.retain(|warning| !self.ignored.contains(&warning.code));
         let mut text = "  SUCCESS\nFound:\n".to_owned();
         text.extend(config.prometheus.as_deref().map(prometheus_summary));
         text.extend(config.alertmanager.as_deref().map(alertmanager_summary));
+        text.extend(config.tocsin.as_deref().map(|file| tocsin_summary(file, config.forwards())));
         text.extend(warnings.iter().map(|warning| format!(" - warning: {warning}\n")));
         if config.alertmanager.as_ref().is_some_and(|file| !file.templates.is_empty()) {
             text.push_str("  SUCCESS\n");
@@ -106,6 +117,20 @@ fn alertmanager_summary(file: &AlertmanagerFile) -> String {
         file.receivers.len(),
         file.templates.len()
     )
+}
+
+fn tocsin_summary(file: &TocsinFile, forwards: bool) -> String {
+    let counts = format!(
+        " - {} extra receivers\n - {} escalation rules\n - {} expected alerts\n",
+        file.extra_receivers.len(),
+        file.escalations.len(),
+        file.expected_alerts.len()
+    );
+    if forwards && !file.escalations.is_empty() {
+        format!("{counts} - note: {ESCALATION_IN_FALLBACK}\n")
+    } else {
+        counts
+    }
 }
 
 fn prometheus_summary(config: &PrometheusConfig) -> String {

@@ -11,8 +11,8 @@ use clap::{Args, Subcommand, ValueEnum};
 use jiff::tz::TimeZone;
 use tokio::task::JoinSet;
 
+use crate::config::Config;
 use crate::config::alertmanager::ReceiverConfig;
-use crate::config::{AlertmanagerFile, Config};
 use crate::daemon::{load_templates, matcher_mode};
 use crate::model::{MatcherMode, Timestamp, printable};
 use crate::notify::{
@@ -100,7 +100,7 @@ impl Test {
         let Some(file) = &config.alertmanager else {
             bail!("no receivers to test: pass an alertmanager.yml with --config.file");
         };
-        let receiver = self.find(file)?;
+        let receiver = self.find(&config)?;
         let context = Arc::new(NotifyContext {
             templates: load_templates(&file.templates)?,
             external_url: self.external_url.trim_end_matches('/').into(),
@@ -119,11 +119,10 @@ impl Test {
         Ok(report)
     }
 
-    fn find<'a>(&self, file: &'a AlertmanagerFile) -> anyhow::Result<&'a ReceiverConfig> {
-        let wanted = file.receivers.iter().find(|receiver| receiver.name == self.receiver);
+    fn find<'a>(&self, config: &'a Config) -> anyhow::Result<&'a ReceiverConfig> {
+        let wanted = config.receivers().find(|receiver| receiver.name == self.receiver);
         let Some(receiver) = wanted else {
-            let names: Vec<_> =
-                file.receivers.iter().map(|receiver| receiver.name.as_str()).collect();
+            let names: Vec<_> = config.receivers().map(|receiver| receiver.name.as_str()).collect();
             bail!(
                 "unknown receiver {:?}; available receivers: {}",
                 self.receiver,

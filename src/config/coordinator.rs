@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::alertmanager::{AlertmanagerFile, lint};
+use super::alertmanager::{AlertmanagerFile, ReceiverConfig, lint};
 use super::error::ConfigError;
 use super::kind::FileKind;
 use super::prometheus::PrometheusConfig;
@@ -153,16 +153,27 @@ impl Coordinator {
 }
 
 impl Config {
-    /// Returns true if an alert can be delivered anywhere: Alertmanagers are configured, or a route
-    /// uses a receiver with an integration.
+    /// Returns true if an alert can be delivered anywhere: Alertmanagers are configured, or a
+    /// receiver with an integration is in use.
     #[must_use]
     pub fn delivers(&self) -> bool {
-        let notifies = |file: &Arc<AlertmanagerFile>| {
-            let receivers = &mut file.receivers.iter();
-            receivers
-                .any(|receiver| !receiver.integrations.is_empty() && file.is_routed(&receiver.name))
+        let notifies = |receiver: &ReceiverConfig| {
+            !receiver.integrations.is_empty() && self.uses(&receiver.name)
         };
-        self.forwards() || self.alertmanager.as_ref().is_some_and(notifies)
+        self.forwards() || self.receivers().any(notifies)
+    }
+
+    /// The `receivers` and the `extra_receivers`.
+    pub fn receivers(&self) -> impl Iterator<Item = &ReceiverConfig> {
+        let extra = self.tocsin.iter().flat_map(|file| &file.extra_receivers);
+        self.alertmanager.iter().flat_map(|file| &file.receivers).chain(extra)
+    }
+
+    /// Returns true if a route or an escalation rule leads to this receiver.
+    #[must_use]
+    pub fn uses(&self, receiver: &str) -> bool {
+        self.alertmanager.as_ref().is_some_and(|file| file.is_routed(receiver))
+            || self.tocsin.as_ref().is_some_and(|file| file.escalates_to(receiver))
     }
 
     /// Returns true if `alerting.alertmanagers` has an entry.
@@ -182,7 +193,7 @@ impl Config {
     #[must_use]
     pub fn lint(&self) -> Vec<Warning> {
         let Some(file) = &self.alertmanager else { return Vec::new() };
-        lint::findings(file, |receiver| file.is_routed(receiver))
+        lint::findings(file, |receiver| self.uses(receiver))
     }
 
     /// Reads files, at most one of each kind, without applying them.
@@ -211,6 +222,7 @@ fn load(
 ) -> Result<Loaded, ConfigError> {
     let mut config = Config::default();
     let mut errors = Vec::new();
+    let mut tocsin = None;
     let mut seen: Vec<(FileKind, &Path)> = Vec::new();
     let mut digest = md5::Context::new();
     for (index, path) in paths.iter().enumerate() {
@@ -241,8 +253,10 @@ fn load(
                     .map(|prometheus| config.prometheus = Some(Arc::new(prometheus))),
                 FileKind::Alertmanager => AlertmanagerFile::parse(path, &text, mode)
                     .map(|alertmanager| config.alertmanager = Some(Arc::new(alertmanager))),
-                FileKind::Tocsin => TocsinFile::parse(path, &text, mode)
-                    .map(|tocsin| config.tocsin = Some(Arc::new(tocsin))),
+                FileKind::Tocsin => {
+                    tocsin = Some((path, text.to_string()));
+                    Ok(())
+                }
             }
         });
         match parsed {
@@ -253,6 +267,11 @@ fn load(
     }
     if !errors.is_empty() {
         return Err(ConfigError::Invalid(errors));
+    }
+    // It extends the `alertmanager.yml`, so it comes last.
+    if let Some((path, text)) = tocsin {
+        let file = TocsinFile::parse(path, &text, mode, config.alertmanager.as_deref())?;
+        config.tocsin = Some(Arc::new(file));
     }
     let digest = digest.finalize();
     let hash = digest.0.iter().take(6).rev().fold(0, |hash, byte| (hash << 8) | u64::from(*byte));

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::alertmanager::{AlertmanagerFile, GlobalConfig};
-use super::error::ConfigError;
+use super::error::{ConfigError, read_file};
 use super::prometheus::PrometheusConfig;
 use super::suggest::nearest;
 use super::tocsin::TocsinFile;
@@ -35,6 +35,14 @@ impl FileKind {
         });
         // Other errors are reported when the file is parsed as its kind.
         kind.map_or(result, Ok)
+    }
+
+    /// The kind of a regular file, if it can be read and detected. A pipe can be read only once,
+    /// so it is left to the loader.
+    #[must_use]
+    pub fn of_file(path: &Path) -> Option<Self> {
+        let text = path.is_file().then(|| read_file(path))?.ok()?;
+        Self::of(path, &text).ok()
     }
 
     /// The conventional file name.
@@ -71,7 +79,7 @@ impl FileKind {
             alertmanager.into_iter().partition(|key| prometheus.contains(key));
         let prometheus: Vec<_> =
             prometheus.into_iter().filter(|key| !shared.contains(key)).collect();
-        let tocsin = known_keys(|fields| TocsinFile::decode(fields, MatcherMode::default()));
+        let tocsin = known_keys(|fields| TocsinFile::decode(fields, MatcherMode::default(), None));
         let kinds = [
             (Self::Alertmanager, alertmanager),
             (Self::Prometheus, prometheus),
@@ -132,7 +140,9 @@ mod tests {
         ] {
             assert_eq!(kind(text), Ok(FileKind::Prometheus), "{text}");
         }
-        for text in ["expected_alerts: []", "expected_alert: []"] {
+        for text in
+            ["escalations: []", "extra_receivers: []", "expected_alerts: []", "expected_alert: []"]
+        {
             assert_eq!(kind(text), Ok(FileKind::Tocsin), "{text}");
         }
     }

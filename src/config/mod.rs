@@ -51,7 +51,7 @@ pub use kind::FileKind;
 pub use position::Position;
 pub use prometheus::PrometheusConfig;
 pub use secret::Secret;
-pub use tocsin::{ExpectedAlertConfig, TocsinFile};
+pub use tocsin::{EscalationConfig, ExpectedAlertConfig, TocsinFile};
 pub use url::{SecretUrl, ServiceUrl, Url};
 pub use warning::{FileReference, FileRole, Remarks, Warning, WarningCode};
 pub use watch::FileWatcher;

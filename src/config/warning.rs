@@ -52,6 +52,8 @@ codes! {
     UnknownTemplateField "unknown-template-field",
     MissingFile "missing-file",
     InvalidFile "invalid-file",
+    UnknownReceiver "unknown-receiver",
+    ExternalAcknowledgement "external-acknowledgement",
     // Only `check-config --lint` looks for these.
     ShadowedRoute "shadowed-route",
     UnusedReceiver "unused-receiver",

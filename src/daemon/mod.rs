@@ -21,6 +21,7 @@ pub use handle::{Handle, PushOutcome, SilenceEditError};
 pub use host::systemd;
 pub use options::{BOOLEAN_FLAGS, DeliveryMode, Options, SIDECAR_ADDRESS, UiMode};
 pub use reload::check::{CheckedConfig, check};
+pub(crate) use reload::delivery::ESCALATION_IN_FALLBACK;
 pub use reload::intake_rules::IntakeRules;
 #[cfg(test)]
 pub use reload::template_files::TemplateFileError;

@@ -69,7 +69,16 @@ fn render(table: &AlertTable, found: &[usize]) -> Value {
         "notifications": notifications(table, found),
         "acknowledgements": acknowledgements(table, found),
         "unacknowledged": open.len(),
+        "escalation": next_escalation(table, &open),
         "labelSets": label_sets(table, &open),
+    })
+}
+
+/// The earliest escalation that is still to come, or null.
+fn next_escalation(table: &AlertTable, open: &[usize]) -> Value {
+    let all = open.iter().flat_map(|index| table.live.next_escalations(&table.live.alerts[*index]));
+    all.min_by_key(|next| next.at).map_or(Value::Null, |next| {
+        json!({ "to": next.rule.to, "at": next.at.to_rfc3339_millis(), "when": next.rule.when })
     })
 }
 

@@ -10,10 +10,11 @@ use anyhow::Context as _;
 use super::STAND_INS;
 
 /// Relative paths and contents. Each file is valid as it is, and refers to [`STAND_INS`].
-const FILES: [(&str, &str); 3] = [
+const FILES: [(&str, &str); 4] = [
     ("prometheus.yml", include_str!("../../../prometheus.yml.example")),
     ("examples/alertmanagers.yml", include_str!("../../../examples/alertmanagers.yml")),
     ("alertmanager.yml", include_str!("alertmanager.yml")),
+    ("tocsin.yml", include_str!("tocsin.yml")),
 ];
 
 /// Writes the files into `directory`. Fails instead of overwriting one.

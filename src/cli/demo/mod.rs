@@ -107,7 +107,7 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
 
 fn options(directory: &Path) -> Options {
     Options {
-        config_files: ["prometheus.yml", "alertmanager.yml"]
+        config_files: ["prometheus.yml", "alertmanager.yml", "tocsin.yml"]
             .map(|name| directory.join(name))
             .into(),
         storage_path: directory.join("data"),
@@ -193,7 +193,7 @@ fn what_to_try(tocsin: SocketAddr, stand_ins: SocketAddr, directory: &Path) -> S
     let directory = directory.display();
     format!(
         "\
-tocsin is running with a simulated rule engine, Alertmanager and two receivers, pager and chat.
+tocsin is running with a simulated rule engine, Alertmanager and the receivers pager, chat and lead.
 One simulated hour takes 12 seconds. Press Ctrl-C to stop; the demo deletes its files.
 
 Open http://{tocsin}/ to see firing alerts and notifications. In another terminal, try:
@@ -207,10 +207,12 @@ Open http://{tocsin}/ to see firing alerts and notifications. In another termina
   {program} alert add Mine severity=critical --annotation=summary=Hello \
 --alertmanager.url=http://{tocsin}
       Add your own alert. It reaches the pager after a second.
+  {program} ack Mine --tocsin.url=http://{tocsin}
+      Acknowledge it. Otherwise it escalates to lead after 45 seconds.
   {program} silence add service=checkout --comment=Known --alertmanager.url=http://{tocsin}
       Silence the payment failures that return two minutes into the demo.
   curl -X POST http://{stand_ins}/pager/fail
-      Break the pager. POST to /pager/work to fix it, and the missed notifications arrive.
+      Break the pager. Its new alerts go to chat after 5 seconds. POST to /pager/work to fix it.
   curl -X POST http://{stand_ins}/alertmanager/fail
       Break the Alertmanager and watch its queue. POST to /alertmanager/work to fix it.
   $EDITOR {directory}/alertmanager.yml
@@ -234,6 +236,7 @@ Then start tocsin in another terminal:
 
   {program} --config.file={directory}/prometheus.yml \
 --config.file={directory}/alertmanager.yml \\
+    --config.file={directory}/tocsin.yml \\
     --storage.path={directory}/data --web.listen-address={TOCSIN} --delivery.local=always
 
 To use your own setup, list your Alertmanagers in examples/alertmanagers.yml and your receivers

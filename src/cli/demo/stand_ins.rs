@@ -1,5 +1,5 @@
-//! A mock Alertmanager and the mock receivers `pager` and `chat`, all on one port. Each prints what
-//! it receives and can be told to fail.
+//! A mock Alertmanager and the mock receivers `pager`, `chat` and `lead`, all on one port. Each
+//! prints what it receives and can be told to fail.
 
 use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
@@ -21,7 +21,7 @@ use crate::daemon::clock;
 use crate::model::{Timestamp, printable};
 
 pub(super) const ALERTMANAGER: &str = "alertmanager";
-const NAMES: [&str; 3] = [ALERTMANAGER, "pager", "chat"];
+const NAMES: [&str; 4] = [ALERTMANAGER, "pager", "chat", "lead"];
 const MAX_BODY_BYTES: usize = 16 << 20;
 
 pub(super) struct StandIns {

@@ -15,7 +15,7 @@ use crate::config::error::{ConfigError, read_file};
 use crate::config::glob::is_valid;
 use crate::config::http::TlsConfig;
 use crate::config::warning::{Remarks, WarningCode};
-use crate::config::yaml::{Decode, Fields, read_with_remarks};
+use crate::config::yaml::{Decode, Fields, Value, read_with_remarks};
 use crate::model::{Allowance, MatcherMode, NamedTimeInterval};
 
 /// An `alertmanager.yml`.
@@ -109,6 +109,15 @@ impl AlertmanagerFile {
             .any(|route| route.receiver.as_ref().is_some_and(|used| used.value == receiver))
     }
 
+    /// Warns about the receivers of a `tocsin.yml` as about this file's own.
+    pub(in crate::config) fn check_extra_receivers(
+        &self,
+        value: &Value<'_>,
+        receivers: &[ReceiverConfig],
+    ) {
+        receiver_checks::check(value, receivers, &self.global);
+    }
+
     pub(in crate::config) fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<Self> {
         let global = fields.value_of("global").filter(|value| !value.is_null());
         // A missing block has the same defaults as an empty one.
@@ -117,7 +126,7 @@ impl AlertmanagerFile {
             None => fields.empty_block(GlobalConfig::decode_checked),
         };
         let global = global??;
-        let receivers = ReceiverConfig::decode_all(fields, &global);
+        let receivers = ReceiverConfig::decode_all(fields, "receivers", &global);
         let mute_time_intervals = time_interval::decode_all(
             fields,
             "mute_time_intervals",

@@ -55,9 +55,13 @@ impl ReceiverConfig {
         })
     }
 
-    pub(super) fn decode_all(fields: &mut Fields<'_>, global: &GlobalConfig) -> Vec<Self> {
+    pub(in crate::config) fn decode_all(
+        fields: &mut Fields<'_>,
+        key: &'static str,
+        global: &GlobalConfig,
+    ) -> Vec<Self> {
         let mut names: HashSet<String> = HashSet::new();
-        let receivers = fields.items("receivers").into_iter().filter_map(|item| {
+        let receivers = fields.items(key).into_iter().filter_map(|item| {
             let receiver = item.fields(|fields| Self::decode(fields, global))?;
             if !receiver.name.is_empty() && !names.insert(receiver.name.clone()) {
                 item.error(format!("notification config name {:?} is not unique", receiver.name));

@@ -96,7 +96,7 @@ mod tests {
             ("{name: b, matchers: [b=c], within: 5m, label: {}}", "labels"),
         ] {
             let text = format!("expected_alerts:\n- {valid}\n- {entry}\n");
-            let parsed = TocsinFile::parse(Path::new("t.yml"), &text, MatcherMode::default());
+            let parsed = TocsinFile::parse(Path::new("t.yml"), &text, MatcherMode::default(), None);
             let error = parsed.unwrap_err().to_string();
             assert!(error.starts_with("t.yml:3:") && error.contains(expected), "{entry}: {error}");
         }

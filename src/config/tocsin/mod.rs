@@ -1,12 +1,16 @@
 //! The `tocsin.yml` format: settings that Alertmanager would reject in an `alertmanager.yml`.
 
+mod escalation;
 mod expected_alert;
 
 use std::path::Path;
 
+pub use escalation::EscalationConfig;
 pub use expected_alert::ExpectedAlertConfig;
 
-use super::error::ConfigError;
+use self::escalation::Receivers;
+use super::alertmanager::{AlertmanagerFile, ReceiverConfig};
+use super::error::{ConfigError, read_file};
 use super::warning::Remarks;
 use super::yaml::{Fields, read_with_remarks};
 use crate::model::MatcherMode;
@@ -14,23 +18,88 @@ use crate::model::MatcherMode;
 /// A `tocsin.yml`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TocsinFile {
+    pub extra_receivers: Vec<ReceiverConfig>,
+    pub escalations: Vec<EscalationConfig>,
     pub expected_alerts: Vec<ExpectedAlertConfig>,
     pub remarks: Remarks,
 }
 
 impl TocsinFile {
-    /// Parses `text`, the contents of `path`.
-    pub fn parse(path: &Path, text: &str, mode: MatcherMode) -> Result<Self, ConfigError> {
+    /// Reads and parses a file.
+    pub fn load(
+        path: &Path,
+        mode: MatcherMode,
+        alertmanager: &AlertmanagerFile,
+    ) -> Result<Self, ConfigError> {
+        Self::parse(path, &read_file(path)?, mode, Some(alertmanager))
+    }
+
+    /// Parses `text`, the contents of `path`. `alertmanager` is the file that it extends.
+    pub fn parse(
+        path: &Path,
+        text: &str,
+        mode: MatcherMode,
+        alertmanager: Option<&AlertmanagerFile>,
+    ) -> Result<Self, ConfigError> {
         let (file, remarks) = read_with_remarks(path, text, None, |root| {
-            root.fields(|fields| Self::decode(fields, mode))
+            // A receiver's paths must mean the same in both files.
+            let file = root
+                .resolving_paths(false)
+                .fields(|fields| Self::decode(fields, mode, alertmanager))?;
+            if let Some((value, alertmanager)) = root.get("extra_receivers").zip(alertmanager)
+                && !root.has_errors()
+            {
+                alertmanager.check_extra_receivers(&value, &file.extra_receivers);
+            }
+            Some(file)
         })?;
         Ok(Self { remarks, ..file })
     }
 
-    pub(super) fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> Self {
-        Self {
-            expected_alerts: expected_alert::decode_all(fields, mode),
-            remarks: Remarks::default(),
+    /// Returns true if a rule escalates to this receiver.
+    #[must_use]
+    pub fn escalates_to(&self, receiver: &str) -> bool {
+        self.escalations.iter().any(|rule| rule.to == receiver)
+    }
+
+    pub(super) fn decode(
+        fields: &mut Fields<'_>,
+        mode: MatcherMode,
+        alertmanager: Option<&AlertmanagerFile>,
+    ) -> Self {
+        let expected_alerts = expected_alert::decode_all(fields, mode);
+        let Some(alertmanager) = alertmanager else {
+            for key in ["extra_receivers", "escalations"] {
+                if !fields.items(key).is_empty() {
+                    let message =
+                        format!("{key} need an alertmanager.yml; pass one together with this file");
+                    fields.error_at_keys(&[key], &message);
+                }
+            }
+            return Self { expected_alerts, ..Self::default() };
+        };
+        let extra_receivers = decode_receivers(fields, alertmanager);
+        let receivers = Receivers { alertmanager, extra: &extra_receivers };
+        let escalations = escalation::decode_all(fields, mode, &receivers);
+        Self { extra_receivers, escalations, expected_alerts, remarks: Remarks::default() }
+    }
+}
+
+fn decode_receivers(
+    fields: &mut Fields<'_>,
+    alertmanager: &AlertmanagerFile,
+) -> Vec<ReceiverConfig> {
+    let receivers = ReceiverConfig::decode_all(fields, "extra_receivers", &alertmanager.global);
+    for (item, receiver) in fields.items("extra_receivers").iter().zip(&receivers) {
+        if let Some(other) = alertmanager.receivers.iter().find(|other| other.name == receiver.name)
+        {
+            let message =
+                format!("receiver {:?} is already defined at {}", other.name, other.position);
+            item.error_with_help(
+                message,
+                "rename it, or remove it: rules can name either file's receivers",
+            );
         }
     }
+    receivers
 }

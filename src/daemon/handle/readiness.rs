@@ -41,6 +41,7 @@ impl Handle {
             let line = format!("{}: {}", failure.source, failure.error);
             ("discovery".to_owned(), printable_line(&line))
         }));
+        details.extend(self.escalations_state().map(|state| ("escalations".to_owned(), state)));
         let unreadable = self.unreadable.borrow().describe();
         details.extend(unreadable.map(|files| ("unreadable files".to_owned(), files)));
         Readiness { ready: self.ready.load(Ordering::Acquire), details }
@@ -168,6 +169,17 @@ impl Handle {
             }
         });
         (!states.is_empty()).then(|| lines.collect::<Vec<_>>().join("; "))
+    }
+
+    fn escalations_state(&self) -> Option<String> {
+        let prepared = self.prepared.borrow();
+        let plan =
+            prepared.plan.as_ref().filter(|plan| !plan.definition().escalations.is_empty())?;
+        let broken = plan.broken_escalations().map(|(rule, name)| {
+            format!("the rule at {}:{} names the unknown receiver {name:?}", rule.file, rule.line)
+        });
+        let broken = broken.collect::<Vec<_>>().join("; ");
+        Some(if broken.is_empty() { "no rule is broken".to_owned() } else { broken })
     }
 
     fn history_state(&self) -> String {

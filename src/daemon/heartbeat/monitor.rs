@@ -184,7 +184,7 @@ mod tests {
 
     fn entries(settings: &str) -> Vec<ExpectedAlertConfig> {
         let text = format!("expected_alerts: [{{name: eu, matchers: [alertname=Up], {settings}}}]");
-        TocsinFile::parse(Path::new("t.yml"), &text, MatcherMode::default())
+        TocsinFile::parse(Path::new("t.yml"), &text, MatcherMode::default(), None)
             .unwrap()
             .expected_alerts
     }

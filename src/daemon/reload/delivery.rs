@@ -22,7 +22,7 @@ use crate::template::Zone;
 pub(crate) struct PreparedDelivery {
     /// `None` without an `alertmanager.yml`.
     pub(crate) plan: Option<Arc<Plan>>,
-    /// The integrations of receivers that a route uses.
+    /// The integrations of receivers that a route or an escalation rule uses.
     pub(crate) integrations: Vec<Arc<Integration>>,
     /// The integrations of the other receivers. They may still have to send resolves for a route
     /// that was removed.
@@ -63,7 +63,8 @@ pub(crate) fn subscribe(
                 } else {
                     PlanDefinition::from_config(file, options.delivery())
                 };
-                let prepared = prepare(file, definition, &external_url, options.allow_exec)?;
+                let prepared =
+                    prepare(config, file, definition, &external_url, options.allow_exec)?;
                 PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
             }
         };
@@ -72,6 +73,7 @@ pub(crate) fn subscribe(
         let prepared =
             Arc::new(PreparedDelivery { tocsin: config.tocsin.clone(), warnings, ..prepared });
         let publish = publish.clone();
+        let config = Arc::clone(config);
         let forwards = config.forwards();
         let is_fallback =
             prepared.plan.as_ref().is_some_and(|plan| plan.options().fallback_after.is_some());
@@ -86,8 +88,11 @@ pub(crate) fn subscribe(
             }
             if let Some(plan) = &prepared.plan {
                 log_delivery_mode(plan.options(), forwards);
+                if is_fallback && !plan.definition().escalations.is_empty() {
+                    tracing::warn!(component = "delivery", "{ESCALATION_IN_FALLBACK}");
+                }
             }
-            prepared.file.iter().for_each(|file| log_unused(file));
+            log_unused(&config);
             for warning in &prepared.warnings {
                 tracing::warn!(component = "configuration", "{warning}");
             }
@@ -98,6 +103,7 @@ pub(crate) fn subscribe(
 }
 
 fn prepare(
+    config: &Config,
     file: &Arc<AlertmanagerFile>,
     mut definition: PlanDefinition,
     external_url: &Arc<str>,
@@ -113,9 +119,10 @@ fn prepare(
     });
     let mut integrations = Vec::new();
     let mut unrouted = Vec::new();
-    for receiver in &file.receivers {
+    config.tocsin.iter().for_each(|file| definition.extend(file));
+    for receiver in config.receivers() {
         let built = build_receiver_integrations(receiver, &context);
-        if file.is_routed(&receiver.name) {
+        if config.uses(&receiver.name) {
             integrations.extend(built?);
         } else if let Ok(built) = built {
             unrouted.extend(built);
@@ -134,6 +141,10 @@ fn prepare(
         ..PreparedDelivery::default()
     })
 }
+
+/// Startup and `check-config` say this if there are both Alertmanagers and escalation rules.
+pub(crate) const ESCALATION_IN_FALLBACK: &str = "With --delivery.local=fallback, escalation rules apply only to stranded alerts. They do nothing \
+     while an Alertmanager is healthy";
 
 /// The longest backoff between retries to a failing Alertmanager.
 const MIN_FALLBACK_AFTER: Duration = Duration::from_secs(5);
@@ -169,9 +180,9 @@ fn log_delivery_mode(options: &engine::Options, forwards: bool) {
     }
 }
 
-/// Logs the receivers that no route uses.
-fn log_unused(file: &AlertmanagerFile) {
-    for receiver in file.receivers.iter().filter(|receiver| !file.is_routed(&receiver.name)) {
+/// Logs the receivers that nothing leads to.
+fn log_unused(config: &Config) {
+    for receiver in config.receivers().filter(|receiver| !config.uses(&receiver.name)) {
         tracing::info!(
             component = "configuration",
             receiver = receiver.name,

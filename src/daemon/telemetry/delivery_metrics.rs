@@ -7,6 +7,7 @@ use prometheus::{
     Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry,
 };
 
+use super::escalation_metrics::EscalationMetrics;
 use super::metrics::set_counter;
 use super::stats::{DeliveryStats, EngineStats};
 use crate::daemon::storage::state_files::Written;
@@ -61,6 +62,7 @@ pub(crate) struct DeliveryMetrics {
     inhibition_rules: IntGauge,
     suppressed: IntCounterVec,
     by_integration: IntegrationMetrics,
+    escalations: EscalationMetrics,
     nflog: StateMetrics,
     silences: SilenceMetrics,
     alertname_limit: IntGauge,
@@ -164,6 +166,7 @@ impl DeliveryMetrics {
                 &["reason"],
             )?,
             by_integration: IntegrationMetrics::new(registry, labels)?,
+            escalations: EscalationMetrics::new(registry)?,
             nflog: StateMetrics::new(registry, "nflog", "notification log")?,
             silences: SilenceMetrics::new(registry)?,
         })
@@ -212,6 +215,7 @@ impl DeliveryMetrics {
         }
         self.nflog.set(stats.log_queries, stats.log_misses, stats.pipeline.entries_propagated);
         self.silences.set(stats);
+        self.escalations.set(stats);
     }
 
     /// Records a write of `silences` or `nflog`. `written` is `None` if it failed.

@@ -71,6 +71,7 @@ pub(crate) struct DeliveryStats {
     pub(crate) receivers: usize,
     pub(crate) integrations: usize,
     pub(crate) inhibit_rules: usize,
+    pub(crate) broken_escalation_rules: usize,
 }
 
 impl DeliveryStats {
@@ -99,6 +100,15 @@ impl DeliveryStats {
             stats.receivers = routed.len();
             stats.integrations = receivers.map(|receiver| receiver.integrations.len()).sum();
             stats.inhibit_rules = plan.inhibit_rules.len();
+            stats.broken_escalation_rules = plan.broken_escalations().count();
+            // A series that starts at 0 lets `increase` see the first escalation.
+            for rule in plan.escalations() {
+                stats
+                    .pipeline
+                    .escalations
+                    .entry((rule.from.clone(), rule.to.clone(), rule.when))
+                    .or_default();
+            }
         }
         stats
     }

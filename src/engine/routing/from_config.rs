@@ -1,15 +1,16 @@
-//! Converts an `alertmanager.yml` to a plan definition, without its secrets and message templates.
+//! Converts an `alertmanager.yml` and a `tocsin.yml` to a plan definition, without their secrets and
+//! message templates.
 
 use std::sync::Arc;
 
 use smol_str::SmolStr;
 
 use super::definition::{
-    InhibitRuleDefinition, Integration, MatcherDefinition, Options, PlanDefinition, Receiver,
-    RouteDefinition,
+    EscalationDefinition, InhibitRuleDefinition, Integration, MatcherDefinition, Options,
+    PlanDefinition, Receiver, RouteDefinition,
 };
-use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::{InhibitRuleConfig, Located, ReceiverConfig, RouteConfig};
+use crate::config::{AlertmanagerFile, EscalationConfig, TocsinFile};
 use crate::model::Matchers;
 
 impl PlanDefinition {
@@ -27,6 +28,24 @@ impl PlanDefinition {
             escalations: Vec::new(),
             options,
         }
+    }
+
+    /// Adds the receivers and escalation rules of a `tocsin.yml`.
+    pub fn extend(&mut self, file: &TocsinFile) {
+        self.receivers.extend(file.extra_receivers.iter().map(receiver));
+        self.escalations.extend(file.escalations.iter().map(escalation));
+    }
+}
+
+fn escalation(config: &EscalationConfig) -> EscalationDefinition {
+    EscalationDefinition {
+        from: config.from.iter().map(|name| Arc::from(name.as_str())).collect(),
+        to: Arc::from(config.to.as_str()),
+        when: config.when,
+        after: config.after,
+        matchers: matchers(&config.matchers),
+        file: Arc::from(config.position.file().to_string_lossy()),
+        line: config.position.line(),
     }
 }
 

@@ -128,14 +128,40 @@ fn file_cases() -> Vec<Case> {
     ]
 }
 
-/// Runs `check-config` on `a.yml`. Returns the exit code and the warnings.
+/// The rule is on line 1 of `t.yml`. Only the rule uses the receiver `b`.
+fn escalation_cases() -> Vec<Case> {
+    let config = |rule: &str| {
+        format!(
+            "route: {{receiver: a}}\nreceivers: [{{name: a, pagerduty_configs: [{{routing_key: k}}]}}, \
+             {{name: b, {HOOK}}}]\n---\nescalations: [{{to: b, after: 5m, {rule}}}]\n"
+        )
+    };
+    vec![
+        (
+            "unknown-receiver",
+            config("when: undelivered, from: [a<<, gone>><<>>]"),
+            &["t.yml:1:", "gone"],
+        ),
+        (
+            "external-acknowledgement",
+            config("from: [a], when: <<unacknowledged>><<undelivered>>"),
+            &["t.yml:1:", "pagerduty"],
+        ),
+    ]
+}
+
+/// Runs `check-config` on `a.yml`, and on the `t.yml` that may follow after `---`. Returns the exit
+/// code and the warnings.
 async fn check(config: &str, flags: &[&str]) -> (Option<i32>, Vec<String>) {
     let directory = tempfile::tempdir().expect("a directory");
-    for (name, bytes) in FILES.into_iter().chain([("a.yml", config.as_bytes())]) {
+    let parts: Vec<_> =
+        ["a.yml", "t.yml"].into_iter().zip(config.split("\n---\n").map(str::as_bytes)).collect();
+    for (name, bytes) in FILES.into_iter().chain(parts.iter().copied()) {
         std::fs::write(directory.path().join(name), bytes).expect("a file");
     }
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    command.args(["check-config", "a.yml"]).args(flags).current_dir(&directory).kill_on_drop(true);
+    command.arg("check-config").args(parts.iter().map(|(name, _)| name));
+    command.args(flags).current_dir(&directory).kill_on_drop(true);
     let output = command.output().await.expect("the binary");
     let text = String::from_utf8(output.stdout).expect("UTF-8");
     assert!(!text.contains("FAILED") && !text.contains("s3cr"), "{config}\n{text}");
@@ -171,9 +197,14 @@ async fn template_and_file_mistakes_warn_until_corrected() {
     assert_cases(file_cases()).await;
 }
 
+#[tokio::test]
+async fn escalation_mistakes_warn_until_corrected() {
+    assert_cases(escalation_cases()).await;
+}
+
 #[test]
 fn every_code_is_tested_and_documented() {
-    let cases = [route_cases(), receiver_cases(), file_cases()].concat();
+    let cases = [route_cases(), receiver_cases(), file_cases(), escalation_cases()].concat();
     let tested: HashSet<&str> = cases.iter().map(|(code, ..)| *code).collect();
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/warnings.md");
     let page = std::fs::read_to_string(page).expect("the page");

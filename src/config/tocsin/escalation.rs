@@ -1,0 +1,260 @@
+//! `escalations`: rules that notify a second receiver.
+
+use std::time::Duration;
+
+use crate::config::alertmanager::{AlertmanagerFile, ReceiverConfig, decode_matchers};
+use crate::config::position::Position;
+use crate::config::suggest::nearest;
+use crate::config::warning::WarningCode;
+use crate::config::yaml::{Decode, Fields, Value};
+use crate::model::{EscalateWhen, MatcherMode, Matchers};
+
+/// Each flush of a group is compared with all rules of its receiver.
+const MAX_RULES: usize = 1_000;
+/// The integrations whose services have acknowledgements of their own.
+const PAGING_SERVICES: [&str; 4] = ["pagerduty", "opsgenie", "victorops", "incidentio"];
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EscalationConfig {
+    /// Receiver names, each once. Like `to`, they need not exist.
+    pub from: Vec<String>,
+    pub to: String,
+    pub when: EscalateWhen,
+    pub after: Duration,
+    pub matchers: Matchers,
+    pub position: Position,
+}
+
+/// The receivers that rules can name.
+pub(super) struct Receivers<'a> {
+    pub(super) alertmanager: &'a AlertmanagerFile,
+    pub(super) extra: &'a [ReceiverConfig],
+}
+
+pub(super) fn decode_all(
+    fields: &mut Fields<'_>,
+    mode: MatcherMode,
+    receivers: &Receivers<'_>,
+) -> Vec<EscalationConfig> {
+    let items = fields.items("escalations");
+    if items.len() > MAX_RULES {
+        fields.error_at_value("escalations", &format!("more than {MAX_RULES} rules"));
+        return Vec::new();
+    }
+    let mut rules: Vec<EscalationConfig> = Vec::new();
+    for item in items {
+        let Some(rule) = item.fields(|fields| decode(fields, mode, receivers)).flatten() else {
+            continue;
+        };
+        if let Some(other) = rules.iter().find(|other| rule.duplicates(other)) {
+            let message = format!("duplicate of the rule in line {}", other.position.line());
+            item.error_with_help(message, "remove one of them, or give it a longer `after`");
+        }
+        rules.push(rule);
+    }
+    rules
+}
+
+impl EscalationConfig {
+    fn duplicates(&self, other: &Self) -> bool {
+        (&self.to, self.when, self.after) == (&other.to, other.when, other.after)
+            && self.matchers == other.matchers
+            && self.from.iter().any(|name| other.from.contains(name))
+    }
+}
+
+fn decode(
+    fields: &mut Fields<'_>,
+    mode: MatcherMode,
+    receivers: &Receivers<'_>,
+) -> Option<EscalationConfig> {
+    let when = required(fields, "when", "unacknowledged").and_then(|value| decode_when(&value));
+    let after = required(fields, "after", "15m").and_then(|value| Duration::decode(&value));
+    if after == Some(Duration::ZERO) {
+        fields.error_at_value("after", "after must be above zero; write `after: 2m`, for example");
+    }
+    let to = required(fields, "to", "RECEIVER").and_then(|value| {
+        let name = String::decode(&value)?;
+        receivers.check_target(&value, &name);
+        Some(name)
+    });
+    let items = required(fields, "from", "[RECEIVER]").map(|value| value.items());
+    let mut from: Vec<String> = Vec::new();
+    for item in items.iter().flatten() {
+        let Some(name) = String::decode(item) else { continue };
+        if to.as_ref() == Some(&name) {
+            let help = "remove it from `from`, or escalate to another receiver";
+            item.error_with_help(format!("{name:?} cannot escalate to itself"), help);
+        } else if from.contains(&name) {
+            item.error_with_help(format!("{name:?} is listed twice"), "remove one");
+        }
+        receivers.check_source(item, &name, when);
+        from.push(name);
+    }
+    if items.is_some() && from.is_empty() && !fields.value().has_errors() {
+        fields.error_at_value("from", "from needs a receiver; write `from: [oncall]`, for example");
+    }
+    let matchers = decode_matchers(fields, "matchers", mode);
+    let position = fields.position();
+    Some(EscalationConfig { from, to: to?, when: when?, after: after?, matchers, position })
+}
+
+fn required<'a>(fields: &mut Fields<'a>, key: &'static str, example: &str) -> Option<Value<'a>> {
+    let value = fields.value_of(key).filter(|value| !value.is_null());
+    if value.is_none() {
+        let help = format!("add `{key}: {example}`, for example");
+        fields.value().error_with_help(format!("{key} is missing"), help);
+    }
+    value
+}
+
+fn decode_when(value: &Value<'_>) -> Option<EscalateWhen> {
+    let text = String::decode(value)?;
+    let all = [EscalateWhen::Undelivered, EscalateWhen::Unacknowledged];
+    let when = all.into_iter().find(|when| when.as_str() == text);
+    if when.is_none() {
+        let help = "write `undelivered` or `unacknowledged`";
+        value.error_with_help(format!("unknown condition {text:?}"), help);
+    }
+    when
+}
+
+impl Receivers<'_> {
+    /// Warns if there is no such receiver. That is no error, because a generated
+    /// `alertmanager.yml` can lose one at any time.
+    fn find(&self, value: &Value<'_>, name: &str, effect: &str) -> Option<&ReceiverConfig> {
+        let all = || self.alertmanager.receivers.iter().chain(self.extra);
+        let found = all().find(|receiver| receiver.name == name);
+        if found.is_none() {
+            let fix = match nearest(name, all().map(|receiver| receiver.name.as_str())) {
+                Some(near) => format!("did you mean {near:?}?"),
+                None => "define the receiver, or correct the name".to_owned(),
+            };
+            value.warn(
+                WarningCode::UnknownReceiver,
+                format!("unknown receiver {name:?}, so {effect}; {fix}"),
+            );
+        }
+        found
+    }
+
+    fn check_target(&self, value: &Value<'_>, name: &str) {
+        let receiver = self.find(value, name, "this rule is disabled");
+        if receiver.is_some_and(|receiver| receiver.integrations.is_empty()) {
+            let message =
+                format!("{name:?} has no integrations, so escalations are discarded; add one");
+            value.warn(WarningCode::NoEffect, message);
+        }
+    }
+
+    fn check_source(&self, value: &Value<'_>, name: &str, when: Option<EscalateWhen>) {
+        let Some(receiver) = self.find(value, name, "nothing escalates from it") else { return };
+        let mut kinds = receiver.integrations.iter().map(|integration| integration.kind);
+        if !self.alertmanager.is_routed(name) {
+            let message = format!(
+                "no route uses {name:?}, and escalations do not chain; for a further level, add a \
+                 rule from the first receiver with a longer `after`"
+            );
+            value.warn(WarningCode::NoEffect, message);
+        } else if when == Some(EscalateWhen::Unacknowledged)
+            && let Some(kind) = kinds.find(|kind| PAGING_SERVICES.contains(kind))
+        {
+            let message = format!(
+                "{name:?} uses {kind}, whose acknowledgements tocsin cannot see; acknowledge in \
+                 tocsin, or use that service's escalation policy instead"
+            );
+            value.warn(WarningCode::ExternalAcknowledgement, message);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::config::TocsinFile;
+
+    const ALERTMANAGER: &str = "
+global: {slack_api_url: 'http://slack/'}
+route: {receiver: oncall, routes: [{receiver: pager}]}
+receivers:
+- {name: oncall, webhook_configs: [{url: 'http://a/'}]}
+- {name: pager, pagerduty_configs: [{routing_key: k}]}
+- {name: nobody}";
+
+    /// The rule is in line 5. `lead` is valid only with the `global` of the other file.
+    fn parse(rule: &str) -> Result<TocsinFile, String> {
+        let text = format!(
+            "extra_receivers:\n- {{name: lead, slack_configs: [{{channel: a}}]}}\nescalations:\n\
+             - {{from: [oncall], to: lead, when: undelivered, after: 2m}}\n- {{{rule}}}\n"
+        );
+        parse_text(&text, true)
+    }
+
+    fn parse_text(text: &str, with_alertmanager: bool) -> Result<TocsinFile, String> {
+        let mode = MatcherMode::default();
+        let alertmanager = AlertmanagerFile::parse(Path::new("a.yml"), ALERTMANAGER, mode).unwrap();
+        let alertmanager = with_alertmanager.then_some(&alertmanager);
+        TocsinFile::parse(Path::new("t.yml"), text, mode, alertmanager)
+            .map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn errors_name_the_line_and_the_fix() {
+        for (rule, expected) in [
+            ("from: [pager, oncall], to: lead, when: undelivered, after: 2m", "rule in line 4"),
+            ("from: [oncall], to: oncall, when: undelivered, after: 2m", "remove it from `from`"),
+            ("from: [pager, pager], to: lead, when: undelivered, after: 2m", "listed twice"),
+            ("from: [], to: lead, when: undelivered, after: 2m", "write `from: [oncall]`"),
+            ("from: pager, to: lead, when: undelivered, after: 2m", "list"),
+            ("to: lead, when: undelivered, after: 2m", "add `from: [RECEIVER]`"),
+            ("from: [pager], when: undelivered, after: 2m", "add `to: RECEIVER`"),
+            ("from: [pager], to: lead, when: unacked, after: 2m", "or `unacknowledged`"),
+            ("from: [pager], to: lead, when: undelivered, after: 0s", "write `after: 2m`"),
+            ("from: [pager], to: lead, when: undelivered", "add `after: 15m`"),
+            ("from: [pager], to: lead, when: undelivered, after: 2m, matcher: []", "matchers"),
+        ] {
+            let error = parse(rule).unwrap_err();
+            assert!(error.starts_with("t.yml:5:") && error.contains(expected), "{rule}: {error}");
+        }
+    }
+
+    #[test]
+    fn rules_that_cannot_work_cause_warnings() {
+        for (rule, expected) in [
+            ("from: [oncall], to: leed, when: undelivered", &["did you mean \"lead\"?"][..]),
+            ("from: [gone], to: lead, when: undelivered", &["[unknown-receiver]"]),
+            ("from: [oncall], to: nobody, when: undelivered", &["has no integrations"]),
+            ("from: [lead], to: pager, when: undelivered", &["do not chain"]),
+            ("from: [pager], to: lead, when: unacknowledged", &["[external-acknowledgement]"]),
+            ("from: [pager], to: lead, when: undelivered", &[]),
+        ] {
+            let file = parse(&format!("{rule}, after: 5m")).unwrap();
+            let warnings: Vec<String> =
+                file.remarks.warnings.iter().map(ToString::to_string).collect();
+            assert_eq!(
+                (file.escalations.len(), warnings.len()),
+                (2, expected.len()),
+                "{warnings:?}"
+            );
+            for (warning, expected) in warnings.iter().zip(expected) {
+                assert!(warning.starts_with("t.yml:5:") && warning.contains(expected), "{warning}");
+            }
+        }
+    }
+
+    #[test]
+    fn extra_receivers_and_rules_depend_on_the_alertmanager_yml() {
+        let error = parse_text("extra_receivers: [{name: a}, {name: pager}]", true).unwrap_err();
+        assert!(error.starts_with("t.yml:1:30:") && error.contains("a.yml:6"), "{error}");
+        for text in ["extra_receivers: [{name: a}]", "escalations: [{from: [a]}]"] {
+            let error = parse_text(text, false).unwrap_err();
+            assert!(
+                error.starts_with("t.yml:1:") && error.contains("an alertmanager.yml"),
+                "{error}"
+            );
+        }
+        assert!(parse_text("escalations: []", false).is_ok());
+    }
+}
