@@ -2,6 +2,8 @@
 //! `alertmanager.yml`, and reports the differences.
 
 mod differences;
+mod layout;
+mod receivers;
 mod report;
 mod self_check;
 mod simulation;
@@ -9,19 +11,19 @@ mod simulation;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::LazyLock;
-use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueEnum};
 
 use self::differences::{Difference, Kind, Side, differences};
+use self::receivers::changed_integrations;
 use self::report::Comparison;
 use self::self_check::SelfCheck;
 use self::simulation::{FiringIndex, Simulation, WARM_UP};
-use super::time::parse_ago;
+use super::time::{Since, parse_since};
 use super::virtual_run::{load, max_notify_delay};
 use crate::history::{HistoryReader, RecordedPeriod, Rules};
-use crate::model::{LabelSet, printable};
+use crate::model::{LabelSet, Timestamp, printable};
 
 /// Show how another alertmanager.yml would have changed past notifications.
 ///
@@ -44,10 +46,10 @@ pub(super) struct Replay {
     /// history.
     #[arg(long = "old.file", value_name = "FILE")]
     old: Option<PathBuf>,
-    /// How much to replay, counting back from the last recorded event.
-    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = parse_ago,
+    /// Where to start: a time, or a duration before the last recorded event.
+    #[arg(long, value_name = "TIME", default_value = "24h", value_parser = parse_since,
         allow_hyphen_values = true)]
-    since: Duration,
+    since: Since,
     /// List every affected alert, not just one per cause.
     #[arg(long)]
     all: bool,
@@ -66,8 +68,24 @@ pub(super) struct Replay {
 enum FailOn {
     /// When an alert would no longer be notified, or the self-check fails.
     Lost,
+    /// Also when an alert would go to other receivers or integrations.
+    Moved,
+    /// On any difference, including timing and a receiver's settings.
+    Changed,
     /// Never.
     None,
+}
+
+impl FailOn {
+    fn applies_to(self, found: &Comparison<'_>) -> bool {
+        match self {
+            Self::None => false,
+            _ if found.checked.is_some() => !found.causes.is_empty(),
+            Self::Lost => found.has(Kind::Lost),
+            Self::Moved => found.has(Kind::Lost) || found.has(Kind::Moved),
+            Self::Changed => !found.is_same || !found.changed_integrations.is_empty(),
+        }
+    }
 }
 
 impl Replay {
@@ -76,19 +94,27 @@ impl Replay {
         let unreadable = || format!("no history in {}", source.display());
         let recording = HistoryReader::open(self.copy.as_deref(), &self.storage_path)
             .with_context(unreadable)?;
-        let recorded = recording.last(self.since, WARM_UP).with_context(unreadable)?;
+        let length = match self.since {
+            Since::Ago(length) => length,
+            Since::At(at) => {
+                let until = recording.until().with_context(unreadable)?;
+                until.since(Timestamp::from_unix_millis(at.as_millisecond()))
+            }
+        };
+        let recorded = recording.last(length, WARM_UP).with_context(unreadable)?;
         let found = match &self.new {
             Some(new) => compare(&recorded, &self.old(&recording, new)?, new)?,
             None => check(&recorded, source)?,
         };
         let shown = if self.json {
             format!("{}\n", found.json())
+        } else if self.markdown {
+            found.report(self.all).markdown()
         } else {
-            found.text(self.all, if self.markdown { report::markdown } else { report::plain })
+            found.report(self.all).plain()
         };
         print!("{}", printable(&shown));
-        let fails = self.fail_on == FailOn::Lost
-            && if self.new.is_some() { found.has(Kind::Lost) } else { !found.causes.is_empty() };
+        let fails = self.fail_on.applies_to(&found);
         Ok(if fails { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
 
@@ -138,13 +164,15 @@ fn compare<'a>(
     // Run past the recorded period, so that an alert still in `group_wait` does not count as lost.
     let end = recorded.until
         + files.iter().map(|(_, plan)| max_notify_delay(plan)).max().unwrap_or_default();
+    let changed_integrations = changed_integrations(&files[0].0, &files[1].0);
     let sides = files.map(|(file, plan)| {
         let rules = Rules::new(&file);
         let simulation = Simulation::replayed(&firings, &plan, &rules, end);
         Side { plan, rules, simulation }
     });
     let causes = differences(recorded, &firings, sides.each_ref());
-    Ok(comparison(recorded, &firings, sides.map(|side| side.simulation), causes, None))
+    let found = comparison(recorded, &firings, sides.map(|side| side.simulation), causes, None);
+    Ok(Comparison { changed_integrations, ..found })
 }
 
 /// Compares a replay of the journal with the history.
@@ -185,6 +213,7 @@ fn comparison<'a>(
         unnotified,
         notifications,
         causes,
+        changed_integrations: Vec::new(),
     }
 }
 

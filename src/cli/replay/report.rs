@@ -1,4 +1,4 @@
-//! Renders the result of a replay as text, Markdown or JSON.
+//! The result of a replay, as a report and as JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,11 +6,12 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::differences::{Difference, Kind};
-use crate::cli::amtool::Table;
+use super::layout::{Item, Report};
+use super::receivers::ChangedIntegration;
 use crate::cli::explain;
 use crate::cli::time::format_local;
 use crate::history::{RecordedPeriod, Rule};
-use crate::model::{LabelSet, Silence, format_duration, printable_line};
+use crate::model::{LabelSet, Silence, format_duration};
 
 /// Two runs over the same recorded period. Each pair holds the baseline first.
 pub(super) struct Comparison<'a> {
@@ -27,6 +28,7 @@ pub(super) struct Comparison<'a> {
     pub(super) notifications: [BTreeMap<Arc<str>, usize>; 2],
     /// The differences, grouped by cause.
     pub(super) causes: Vec<Vec<Difference<'a>>>,
+    pub(super) changed_integrations: Vec<ChangedIntegration>,
 }
 
 impl Comparison<'_> {
@@ -34,77 +36,74 @@ impl Comparison<'_> {
         self.causes.iter().any(|group| group[0].kind == kind)
     }
 
-    pub(super) fn text(&self, all: bool, format_table: TableFormat) -> String {
+    /// Lists one alert per cause, or `all` of them.
+    pub(super) fn report(&self, all: bool) -> Report {
         let length = format_duration(self.recorded.until.since(self.recorded.since));
-        let heading = format!("{length}, alerts: {}, silences: {}", self.alerts, self.silences());
-        let names = if self.checked.is_some() { ["RECORDED", "REPLAYED"] } else { ["OLD", "NEW"] };
+        let scope =
+            format!("Replayed {length}, alerts: {}, silences: {}.", self.alerts, self.silences());
         // In a self-check, a peer or an Alertmanager may have notified instead. A comparison
         // simulates one instance that notifies everything.
-        let unnotified =
-            if self.checked.is_some() { "not notified by tocsin" } else { "not notified" };
+        let (count_headings, unnotified, scope) = match self.checked {
+            Some(_) => (["RECORDED", "REPLAYED"], "(alerts not notified by tocsin)", scope),
+            None => (
+                ["OLD", "NEW"],
+                "(alerts not notified)",
+                scope + " Every delivery is assumed to succeed.",
+            ),
+        };
         let counts = self.counts().chain([(unnotified, self.unnotified)]);
-        let counts = counts
-            .map(|(to, [one, other])| vec![format!("  {to}"), one.to_string(), other.to_string()]);
-        let counts = format_table(&[&heading, names[0], names[1]], counts.collect());
-        let differ: usize = self.causes.iter().map(Vec::len).sum();
-        let result = match (differ, self.checked) {
-            (0, None) if self.is_same => "No differences: the same receivers get the same alerts \
-                                          at the same times."
-                .to_owned(),
-            (0, None) => "Each alert's first notification is unchanged, but repeats, resolves or \
-                          grouping differ."
-                .to_owned(),
-            (_, None) => {
-                format!("{differ} of {} alerts would be notified differently.", self.alerts)
-            }
-            (_, Some((same, unknown))) => {
-                let unknown = match unknown {
-                    0 => String::new(),
-                    _ => format!(
-                        " {unknown} cannot be checked: the journal does not cover their time."
-                    ),
-                };
-                format!("{same} notifications match the history, {differ} do not.{unknown}")
-            }
-        };
-        let table = if differ == 0 {
-            String::new()
-        } else {
-            format!("{}\n", format_table(&[], self.rows(all)))
-        };
-        let assumption = if self.checked.is_some() {
-            ""
-        } else {
-            "The replay assumes that every delivery succeeds.\n"
-        };
-        format!("{counts}\n{table}{result}\n{assumption}")
+        Report {
+            summary: self.summary(),
+            scope,
+            count_headings,
+            counts: counts.map(|(name, counts)| (name.to_owned(), counts)).collect(),
+            items: self.items(all),
+        }
     }
 
-    /// One row per cause, or with `all` one per alert.
-    fn rows(&self, all: bool) -> Vec<Vec<String>> {
-        let mut rows = Vec::new();
-        for group in &self.causes {
-            let shown = if all { group.len() } else { 1 };
-            for difference in &group[..shown] {
-                let was = position(&difference.was)
-                    .filter(|was| Some(was) != position(&difference.rule).as_ref());
-                let was = was.map(|was| format!("(was {was})"));
-                let positions: Vec<String> =
-                    position(&difference.rule).into_iter().chain(was).collect();
-                rows.push(vec![
-                    difference.kind.as_str().to_uppercase(),
-                    format_local(&difference.at.to_rfc3339_millis()),
-                    explain::labels(&json!(difference.labels)),
-                    difference.text.clone(),
-                    positions.join(" "),
-                ]);
-            }
-            if group.len() > shown {
-                let more = format!("and {} more (--all)", group.len() - shown);
-                rows.push(vec![String::new(), String::new(), more]);
-            }
+    fn summary(&self) -> Vec<String> {
+        let differ: usize = self.causes.iter().map(Vec::len).sum();
+        if let Some((same, unknown)) = self.checked {
+            let unknown = (unknown > 0).then(|| {
+                format!("{unknown} cannot be checked: the journal does not cover their time.")
+            });
+            let result = format!("{same} notifications match the history, {differ} do not.");
+            return [result].into_iter().chain(unknown).collect();
         }
-        rows
+        let result = match differ {
+            0 if self.is_same && self.changed_integrations.is_empty() => {
+                "No differences: the same receivers get the same alerts at the same times.".to_owned()
+            }
+            0 if self.is_same => "Routing and timing are unchanged.".to_owned(),
+            0 => "Each alert's first notification is unchanged, but repeats, resolves or grouping differ."
+                .to_owned(),
+            _ => format!("{differ} of {} alerts would be notified differently.", self.alerts),
+        };
+        let emptied = self.counts().filter(|(_, [old, new])| *old > 0 && *new == 0);
+        let emptied = emptied
+            .map(|(to, [old, _])| format!("{to} would get no notifications instead of {old}."));
+        let changed = self.changed_integrations.iter().map(|changed| {
+            format!(
+                "{} has different settings, so its notifications may go elsewhere.",
+                changed.name
+            )
+        });
+        [result].into_iter().chain(emptied).chain(changed).collect()
+    }
+
+    fn items(&self, all: bool) -> Vec<Item> {
+        let mut items = Vec::new();
+        for group in &self.causes {
+            let (shown, hidden) = group.split_at(if all { group.len() } else { 1 });
+            items.extend(shown.iter().map(|difference| item(difference, hidden.len())));
+        }
+        items.extend(self.changed_integrations.iter().map(|changed| Item {
+            kind: "CHANGED".to_owned(),
+            change: format!("settings of {}", changed.name),
+            example: String::new(),
+            position: format!("{}:{}", changed.file, changed.line),
+        }));
+        items
     }
 
     pub(super) fn json(&self) -> Value {
@@ -123,7 +122,11 @@ impl Comparison<'_> {
                 "was": rule(&difference.was),
             })
         });
+        let changed = self.changed_integrations.iter();
+        let changed =
+            changed.map(|one| json!({ "to": one.name, "file": one.file, "line": one.line }));
         json!({
+            "changedIntegrations": changed.collect::<Vec<_>>(),
             "since": self.recorded.since.to_rfc3339_millis(),
             "until": self.recorded.until.to_rfc3339_millis(),
             "alerts": self.alerts,
@@ -161,31 +164,18 @@ impl Comparison<'_> {
     }
 }
 
-/// Renders a table from headings, which may be empty, and rows.
-type TableFormat = fn(&[&str], Vec<Vec<String>>) -> String;
-
-pub(super) fn plain(headings: &[&str], rows: Vec<Vec<String>>) -> String {
-    let mut table = Table::new(headings);
-    rows.into_iter().for_each(|row| table.row(row));
-    table.text().trim_start().to_owned()
-}
-
-/// Every cell is a code span, because labels are untrusted and must not create links or mentions.
-pub(super) fn markdown(headings: &[&str], rows: Vec<Vec<String>>) -> String {
-    let width = rows.iter().map(Vec::len).max().unwrap_or_default();
-    let line = |mut cells: Vec<String>| {
-        cells.resize(width, String::new());
-        format!("| {} |\n", cells.join(" | "))
-    };
-    let code = |cell: &String| match printable_line(cell.trim()) {
-        cell if cell.is_empty() => cell,
-        cell => format!("`{}`", cell.replace('`', "'").replace('|', "\\|")),
-    };
-    let head = [headings.iter().map(ToString::to_string).collect(), vec!["---".to_owned(); width]];
-    head.into_iter()
-        .chain(rows.iter().map(|row| row.iter().map(code).collect()))
-        .map(line)
-        .collect()
+/// Describes a difference that stands for `others` more.
+fn item(difference: &Difference<'_>, others: usize) -> Item {
+    let (new, old) = (position(&difference.rule), position(&difference.was));
+    let old = old.filter(|old| Some(old) != new.as_ref()).map(|old| format!("(was {old})"));
+    let more = if others > 0 { format!(", and {others} more (--all)") } else { String::new() };
+    let at = format_local(&difference.at.to_rfc3339_millis());
+    Item {
+        kind: difference.kind.as_str().to_uppercase(),
+        change: difference.text.clone(),
+        example: format!("{} at {at}{more}", explain::labels(&json!(difference.labels))),
+        position: new.into_iter().chain(old).collect::<Vec<_>>().join(" "),
+    }
 }
 
 fn position(rule: &Rule) -> Option<String> {

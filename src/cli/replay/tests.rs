@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use super::*;
 use crate::history::Firing;
 use crate::model::{MatchType, Silence, SilenceMatcher, Timestamp};
@@ -65,8 +67,8 @@ fn recorded(firings: Vec<(LabelSet, Firing)>) -> RecordedPeriod {
     }
 }
 
-/// Returns the normalised output of `tocsin replay`, and whether an alert was lost.
-fn compared(recorded: &RecordedPeriod, old: &str, new: &str) -> (String, bool) {
+/// Returns the output of `tocsin replay`, and the values of `--fail-on` that make it exit 1.
+fn compared(recorded: &RecordedPeriod, old: &str, new: &str) -> (String, Vec<FailOn>) {
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
         let path = directory.path().join(name);
@@ -74,14 +76,12 @@ fn compared(recorded: &RecordedPeriod, old: &str, new: &str) -> (String, bool) {
         path
     };
     let found = compare(recorded, &file("old.yml", old), &file("new.yml", new)).unwrap();
-    let text =
-        found.text(false, report::plain).replace(&format!("{}/", directory.path().display()), "");
-    let cells = |line: &str| {
-        let cells = line.split("  ").map(str::trim).filter(|cell| !cell.is_empty());
-        cells.collect::<Vec<_>>().join(" | ")
-    };
-    let lines: Vec<String> = text.lines().map(cells).collect();
-    (lines.join("\n"), found.has(Kind::Lost))
+    let mut report = found.report(false);
+    for item in &mut report.items {
+        item.position = item.position.replace(&format!("{}/", directory.path().display()), "");
+    }
+    let fails = FailOn::value_variants().iter().copied().filter(|level| level.applies_to(&found));
+    (report.plain(), fails.collect())
 }
 
 #[test]
@@ -107,40 +107,76 @@ fn each_reason_is_named_once_with_its_line() {
         ends_at: at(200),
         ..Silence::default()
     });
-    let (text, has_lost) = compared(&day, OLD, NEW);
+    let (text, fails) = compared(&day, OLD, NEW);
     let format_local = |minutes| crate::cli::time::format_local(&at(minutes).to_rfc3339_millis());
     let [gone, errors, disk, slow, lab] = [120, 20, 70, 100, 140].map(format_local);
-    let expected = format!("\
-1d, alerts: 9, silences: 1 | OLD | NEW
-chat/webhook[0] | 0 | 3
-oncall/webhook[0] | 11 | 6
-not notified | 2 | 3
-
-LOST | {gone} | Gone{{}} | was oncall; now nobody, which has no integrations | new.yml:7 (was old.yml:3)
-LOST | {errors} | Errors{{severity=\"warning\"}} | was oncall; now inhibited by Down | new.yml:10 (was old.yml:3)
-MOVED | {disk} | Disk{{instance=\"1\"}} | oncall → chat | new.yml:8 (was old.yml:3)
-and 1 more (--all)
-LATER | {slow} | Slow{{}} | by 4m30s: group_wait 30s → 5m | new.yml:6 (was old.yml:3)
-and 1 more (--all)
-FOUND | {lab} | Lab{{team=\"lab\"}} | was muted by always; now oncall | new.yml:3 (was old.yml:7)
-
+    let expected = format!(
+        "\
 7 of 9 alerts would be notified differently.
-The replay assumes that every delivery succeeds.");
-    assert!(has_lost);
+
+Replayed 1d, alerts: 9, silences: 1. Every delivery is assumed to succeed.
+      OLD      NEW  NOTIFICATIONS
+        0        3  chat/webhook[0]
+       11        6  oncall/webhook[0]
+        2        3  (alerts not notified)
+
+LOST     was oncall; now nobody, which has no integrations
+         Gone{{}} at {gone}
+         new.yml:7 (was old.yml:3)
+
+LOST     was oncall; now inhibited by Down
+         Errors{{severity=\"warning\"}} at {errors}
+         new.yml:10 (was old.yml:3)
+
+MOVED    oncall → chat
+         Disk{{instance=\"1\"}} at {disk}, and 1 more (--all)
+         new.yml:8 (was old.yml:3)
+
+LATER    by 4m30s: group_wait 30s → 5m
+         Slow{{}} at {slow}, and 1 more (--all)
+         new.yml:6 (was old.yml:3)
+
+FOUND    was muted by always; now oncall
+         Lab{{team=\"lab\"}} at {lab}
+         new.yml:3 (was old.yml:7)
+"
+    );
+    assert_eq!(fails, [FailOn::Lost, FailOn::Moved, FailOn::Changed]);
     assert_eq!(text, expected);
-    assert!(!compared(&day, OLD, OLD).1);
+    assert_eq!(compared(&day, OLD, OLD).1, []);
+}
+
+#[test]
+fn a_receiver_that_loses_everything_fails_on_moved() {
+    let day = recorded(vec![fired(&[("alertname", "Lag"), ("team", "chat")], 10, Some(20))]);
+    let (text, fails) = compared(&day, OLD, &OLD.replace("team=chat", "team=cht"));
+    assert_eq!(
+        text.lines().nth(1),
+        Some("chat/webhook[0] would get no notifications instead of 2.")
+    );
+    assert_eq!(fails, [FailOn::Moved, FailOn::Changed]);
+}
+
+#[test]
+fn changed_receiver_settings_are_named_without_their_values() {
+    let day = recorded(vec![fired(&[("alertname", "Lag")], 10, Some(20))]);
+    let (text, fails) = compared(&day, OLD, &OLD.replace("localhost/2", "localhost/s3cret"));
+    let summary = "Routing and timing are unchanged.\nchat/webhook[0] has different settings";
+    assert!(text.starts_with(summary) && text.ends_with(" new.yml:10\n"), "{text}");
+    assert!(!text.contains("s3cret"), "{text}");
+    assert_eq!(fails, [FailOn::Changed]);
 }
 
 #[test]
 fn changed_repeats_count_as_a_difference() {
     let day = recorded(vec![fired(&[("alertname", "Long")], 10, None)]);
     assert!(compared(&day, OLD, OLD).0.contains("No differences"));
-    let (text, has_lost) =
+    let (text, fails) =
         compared(&day, OLD, &OLD.replace("  routes:", "  repeat_interval: 100h\n  routes:"));
     assert!(
         text.contains("but repeats, resolves or grouping differ")
-            && !text.contains("same")
-            && !has_lost,
+            && !text.contains("No differences")
+            && fails == [FailOn::Changed],
         "{text}"
     );
 }
@@ -151,8 +187,12 @@ fn an_alert_that_began_earlier_can_be_lost() {
         since: at(60),
         ..recorded(vec![fired(&[("alertname", "Gone")], 10, None)])
     };
-    let (text, has_lost) = compared(&day, OLD, NEW);
-    assert!(has_lost && text.contains("1 of 1 alerts would be notified differently."), "{text}");
+    let (text, fails) = compared(&day, OLD, NEW);
+    assert!(
+        fails.contains(&FailOn::Lost)
+            && text.contains("1 of 1 alerts would be notified differently."),
+        "{text}"
+    );
 }
 
 #[test]
@@ -163,10 +203,4 @@ fn an_edited_file_is_not_the_running_config() {
     std::fs::write(file.path(), NEW).unwrap();
     let error = is_as_loaded(file.path(), &md5).unwrap_err().to_string();
     assert!(error.contains("has changed since tocsin loaded it"), "{error}");
-}
-
-#[test]
-fn markdown_escapes_labels() {
-    let table = report::markdown(&["a", "b"], vec![vec!["x|`@all\n".to_owned(), String::new()]]);
-    assert_eq!(table, "| a | b |\n| --- | --- |\n| `x\\|'@all` |  |\n");
 }

@@ -81,11 +81,16 @@ impl HistoryReader {
         Ok(self.connection.query_row(last, [FileKind::Alertmanager.name()], read).optional()?)
     }
 
+    /// Returns the time of the last recorded event.
+    pub fn until(&self) -> Result<Timestamp, HistoryError> {
+        let query = "SELECT until FROM recorded";
+        Ok(self.connection.query_row(query, [], |row| row.get(0).map(from_nanos))?)
+    }
+
     /// Returns the last `length` of history, or as much as retention has kept. Also includes the
     /// alerts that fired up to `before` earlier.
     pub fn last(&self, length: Duration, before: Duration) -> Result<RecordedPeriod, HistoryError> {
-        let until = "SELECT until FROM recorded";
-        let until = self.connection.query_row(until, [], |row| row.get(0).map(from_nanos))?;
+        let until = self.until()?;
         let since =
             gaps::read(&self.connection)?.iter().fold(until - length, |since, gap| match gap {
                 Gap::Removed(before) => since.max(*before),

@@ -307,7 +307,8 @@ impl Tocsin {
         let report = String::from_utf8_lossy(&output.stdout);
         println!("{report}");
         assert!(
-            report.contains("match the history, 0 do not") && !report.contains("\n0 notifications"),
+            report.contains("match the history, 0 do not")
+                && !report.starts_with("0 notifications"),
             "{output:?}"
         );
     }

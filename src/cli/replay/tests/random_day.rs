@@ -34,7 +34,7 @@ async fn the_journal_reproduces_the_history_and_rebuilds_a_damaged_one() {
         };
         let mut recorded = read();
         let found = check(&recorded, storage).unwrap();
-        assert!(found.causes.is_empty(), "seed {seed}: {}", found.text(true, report::plain));
+        assert!(found.causes.is_empty(), "seed {seed}: {}", found.report(true).plain());
         assert_eq!(found.checked, Some((instance.sent, 0)));
         assert!(
             instance.sent > 100 && recorded.notifications.len() > instance.sent,
