@@ -33,6 +33,8 @@ pub struct ApiMetrics {
     pub(super) relabel_dropped: IntCounterVec,
     /// Pushes that had already passed through this instance.
     pub(super) looped: IntCounter,
+    /// Pushes that were rejected in whole or in part, by status `code`.
+    pub(super) rejected: IntCounterVec,
 }
 
 /// Duplicates some of the metrics under Alertmanager's names.
@@ -100,6 +102,14 @@ impl ApiMetrics {
         for status in ["firing", "resolved"] {
             received.with_label_values(&[status]);
         }
+        let rejected = counters(
+            "tocsin_pushes_rejected_total",
+            "Pushes that were rejected in whole or in part, by status code.",
+            &["code"],
+        )?;
+        for code in ["400", "410", "413", "415", "422", "503"] {
+            rejected.with_label_values(&[code]);
+        }
         let in_flight = Opts::new(
             "alertmanager_http_requests_in_flight",
             "GET requests in progress that count towards --web.get-concurrency.",
@@ -139,6 +149,7 @@ impl ApiMetrics {
                 HistogramVec::new(durations.buckets(buckets), &["handler"])?,
             )?,
             received,
+            rejected,
             invalid: register(
                 registry,
                 IntCounter::new(

@@ -318,7 +318,11 @@ impl Api {
                     .post(daemon, &self.config.limits, &self.config.metrics, request)
                     .await
             }
-            Route::RemovedV1 => operations::removed_v1(),
+            Route::RemovedV1 => {
+                let ApiConfig { intake, limits, metrics, .. } = &self.config;
+                intake.record_v1(daemon, limits, metrics, request).await;
+                operations::removed_v1()
+            }
         }
     }
 }

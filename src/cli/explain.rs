@@ -1,4 +1,5 @@
-//! `tocsin explain`: whether an alert was notified, and why.
+//! `tocsin explain`: whether an alert was notified, and why. The server decides and words the
+//! verdict; this lays it out.
 
 use std::process::ExitCode;
 
@@ -6,12 +7,16 @@ use anyhow::bail;
 use clap::Args;
 use http::StatusCode;
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use serde_json::Value;
 
 use super::connection::Connection;
 use super::selector::selector;
 use super::time::{format_local, parse_time, zone};
 use crate::model::{printable, printable_line};
+
+/// How many other matching alerts are listed without `--verbose`.
+const MAX_MATCHES: usize = 20;
 
 /// Explain whether an alert was notified, and why.
 ///
@@ -45,6 +50,7 @@ impl Explain {
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.at.map(|at| ("at", at.to_string())));
         query.extend(self.verbose.then(|| ("verbose", "true".to_owned())));
+        query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
         let (status, response) = self.connection.get("/api/v1/explain", &query)?;
         if status != StatusCode::OK && status != StatusCode::NOT_FOUND {
             bail!(
@@ -55,106 +61,103 @@ impl Explain {
         }
         if self.json {
             println!("{}", printable(&response.to_string()));
-        } else if status == StatusCode::NOT_FOUND {
-            let first =
-                if response["verdict"]["answer"] == "dropped" { "DROPPED" } else { "UNKNOWN" };
-            println!("{first}   {}", printable_line(text(&response["error"])));
         } else {
-            print!("{}", render(&response, self.at.is_some()));
+            print!("{}", render(&response, self.at, self.verbose));
         }
-        Ok(ExitCode::from(exit_code(&response)))
+        Ok(ExitCode::from(exit_code(&response["verdict"])))
     }
 }
 
-fn exit_code(response: &Value) -> u8 {
-    match text(&response["verdict"]["answer"]) {
-        _ if response["verdict"]["notified"] == true => 0,
-        _ if response["verdict"]["known"] == false => 3,
-        "forwarded" | "unknown" | "" => 3,
-        _ => 1,
+fn exit_code(verdict: &Value) -> u8 {
+    match (verdict["notified"].as_bool(), verdict["known"].as_bool()) {
+        (Some(true), _) => 0,
+        (_, Some(true)) => 1,
+        _ => 3,
     }
 }
 
-/// Renders the verdict, the deciding rule and the timeline. The route is always the current one,
-/// even if `is_past`.
-fn render(response: &Value, is_past: bool) -> String {
+fn render(response: &Value, at: Option<Timestamp>, lists_all: bool) -> String {
     let verdict = &response["verdict"];
-    let first = match text(&verdict["answer"]) {
-        "notified" => "NOTIFIED",
-        "withheld" => "SHADOW",
-        "inhibited" => "INHIBITED",
-        "muted" => "MUTED",
-        "failed" => "FAILED",
-        "pending" => "NOT YET",
-        "forwarded" => "FORWARDED",
-        "unknown" => "UNKNOWN",
-        _ => "NOT NOTIFIED",
-    };
-    let alert = &response["alert"];
-    let mut lines = vec![format!("{first}   {}", text(&verdict["text"])), String::new()];
-    let mut fact = |name: &str, value: String| {
-        if !value.is_empty() {
-            lines.push(format!("  {name:<11}{value}"));
-        }
-    };
-    fact("alert", format!("{} {}", labels(&alert["labels"]), text(&alert["state"])));
-    fact("decided by", with_position(text(&verdict["rule"]), verdict));
-    if let Some(until) = verdict["until"].as_str() {
-        fact("until", format_local(until));
+    // An older server sends no label.
+    let label =
+        verdict["label"].as_str().or_else(|| verdict["answer"].as_str()).unwrap_or("unknown");
+    let summary = verdict["text"].as_str().unwrap_or_else(|| text(&response["error"]));
+    let mut sections = vec![vec![format!("{}   {summary}", label.to_uppercase())]];
+    if response["alert"].is_object() {
+        sections.extend([facts(response, at), timeline(response), matches(response, lists_all)]);
     }
-    let route: Vec<&str> = list(&response["route"]).map(text).collect();
-    let receivers: Vec<&str> = list(&response["receivers"]).map(text).collect();
-    if !receivers.is_empty() {
-        let mut then = list(&response["events"]).filter_map(|event| event["receiver"].as_str());
-        let now = if then.all(|name| receivers.contains(&name)) { "" } else { ", since a reload" };
-        fact(
-            if is_past { "route now" } else { "route" },
-            format!("{} → {}{now}", route.join(" → "), receivers.join(", ")),
-        );
-    }
-    for note in list(&response["notes"]).map(text) {
-        // The verdict may already include the note.
-        if !text(&verdict["text"]).contains(note.get(1..).unwrap_or_default()) {
-            fact("note", note.to_owned());
-        }
+    let sections = sections.iter().filter(|lines| !lines.is_empty());
+    let sections =
+        sections.map(|lines| lines.iter().map(|line| printable_line(line) + "\n").collect());
+    sections.collect::<Vec<String>>().join("\n")
+}
+
+fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
+    let (alert, verdict) = (&response["alert"], &response["verdict"]);
+    let state = if verdict["timedOut"] == true { "timed out" } else { text(&alert["state"]) };
+    let mut facts = vec![("alert", format!("{} {state}", labels(&alert["labels"])))];
+    facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
+    facts.extend(
+        verdict["decidedBy"].as_str().map(|rule| ("decided by", with_position(rule, verdict))),
+    );
+    facts.extend(verdict["until"].as_str().map(|until| ("until", format_local(until))));
+    for route in list(&response["routes"]) {
+        let steps: Vec<&str> = list(&route["path"]).map(text).collect();
+        let line = format!("{} → receiver {}", steps.join(" → "), text(&route["receiver"]));
+        facts.push(("route", with_position(&line, route)));
     }
     for rule in list(&response["unmatched"]) {
-        fact(
-            "passes by",
-            with_position(&format!("{}: {}", text(&rule["kind"]), text(&rule["why"])), rule),
-        );
+        let line = format!("{}: {}", text(&rule["kind"]), text(&rule["why"]));
+        facts.push(("no match", with_position(&line, rule)));
     }
     for next in list(&response["next"]) {
-        fact("next", format!("{}  {}", format_local(text(&next["at"])), text(&next["text"])));
-    }
-    lines.push(String::new());
-    let events: Vec<&Value> = list(&response["events"]).collect();
-    for event in events.into_iter().rev() {
-        let what = text(&event["text"]);
-        let detail = text(&event["detail"]);
-        lines.push(format!(
-            "  {}  {}",
-            format_local(text(&event["at"])),
-            with_position(&format!("{what:<32} {detail}"), event)
+        facts.push((
+            "next",
+            format!("{}  {}", format_local(text(&next["at"])), text(&next["text"])),
         ));
     }
-    lines.push(format!("  (times in {})", zone()));
-    if let Some(others) = response["others"].as_u64().filter(|others| *others > 0) {
-        lines.push(String::new());
-        let match_too = if others == 1 { "alert matches" } else { "alerts match" };
-        lines.push(format!(
-            "{others} more {match_too}. Shown first is what fires and nobody knows, then what \
-             fires, then the newest."
-        ));
-    }
-    lines.iter().map(|line| printable_line(line) + "\n").collect()
+    // The verdict may include a note, with another first letter.
+    let is_new = |note: &&str| !text(&verdict["text"]).contains(note.get(1..).unwrap_or(note));
+    facts.extend(
+        list(&response["notes"]).map(text).filter(is_new).map(|note| ("note", note.to_owned())),
+    );
+    facts.iter().map(|(name, value)| format!("  {name:<11}{value}")).collect()
+}
+
+fn timeline(response: &Value) -> Vec<String> {
+    let events = list(&response["events"]).rev().map(|event| {
+        let line = format!("{:<32} {}", text(&event["text"]), text(&event["detail"]));
+        format!("  {}  {}", format_local(text(&event["at"])), with_position(&line, event))
+    });
+    events.chain([format!("  (times in {})", zone())]).collect()
+}
+
+fn matches(response: &Value, lists_all: bool) -> Vec<String> {
+    let count = response["others"].as_u64().unwrap_or_default() as usize;
+    let mut lines = vec![match count {
+        0 => return Vec::new(),
+        1 => "1 other alert matches. Add labels to explain it:".to_owned(),
+        _ => format!("{count} other alerts match. Add labels to explain one of them:"),
+    }];
+    let limit = if lists_all { usize::MAX } else { MAX_MATCHES };
+    lines.extend(list(&response["matches"]).take(limit).map(|other| {
+        let state = if other["firing"] == true { "firing" } else { "resolved" };
+        format!(
+            "  {}  {state:<8}  {}",
+            format_local(text(&other["startsAt"])),
+            labels(&other["labels"])
+        )
+    }));
+    let unlisted = count.saturating_sub(lines.len() - 1);
+    lines.extend((unlisted > 0).then(|| format!("  and {unlisted} more")));
+    lines
 }
 
 /// Appends the file and line of the rule, if it has one.
-fn with_position(output: &str, of: &Value) -> String {
-    match (of["file"].as_str(), of["line"].as_u64()) {
-        (Some(file), Some(line)) => format!("{output}   {file}:{line}"),
-        _ => output.trim_end().to_owned(),
+fn with_position(line: &str, rule: &Value) -> String {
+    match (rule["file"].as_str(), rule["line"].as_u64()) {
+        (Some(file), Some(number)) => format!("{line}   {file}:{number}"),
+        _ => line.trim_end().to_owned(),
     }
 }
 
@@ -165,7 +168,7 @@ pub(super) fn labels(labels: &Value) -> String {
     format!("{}{{{}}}", text(&labels["alertname"]), pairs.join(","))
 }
 
-fn list(value: &Value) -> impl Iterator<Item = &Value> {
+fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
@@ -180,34 +183,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unknown_verdict_exits_3() {
-        let response = |known| {
-            json!({
-                "verdict": { "answer": "withheld", "notified": false, "known": known },
-                "receivers": ["team"], "route": ["default"], "notes": ["A limit dropped another."],
-            })
-        };
-        assert_eq!([exit_code(&response(true)), exit_code(&response(false))], [1, 3]);
-        let output = render(&response(false), true);
-        assert!(
-            output.contains("  route now  default → team\n  note       A limit dropped another.\n"),
-            "{output}"
-        );
+    fn the_exit_code_follows_notified_and_known() {
+        let code = |notified, known| exit_code(&json!({ "notified": notified, "known": known }));
+        assert_eq!([code(true, true), code(false, true), code(false, false)], [0, 1, 3]);
+        assert_eq!(exit_code(&Value::Null), 3);
+    }
+
+    #[test]
+    fn each_route_and_each_other_match_has_a_line() {
+        let route = |step, receiver| json!({ "path": ["root route", step], "receiver": receiver });
+        let other = json!({ "labels": { "alertname": "Disk", "node": "b" }, "startsAt": "then", "firing": true });
+        let response = json!({
+            "alert": {}, "routes": [route("team=\"db\"", "chat"), route("(no matchers)", "log")],
+            "others": 3, "matches": [other],
+        });
+        let output = render(&response, None, false);
+        let routes = "  route      root route → team=\"db\" → receiver chat\n  \
+                      route      root route → (no matchers) → receiver log\n";
+        assert!(output.contains(routes), "{output}");
+        assert!(output.ends_with("  then  firing    Disk{node=\"b\"}\n  and 2 more\n"), "{output}");
     }
 
     #[test]
     fn newlines_in_untrusted_text_are_escaped() {
-        let output = render(
-            &json!({
-                "verdict": { "answer": "failed", "text": "team is failing: 500: no\nNOTIFIED" },
-                "alert": { "labels": { "alertname": "Disk\nFull" }, "state": "firing" },
-            }),
-            false,
-        );
-        assert!(
-            output.starts_with("FAILED   team is failing: 500: no\\u000aNOTIFIED\n\n"),
-            "{output}"
-        );
+        let response = json!({
+            "verdict": { "label": "FAILED", "text": "team failed: 500: no\nNOTIFIED" },
+            "alert": { "labels": { "alertname": "Disk\nFull" }, "state": "firing" },
+        });
+        let output = render(&response, None, false);
+        assert!(output.starts_with("FAILED   team failed: 500: no\\u000aNOTIFIED\n\n"), "{output}");
         assert!(output.contains("  alert      Disk\\u000aFull{} firing\n"), "{output}");
     }
 }

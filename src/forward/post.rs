@@ -114,6 +114,9 @@ impl PostVerdict {
             }
         };
         let mut reason = format!("bad response status {}", response.status_text);
+        if response.status == 404 {
+            reason.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
+        }
         match response.status {
             200..300 if response.is_web_page() => {
                 let reason =

@@ -36,7 +36,9 @@ impl HistoryEvent {
                     alert.text_bytes()
                         + self.push.as_ref().map_or(0, |push| push.before(alert).len())
                 }
-                Report::Dropped { labels, .. } => labels.as_packed().len(),
+                Report::Dropped { labels, .. } | Report::PushRejected { labels, .. } => {
+                    labels.as_packed().len()
+                }
                 Report::Silence(silence) => statepb::silence_len(silence, silence.ends_at),
                 Report::TimedOut(alert) | Report::Rejected { alert, .. } => listed(alert),
                 Report::Forwarded { outcomes, .. } => {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rusqlite::Connection;
 
 use super::event::HistoryEvent;
-use super::format::file;
+use super::format::{file, schema};
 use super::rules::Rules;
 use super::types::Settings;
 use super::write::queue::{Health, Queue};
@@ -47,6 +47,19 @@ impl History {
         self.queue.health()
     }
 
+    /// Waits until the queued events are written, so that the next query sees them. If the writer is
+    /// late, returns anyway and [`Self::gaps`] reports that.
+    pub fn flush(&self) {
+        self.queue.flush();
+    }
+
+    /// Flushes, and returns true if nothing is left to write.
+    #[cfg(test)]
+    pub(crate) fn is_written(&self) -> bool {
+        self.flush();
+        self.delay().is_none()
+    }
+
     /// Returns why the writer is late, or `None` if it is not.
     pub(super) fn delay(&self) -> Option<String> {
         self.queue.delay()
@@ -66,6 +79,11 @@ impl History {
         if file::identity(&self.path).is_none() && self.health().error.is_none() {
             self.queue.request_recreate();
         }
-        file::open_for_reading(&self.path)
+        let connection = file::open_for_reading(&self.path)?;
+        // Right after an upgrade, the writer may not have migrated the file yet.
+        if schema::version(&connection)? < Some(schema::VERSION) && self.health().error.is_none() {
+            self.queue.request_recreate();
+        }
+        Ok(connection)
     }
 }

@@ -11,6 +11,7 @@ mod format;
 mod handle;
 mod query;
 mod rebuild;
+mod records;
 mod rules;
 mod types;
 mod write;
@@ -21,14 +22,18 @@ pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};
 pub use handle::History;
 pub use query::alert_history::AlertHistory;
+pub use query::configs::ConfigHistory;
 pub use query::dropped::Dropped;
 pub use query::notification::NotificationDetail;
 pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};
 pub use query::transfer::ExportWriter;
 pub use rebuild::replay_journal;
+pub use records::{
+    Escalation, ForwardRecord, NotificationOutcome, NotificationRecord, describe_attempts,
+};
 pub use rules::{Rule, Rules};
-pub use types::{AlertEvent, Firing, Gap, Settings};
+pub use types::{Firing, Gap, Settings};
 pub use write::muted::mute_reason;
 pub use write::queue::Health;
 

@@ -2,15 +2,20 @@
 //! inhibition rules are identified by their index in the engine's plan.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+
+use rusqlite::Row;
+use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
+use xxhash_rust::xxh64::xxh64;
 
 use crate::config::alertmanager::{Located, RouteConfig};
 use crate::config::{AlertmanagerConfig, AlertmanagerFile, Config, ConfigHash, FileKind, Position};
-use crate::engine::Plan;
+use crate::engine::{Plan, PlanDefinition};
 use crate::model::{LabelSet, Matchers, Relabelled, relabel};
 
 /// A configuration rule and its location.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 pub struct Rule {
     /// A short description, such as a route's matchers.
     pub text: String,
@@ -22,6 +27,15 @@ pub struct Rule {
 static UNKNOWN: Rule = Rule { text: String::new(), file: String::new(), line: 0 };
 
 impl Rule {
+    /// The text of the root route.
+    pub const ROOT_ROUTE: &str = "default";
+
+    /// Reads the columns `rule`, `file` and `line`.
+    pub(super) fn from_row(row: &Row<'_>) -> rusqlite::Result<Self> {
+        let line = row.get::<_, Option<u32>>("line")?.unwrap_or_default();
+        Ok(Self { text: row.get("rule")?, file: row.get("file")?, line })
+    }
+
     fn new(text: String, position: &Position) -> Self {
         Self { text, file: position.file().display().to_string(), line: position.line() }
     }
@@ -41,6 +55,18 @@ struct RuleTables {
     /// The configuration files with their MD5 sums.
     files: Vec<(FileKind, PathBuf, String)>,
     plan: Option<Arc<Plan>>,
+    /// True if Alertmanagers are configured.
+    forwards: bool,
+    digest: OnceLock<i64>,
+}
+
+/// A configuration as the `plans` table stores it, in JSON. It has no secrets.
+#[derive(Serialize, Deserialize)]
+struct StoredRules {
+    forwards: bool,
+    plan: Option<PlanDefinition>,
+    routes: Vec<Rule>,
+    inhibit_rules: Vec<Rule>,
 }
 
 impl Rules {
@@ -50,14 +76,101 @@ impl Rules {
         let mut tables = config.alertmanager.as_deref().map(RuleTables::new).unwrap_or_default();
         let alertmanagers = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
         tables.alertmanagers = alertmanagers.map(|entry| (entry.hash(), entry.clone())).collect();
-        Self(Arc::new(RuleTables { files: config.files.clone(), plan, ..tables }))
+        Self(Arc::new(RuleTables {
+            files: config.files.clone(),
+            plan,
+            forwards: config.forwards(),
+            ..tables
+        }))
     }
 
-    /// Returns these rules if they belong to `plan`. Otherwise returns empty rules, because the
-    /// indexes would not match.
+    #[cfg(test)]
+    pub(crate) fn for_test(
+        file: Option<&AlertmanagerFile>,
+        plan: Option<Arc<Plan>>,
+        forwards: bool,
+    ) -> Self {
+        Self(Arc::new(RuleTables {
+            plan,
+            forwards,
+            ..file.map(RuleTables::new).unwrap_or_default()
+        }))
+    }
+
+    /// Returns these rules if they belong to `plan`. Otherwise returns the rules of `plan` without
+    /// their positions.
     #[must_use]
     pub fn for_plan(&self, plan: Option<&Arc<Plan>>) -> Self {
-        if self.0.plan.as_ref() == plan { self.clone() } else { Self::default() }
+        if self.0.plan.as_ref() == plan {
+            return self.clone();
+        }
+        let routes = plan.iter().flat_map(|plan| plan.routes.iter().enumerate());
+        let routes = routes.map(|(index, route)| Rule {
+            text: route_text(index, &route.matchers),
+            ..Rule::default()
+        });
+        Self::assemble(plan.cloned(), routes.collect(), Vec::new(), self.0.forwards)
+    }
+
+    fn assemble(
+        plan: Option<Arc<Plan>>,
+        routes: Vec<Rule>,
+        inhibit_rules: Vec<Rule>,
+        forwards: bool,
+    ) -> Self {
+        let definitions = plan.iter().flat_map(|plan| &plan.definition().routes);
+        let routes =
+            definitions.zip(routes).map(|(route, rule)| (route.parent, rule, Vec::new())).collect();
+        Self(Arc::new(RuleTables {
+            routes,
+            inhibit_rules,
+            plan,
+            forwards,
+            ..RuleTables::default()
+        }))
+    }
+
+    pub(super) fn encode(&self) -> String {
+        let stored = StoredRules {
+            forwards: self.0.forwards,
+            plan: self.plan().map(|plan| plan.definition().clone()),
+            routes: self.0.routes.iter().map(|(_, rule, _)| rule.clone()).collect(),
+            inhibit_rules: self.0.inhibit_rules.clone(),
+        };
+        // All map keys are strings, so encoding cannot fail.
+        serde_json::to_string(&stored).unwrap_or_default()
+    }
+
+    /// Returns `None` if the plan cannot be compiled, for example without its time zones.
+    pub(super) fn decode(json: &str) -> Option<Self> {
+        let StoredRules { forwards, plan, routes, inhibit_rules } =
+            serde_json::from_str(json).ok()?;
+        let plan = plan.map(Plan::new).transpose().ok()?.map(Arc::new);
+        Some(Self::assemble(plan, routes, inhibit_rules, forwards))
+    }
+
+    /// Returns the hash of the encoded rules.
+    pub(super) fn digest(&self) -> i64 {
+        *self.0.digest.get_or_init(|| xxh64(self.encode().as_bytes(), 0).cast_signed())
+    }
+
+    /// `None` without an `alertmanager.yml`.
+    #[must_use]
+    pub fn plan(&self) -> Option<&Arc<Plan>> {
+        self.0.plan.as_ref()
+    }
+
+    /// Returns true if Alertmanagers are configured.
+    #[must_use]
+    pub fn forwards(&self) -> bool {
+        self.0.forwards
+    }
+
+    /// Returns the `equal` labels of an inhibition rule.
+    #[must_use]
+    pub fn equal_labels(&self, rule: &Rule) -> Option<&[SmolStr]> {
+        let index = self.0.inhibit_rules.iter().position(|known| known == rule)?;
+        Some(&self.plan()?.inhibit_rules.get(index)?.equal)
     }
 
     pub(super) fn files(&self) -> &[(FileKind, PathBuf, String)] {
@@ -148,15 +261,18 @@ impl RuleTables {
 fn push_route(tables: &mut RuleTables, parent: usize, config: &RouteConfig) {
     let index = tables.routes.len();
     let intervals = config.mute_time_intervals.iter().chain(&config.active_time_intervals);
-    let text = if index == 0 { "default".to_owned() } else { short(&config.matchers) };
+    let text = route_text(index, &config.matchers);
     tables.routes.push((parent, Rule::new(text, &config.position), intervals.cloned().collect()));
     for child in &config.routes {
         push_route(tables, index, child);
     }
 }
 
-/// Formats matchers without braces: `a="b",c="d"`.
-fn short(matchers: &Matchers) -> String {
+/// Describes a route by its matchers, without braces: `a="b",c="d"`.
+fn route_text(index: usize, matchers: &Matchers) -> String {
+    if index == 0 {
+        return Rule::ROOT_ROUTE.to_owned();
+    }
     let text = matchers.to_string();
     text.strip_prefix('{').and_then(|text| text.strip_suffix('}')).unwrap_or(&text).to_owned()
 }

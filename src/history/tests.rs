@@ -97,7 +97,10 @@ fn outcomes(history: &History, search: &Search, count: usize) -> Vec<(String, St
     loop {
         let found = history.search(search).map(|found| found.entries).unwrap_or_default();
         if found.len() >= count {
-            return found.into_iter().map(|entry| (entry.outcome, entry.reason)).collect();
+            return found
+                .into_iter()
+                .map(|entry| (entry.outcome.as_str().to_owned(), entry.reason))
+                .collect();
         }
         assert!(Instant::now() < deadline, "{found:?}");
         std::thread::sleep(Duration::from_millis(20));
@@ -185,17 +188,22 @@ fn records_notifications_and_suppressions() {
     assert_eq!(alert_history.alert.unwrap().labels, alert("Disk", NOW).labels);
     assert_eq!(alert_history.firings[0].resolved_at, Some(later(100)));
     let events: Vec<&str> =
-        alert_history.events.iter().map(|event| event.outcome.as_str()).collect();
-    assert_eq!(events, ["notified", "delivered"]);
+        alert_history.notifications.iter().map(|event| event.outcome.as_str()).collect();
+    assert_eq!(events, ["notified"]);
+    assert_eq!(alert_history.forwards[0].outcome, Outcome::Delivered);
     let alert_history = history.alert_history(&alert("Quiet", NOW).labels, None).unwrap();
     assert_eq!(
-        (&*alert_history.events[0].comment, alert_history.events[0].until),
+        (&*alert_history.notifications[0].comment, alert_history.notifications[0].until),
         ("moving disks", Some(later(7200)))
     );
     let alert_history = history.alert_history(&alert("Disk", NOW).labels, Some(later(10))).unwrap();
     assert_eq!(
-        (alert_history.firings[0].resolved_at, alert_history.events.len()),
-        (None, 1),
+        (
+            alert_history.firings[0].resolved_at,
+            alert_history.notifications.len(),
+            alert_history.forwards.len()
+        ),
+        (None, 0, 1),
         "as of then"
     );
     assert!(history.alert_history(&alert("Other", NOW).labels, None).unwrap().alert.is_none());
@@ -261,7 +269,8 @@ fn marks_fallback_notifications() {
     let found = history.search(&Search::default()).unwrap().entries;
     assert_eq!(found.iter().map(|entry| entry.fallback).collect::<Vec<_>>(), [false, true]);
     assert!(
-        history.alert_history(&alert("Fallback", NOW).labels, None).unwrap().events[0].fallback
+        history.alert_history(&alert("Fallback", NOW).labels, None).unwrap().notifications[0]
+            .fallback
     );
 }
 
@@ -503,7 +512,8 @@ time_intervals: [{name: nights, time_intervals: [{}]}]
 
 fn documented_queries() -> Vec<String> {
     let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/history.md")).unwrap();
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/history.md"))
+            .unwrap();
     page.split("```sql\n")
         .skip(1)
         .filter_map(|rest| Some(rest.split("```").next()?.to_owned()))
@@ -589,7 +599,7 @@ fn an_early_peer_notification_belongs_to_the_local_firing() {
     };
     history.record([fired("Disk"), event(30, Report::NotifiedByPeer(Box::new(notification)))]);
     outcomes(&history, &Search::default(), 1);
-    let events = history.alert_history(&disk.labels, Some(later(60))).unwrap().events;
+    let events = history.alert_history(&disk.labels, Some(later(60))).unwrap().notifications;
     assert_eq!(events[0].reason, "by a peer of the cluster: mon-2, before it fired here");
 }
 
@@ -623,8 +633,12 @@ fn a_notification_is_pending_only_once_it_is_sent() {
     let away = event(20, Report::Downtime(later(10)));
     history.record([fired("Disk"), away, notified(1, 45, "Disk", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
-    let events = |at| history.alert_history(&alert("Disk", NOW).labels, Some(at)).unwrap().events;
+    let events =
+        |at| history.alert_history(&alert("Disk", NOW).labels, Some(at)).unwrap().notifications;
     assert!(events(later(40)).is_empty());
-    assert_eq!(events(later(45) - Duration::from_millis(3))[0].outcome, "pending");
+    assert_eq!(
+        events(later(45) - Duration::from_millis(3))[0].outcome,
+        NotificationOutcome::Pending
+    );
     assert!(history.gaps().unwrap().contains(&Gap::Downtime(later(10), later(20))));
 }

@@ -4,7 +4,6 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::rules::Rule;
 use crate::model::Timestamp;
 
 /// The location and retention of the history.
@@ -33,49 +32,6 @@ pub struct Firing {
     /// When tocsin received the firing and the resolve, in full precision for `tocsin replay`. Zero
     /// if unknown.
     pub received_at: [Timestamp; 2],
-}
-
-/// A notification, a decision not to notify, or a forwarding outcome.
-#[derive(Debug, Clone, Default)]
-pub struct AlertEvent {
-    pub at: Timestamp,
-    /// `notified`, `resolved`, `withheld`, `failed`, `pending`, `silenced`, `inhibited` or `muted`.
-    /// For an Alertmanager, an `outcome` label of `tocsin_changes_total`.
-    pub outcome: String,
-    /// The receiver, or the Alertmanager's URL.
-    pub to: String,
-    /// The receiver's integration, such as `webhook[0]`.
-    pub integration: String,
-    /// True if `to` is an Alertmanager.
-    pub is_forwarded: bool,
-    /// True if the alert was sent as firing.
-    pub firing: bool,
-    pub reason: String,
-    pub attempts: u32,
-    /// True if the notification failed but may have arrived.
-    pub unconfirmed: bool,
-    /// True if tocsin notified as the fallback for the Alertmanagers.
-    pub fallback: bool,
-    /// The ID of the silence, or the fingerprint of the inhibiting alert.
-    pub cause: String,
-    /// The silence's comment. `until` is its end.
-    pub comment: String,
-    pub until: Option<Timestamp>,
-    /// When the group was flushed. Receivers that are notified together share this time.
-    pub flushed_at: Timestamp,
-    pub rule: Rule,
-}
-
-/// The reason of a notification that was in flight when tocsin was killed. It is stored and
-/// compared, so it must not change.
-pub(super) const INTERRUPTED_REASON: &str = "sent; tocsin was stopped before the answer came";
-
-impl AlertEvent {
-    /// Returns true if the notification failed only because tocsin was stopped.
-    #[must_use]
-    pub fn was_interrupted(&self) -> bool {
-        self.reason == INTERRUPTED_REASON
-    }
 }
 
 /// A period for which events are missing. A notification may have been sent in it without being

@@ -1,6 +1,8 @@
 //! The history and `explain`: each situation is set up, then explained while it lasts and after a
 //! restart.
 
+mod delivery;
+
 use std::process::Stdio;
 
 use rusqlite::Connection;
@@ -59,26 +61,26 @@ const SITUATIONS: [(&str, &str, &str, &str); 27] = [
     ("Notified", "notified", "team was notified after", "route:"),
     ("ClusterDown", "notified", "team was notified after", "route:"),
     ("Resolved", "notified", "team was notified after", "route:"),
-    ("Late", "notified", "Now ops has silenced this alert.", "route:"),
-    ("Silenced", "silenced", "Nobody was notified: ops has silenced this alert.", ""),
-    ("Inhibited", "inhibited", "ClusterDown is firing and inhibits", "source_matchers"),
-    ("Muted", "muted", "the route is muted by always", "alertname=Muted"),
-    ("Inactive", "muted", "the route is muted outside of never", "alertname=Inactive"),
-    ("Waiting", "pending", "team will be when the group is due", "alertname=~Waiting"),
-    ("Short", "resolved", "before a notification of it was sent.", "alertname=~Waiting"),
-    ("Unheard", "nobody", "the receiver nobody has no integrations", "alertname=~Nobody"),
+    ("Late", "notified", "The alert is now silenced by ops", "route:"),
+    ("Silenced", "silenced", "The alert is silenced by ops (silence ", ""),
+    ("Inhibited", "inhibited", "inhibited by ClusterDown.", "source_matchers"),
+    ("Muted", "muted", "is muted by always", "alertname=Muted"),
+    ("Inactive", "muted", "is muted outside of never", "alertname=Inactive"),
+    ("Waiting", "pending", "Waiting for group_wait (1h)", "alertname=~Waiting"),
+    ("Short", "resolved", "(group_wait 1h, group_interval 1s).", "alertname=~Waiting"),
+    ("Unheard", "nobody", "The receiver nobody had no integrations", "alertname=~Nobody"),
     ("Partly", "notified", "team was notified after", "alertname=Partly"),
-    ("Failing", "failed", "failing is failing", "alertname=~Failing"),
-    ("Outage", "failed", "503: as wanted. Now ops has silenced this alert.", "alertname=~Failing"),
+    ("Failing", "failed", "failing/webhook[0] failed", "alertname=~Failing"),
+    ("Outage", "failed", "503: as wanted. The alert is now silenced by ops", "alertname=~Failing"),
     ("Message", "notified", "team was notified after", "route:"),
     ("Refused", "failed", "400", "alertname=Refused"),
-    ("Nobody", "nobody", "the receiver nobody has no integrations", "alertname=~Nobody"),
+    ("Nobody", "nobody", "The receiver nobody has no integrations", "alertname=~Nobody"),
     ("Early", "notified", "team was notified after", "alertname=~Early"),
-    ("Joined", "pending", "team will be when the group is due", "alertname=~Early"),
+    ("Joined", "pending", "Waiting for group_interval (1h)", "alertname=~Early"),
     ("Retried", "notified", "retried was notified after", "alertname=Retried"),
     ("Both", "notified", " and ", "alertname="),
-    ("Half", "notified", "failing is failing.", "alertname=~Both"),
-    ("Acknowledged", "notified", "ana works on it: there are no repeats.", "route:"),
+    ("Half", "notified", "failing/webhook[0] failed", "alertname=~Both"),
+    ("Acknowledged", "notified", "ana acknowledged the alert, so it is not repeated.", "route:"),
     ("TimedOut", "notified", "team was notified after", "route:"),
     ("Freed", "notified", "team was notified after", "route:"),
     ("Moved", "notified", "team was notified after", "alertname=Moved"),
@@ -207,7 +209,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
         "expected the alert's endsAt, not the time of the query: {end}"
     );
     assert!(
-        resolved["events"].to_string().contains("Timed out: nobody has repeated it"),
+        resolved["events"].to_string().contains("The rule engine stopped resending it"),
         "{resolved:#}"
     );
     let response = explain(&tocsin, "Silenced").await;
@@ -229,7 +231,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     assert!(response["verdict"]["until"].is_string() && response["firings"][0]["to"].is_null());
 
     let partly = tocsin.json("/api/v1/explain?filter=alertname=Partly&receiver=other").await;
-    assert_eq!(partly["verdict"]["text"], "Nobody was notified: the route is muted by always.");
+    assert_eq!(partly["verdict"]["text"], "The alert is muted by always.");
     assert_eq!(partly["next"], json!([]));
     let muted = tocsin.json("/api/v1/groups?state=muted&filter=alertname=Inactive").await;
     assert_eq!(muted["groups"][0]["notifications"][0]["outside"], true, "{muted:#}");
@@ -251,7 +253,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
 
     let shown = tocsin.command(&["explain", "Inhibited"]).await;
     let text = String::from_utf8(shown.stdout).unwrap();
-    assert!(text.starts_with("INHIBITED   Nobody was notified: ClusterDown is firing"), "{text}");
+    assert!(text.starts_with("INHIBITED   The alert is inhibited by ClusterDown"), "{text}");
     assert!(text.contains("prometheus.yml:"), "{text}");
     assert_eq!(shown.status.code(), Some(1));
     assert_eq!(
@@ -269,7 +271,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
         tocsin.command(&["explain", "Notified{instance=\"db1\"}", "--receiver=teem"]).await;
     let text = String::from_utf8(misspelt_receiver.stderr).unwrap();
     assert!(
-        text.contains("no receiver \"teem\": there are team, failing, refusing, nobody"),
+        text.contains("no receiver \"teem\". The receivers are team, failing, refusing, nobody"),
         "{text}"
     );
     assert_eq!(misspelt_receiver.status.code(), Some(2));
@@ -279,7 +281,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let other = tocsin.command(&["explain", "Notified", "--receiver=failing"]).await;
     let text = String::from_utf8(other.stdout).unwrap();
     assert!(
-        text.starts_with("NOT NOTIFIED   failing is not notified of this alert: it goes to team."),
+        text.starts_with("NOT NOTIFIED   The alert is routed to team, not to failing."),
         "{text}"
     );
     let message = tocsin.json("/api/v1/history?text=message%20on").await;
@@ -287,7 +289,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
 
     let misspelt = tocsin.command(&["history", "--receiver=teem"]).await;
     let text = String::from_utf8(misspelt.stderr).unwrap();
-    assert!(text.contains("no receiver \"teem\": there are team"), "{text}");
+    assert!(text.contains("no receiver \"teem\". The receivers are team"), "{text}");
     let newest = tocsin.printed(&["history", "--limit=2"]).await;
     assert!(
         newest.lines().count() == 4 && newest.contains("older entries are not shown"),
@@ -359,26 +361,15 @@ async fn explain_covers_notifications_by_other_peers() {
     for name in ["Notified", "Alone", "Crowded"] {
         second.push(&firing(name)).await.expect("a response");
     }
-    let waits = "ask the other members of the cluster too. From here: nobody is notified yet: \
-                 it is the turn of other members of the cluster to notify team";
+    let waits = "Waiting for the cluster peers that notify team first. A cluster peer may have";
     wait_for_verdict(&second, "Alone", waits).await;
     wait_for_verdict(&second, "Crowded", "--dispatch.max-aggregation-groups").await;
     first.push(&firing("Notified")).await.expect("a response");
-    wait_for_verdict(
-        &second,
-        "Notified",
-        "team was notified by another member of the cluster after",
-    )
-    .await;
+    wait_for_verdict(&second, "Notified", "team was notified by a cluster peer after").await;
     wait_for_verdict(&second, "Alone", "team was notified after").await;
     assert_eq!(second.stop().await, Some(0));
     second.start().await;
-    wait_for_verdict(
-        &second,
-        "Notified",
-        "team was notified by another member of the cluster after",
-    )
-    .await;
+    wait_for_verdict(&second, "Notified", "team was notified by a cluster peer after").await;
     let output = explain_body(&second, "Notified").await;
     assert!(
         output.contains(&format!(" at {}", addresses[0])),
@@ -534,7 +525,7 @@ async fn a_deleted_history_is_rebuilt_from_the_journal() {
     assert!(output.contains("team  not notified: silenced by"), "{output}");
     let output = tocsin.printed(&["explain", "--verbose", "Notified"]).await;
     assert!(
-        output.contains("passes by  route: alertname=")
+        output.contains("no match   route: alertname=")
             && output.contains(r#"does not match "Notified""#),
         "{output}"
     );
@@ -580,8 +571,7 @@ async fn forwarded_alerts_are_explained() {
         }
         eventually("explain reports the forwarding", || async {
             let response = explain(&tocsin, "Forwarded").await;
-            let text =
-                response["verdict"]["text"].as_str()?.contains("has acknowledged this alert");
+            let text = response["verdict"]["text"].as_str()?.contains("accepted the alert");
             (text && response["verdict"]["answer"] == "forwarded").then_some(())
         })
         .await;
@@ -604,7 +594,7 @@ async fn forwarded_alerts_are_explained() {
         if flag.ends_with("true") {
             eventually("explain reports the rejection", || async {
                 let response = explain(&tocsin, "Refused").await;
-                response["verdict"]["text"].as_str()?.contains("refuses this alert").then_some(())
+                response["verdict"]["text"].as_str()?.contains("rejected the alert").then_some(())
             })
             .await;
             assert_eq!(tocsin.stop().await, Some(0));
@@ -616,10 +606,7 @@ async fn forwarded_alerts_are_explained() {
             );
             let spared = &explain(&tocsin, "Spared").await["verdict"];
             let text = spared["text"].as_str().unwrap_or_default();
-            assert!(
-                text.contains("Nobody was notified: the alert_relabel_configs for"),
-                "{spared}"
-            );
+            assert!(text.contains("The alert_relabel_configs for"), "{spared}");
             assert_eq!(
                 (&spared["rule"], &spared["line"]),
                 (&json!("alert_relabel_configs[0]"), &json!(6))
@@ -656,12 +643,8 @@ async fn explain_includes_the_state_at_the_alertmanager() {
     );
     let tocsin = TocsinBuilder::new(&yaml).start().await;
     for (name, kind, sentence) in [
-        ("Quiet", "silenced", "has this alert, where bob has silenced it."),
-        (
-            "Loud",
-            "forwarded",
-            "has acknowledged this alert. Who is notified is decided there: http://127.0.0.1:",
-        ),
+        ("Quiet", "silenced", "The alert is silenced by bob at 127.0.0.1:"),
+        ("Loud", "forwarded", "accepted the alert (http://127.0.0.1:"),
     ] {
         tocsin.push(&firing(name)).await.expect("a response");
         eventually("explain reports the upstream state", || async {
@@ -679,13 +662,7 @@ async fn a_fallback_is_explained_before_and_after() {
     let sink = Sink::start().await;
     let dead = free_port();
     for (after, kind, sentence) in [
-        (
-            "1h",
-            "pending",
-            format!(
-                "127.0.0.1:{dead} has not acknowledged this alert. If no Alertmanager does, team"
-            ),
-        ),
+        ("1h", "pending", format!("127.0.0.1:{dead} has not accepted the alert from tocsin")),
         ("1s", "notified", "team was notified after".to_owned()),
     ] {
         let yaml = format!(
@@ -727,8 +704,8 @@ async fn an_alert_that_resolved_before_it_was_forwarded_is_explained() {
     tocsin.push(&alert).await.expect("a response");
     eventually("the alert has resolved", || async {
         let verdict = explain(&tocsin, "Brief").await["verdict"].clone();
-        let sentence = "before an Alertmanager had acknowledged it.";
-        (verdict["answer"] == "resolved" && verdict["text"].as_str()?.ends_with(sentence))
+        let sentence = "before an Alertmanager accepted it from tocsin.";
+        (verdict["answer"] == "resolved" && verdict["text"].as_str()?.contains(sentence))
             .then_some(())
     })
     .await;

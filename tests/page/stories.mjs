@@ -85,7 +85,7 @@ const stories = {
     await page.getByRole('link', { name: 'History' }).click();
     await page.getByRole('button', { name: 'Silenced' }).click();
     await page.locator('.log a', { hasText: 'NodeDown' }).first().click();
-    await page.locator('.verdict', { hasText: 'has silenced this alert' }).waitFor();
+    await page.locator('.verdict', { hasText: 'silenced by' }).waitFor();
     await page.getByRole('link', { name: 'View silence' }).click();
     await page.getByText('OPS-4412').waitFor();
   },

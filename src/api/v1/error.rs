@@ -4,7 +4,7 @@ use http::StatusCode;
 use serde_json::json;
 
 use crate::api::http::response::{self, Response};
-use crate::explain::ExplainError;
+use crate::explain::{ExplainError, Zone, render_absence};
 use crate::history::HistoryError;
 
 pub(super) fn error_response(status: StatusCode, why: &str) -> Box<Response> {
@@ -27,14 +27,15 @@ pub(super) fn history_error(error: &HistoryError) -> Box<Response> {
     error_response(status, &error.to_string())
 }
 
-pub(super) fn explain_error(error: &ExplainError) -> Box<Response> {
+pub(super) fn explain_error(error: &ExplainError, zone: &Zone) -> Box<Response> {
     match error {
-        ExplainError::NotFound(why) => error_response(StatusCode::NOT_FOUND, why),
-        ExplainError::Dropped(why) => {
-            let body = json!({ "error": why, "verdict": { "answer": "dropped" } });
+        ExplainError::Absent(absence) => {
+            let body = render_absence(absence, zone);
             Box::new(response::json(StatusCode::NOT_FOUND, format!("{body}\n")))
         }
-        ExplainError::UnknownReceiver(why) => error_response(StatusCode::BAD_REQUEST, why),
+        ExplainError::UnknownReceiver(error) => {
+            error_response(StatusCode::BAD_REQUEST, &error.to_string())
+        }
         ExplainError::History(error) => history_error(error),
     }
 }

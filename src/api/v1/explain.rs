@@ -11,7 +11,7 @@ use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
-use crate::explain::{Question, RelabelDrop, Sources, explain};
+use crate::explain::{Question, RelabelDrop, Sources, Zone, gather, render};
 use crate::model::{MatcherMode, Timestamp};
 
 /// How far the client's clock may be ahead of the server's.
@@ -25,18 +25,22 @@ pub(crate) async fn get(
     headers: &HeaderMap,
     mode: MatcherMode,
 ) -> Response {
+    let forwarding_errors = daemon.last_push_errors().await;
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let sources = Sources {
+        now: clock::now().max(live.at),
         live: Arc::clone(&live),
         history: daemon.history().cloned(),
         rules: daemon.rules(),
         drops,
         lacks_alertmanagers: daemon.lacks_alertmanagers(),
+        forwarding_errors,
         has_peers: has_peers(daemon),
     };
     let fingerprint =
         uri.path().rsplit_once("/explain/").map(|(_, fingerprint)| fingerprint.to_owned());
     let result = run_filter_query(Query::new(uri.query()), move |query| {
+        let zone = Zone::named(query.last("tz"));
         let question = Question {
             at: parse_at(&query)?,
             fingerprint: fingerprint.as_deref().filter(|fingerprint| !fingerprint.is_empty()),
@@ -44,18 +48,17 @@ pub(crate) async fn get(
             receiver: query.last("receiver").filter(|name| !name.is_empty()),
             verbose: query.boolean("verbose", false),
         };
-        explain(&sources, &question).map_err(|error| explain_error(&error))
+        let evidence = gather(&sources, &question).map_err(|error| explain_error(&error, &zone))?;
+        Ok((evidence, zone))
     });
-    let mut explanation = match result.await {
-        Ok(explanation) => explanation,
+    let (mut evidence, zone) = match result.await {
+        Ok(found) => found,
         Err(rejection) => return *rejection,
     };
-    if explanation.is_forwarded() {
-        let statuses =
-            daemon.upstream_statuses(&explanation.alertmanagers, &explanation.labels).await;
-        explanation.add_upstream_statuses(&live, &statuses);
-    }
-    json_with_etag(headers, explanation.json.to_string())
+    let statuses =
+        daemon.upstream_statuses(&evidence.alertmanagers_to_ask(), evidence.labels()).await;
+    evidence.add_upstream_statuses(statuses, &live);
+    json_with_etag(headers, render(&evidence, &zone).to_string())
 }
 
 /// Parses the `at` parameter. `None` means now.

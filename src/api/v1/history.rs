@@ -6,7 +6,7 @@ use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
 use super::alert_table::who_notifies;
-use super::error::{error_response, explain_error, history_disabled, history_error, shutting_down};
+use super::error::{error_response, history_disabled, history_error, shutting_down};
 use super::params::{filter, has_peers, time};
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
@@ -60,6 +60,8 @@ fn find(
         text: text("text").unwrap_or_default(),
         receiver: text("receiver"),
         outcome: text("outcome"),
+        only_failures: query.boolean("failures", false),
+        with_labels: query.boolean("labels", false),
         since: time(query, "since")?,
         until: time(query, "at")?,
         limit: text("limit").map(|text| text.parse()).transpose().map_err(|_error| {
@@ -70,7 +72,8 @@ fn find(
     let gaps = history.gaps().map_err(|error| history_error(&error))?;
     let found = history.search(&search).map_err(|error| history_error(&error))?;
     if let Some(receiver) = search.receiver.as_ref().filter(|_| found.counts.is_empty()) {
-        check_receiver(live, receiver).map_err(|error| explain_error(&error))?;
+        check_receiver(live, receiver)
+            .map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
     }
     let events: Vec<Value> = found.entries.iter().map(event).collect();
     let mut body = json!({
@@ -110,7 +113,7 @@ fn this_hour(now: Timestamp) -> Timestamp {
     Timestamp::from_unix(now.unix_seconds().div_euclid(3600) * 3600, 0)
 }
 
-fn event(entry: &SearchEntry) -> Value {
+pub(super) fn event(entry: &SearchEntry) -> Value {
     let mut event = json!({
         "id": entry.id,
         "at": entry.at.to_rfc3339_millis(),
@@ -118,13 +121,23 @@ fn event(entry: &SearchEntry) -> Value {
         "count": entry.count,
         "summary": entry.summary,
         "fingerprint": entry.fingerprint,
-        "outcome": entry.outcome,
+        "outcome": entry.outcome.as_str(),
         "receivers": entry.receivers,
         "integrations": entry.integrations,
         "reason": entry.reason,
         "attempts": entry.attempts,
         "why": entry.why,
+        "warnings": entry.warnings,
     });
+    let optional = [
+        ("deliveredAt", json!(entry.delivered_at.map(Timestamp::to_rfc3339_millis))),
+        ("lastError", json!(entry.last_error)),
+        ("escalation", json!(entry.escalation)),
+        ("labels", json!(entry.labels)),
+    ];
+    for (name, value) in optional.into_iter().filter(|(_, value)| !value.is_null()) {
+        event[name] = value;
+    }
     if entry.fallback {
         event["fallback"] = json!(true);
     }

@@ -6,6 +6,7 @@ use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
 use super::error::{error_response, history_disabled, history_error};
+use super::history::event;
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::run_query;
 use crate::api::http::response::Response;
@@ -15,6 +16,7 @@ use crate::model::{Timestamp, hash_labels};
 
 pub(crate) async fn get(daemon: &Handle, path: &str, headers: &HeaderMap) -> Response {
     let history = daemon.history().cloned();
+    let running = daemon.rules();
     let id = path.rsplit('/').next().unwrap_or_default().to_owned();
     let result = run_query(move || {
         let unknown = || {
@@ -24,11 +26,15 @@ pub(crate) async fn get(daemon: &Handle, path: &str, headers: &HeaderMap) -> Res
             )
         };
         let number = id.parse().map_err(|_error| unknown())?;
-        let detail = history
-            .ok_or_else(history_disabled)?
-            .notification_detail(number)
-            .map_err(|error| history_error(&error))?;
-        Ok(to_json(&detail.ok_or_else(unknown)?).to_string())
+        let history = history.ok_or_else(history_disabled)?;
+        let detail = history.notification_detail(number).map_err(|error| history_error(&error))?;
+        let detail = detail.ok_or_else(unknown)?;
+        let at = detail.entry.at;
+        let configs = history.configs(at, at, &running).map_err(|error| history_error(&error))?;
+        let rules = configs.periods.first().map_or(&running, |(_, rules)| rules);
+        let mut body = to_json(&detail);
+        body["plan"] = json!(rules.plan().map(|plan| plan.definition()));
+        Ok(body.to_string())
     });
     match result.await {
         Ok(body) => json_with_etag(headers, body),
@@ -75,6 +81,7 @@ fn to_json(detail: &NotificationDetail) -> Value {
         })
     });
     json!({
+        "event": event(&detail.entry),
         "alerts": alerts.collect::<Vec<_>>(),
         "notifications": notifications.collect::<Vec<_>>(),
         "silences": silences.collect::<Vec<_>>(),

@@ -13,6 +13,7 @@ use http::{Request, StatusCode};
 use hyper::body::Body;
 use tokio::sync::watch;
 
+use super::rejections::{Rejection, RejectionLog};
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::metrics::ApiMetrics;
@@ -30,6 +31,7 @@ pub struct Intake {
     id: Arc<str>,
     rules: watch::Receiver<Arc<IntakeRules>>,
     drops: RelabelDrops,
+    rejections: RejectionLog,
 }
 
 impl Intake {
@@ -38,7 +40,7 @@ impl Intake {
     pub fn new(daemon: &Handle) -> Self {
         let id = Arc::clone(daemon.id());
         let rules = daemon.intake_rules().clone();
-        Self { id, rules, drops: RelabelDrops::default() }
+        Self { id, rules, drops: RelabelDrops::default(), rejections: RejectionLog::default() }
     }
 
     pub(crate) fn drops(&self) -> &RelabelDrops {
@@ -67,29 +69,36 @@ impl Intake {
         B: Body<Data = Bytes> + Unpin + Send,
         B::Error: std::fmt::Display,
     {
+        let client = sender(&request);
+        let reject = |status, reason: &str, body: &[u8]| {
+            self.rejections.record(
+                daemon,
+                metrics,
+                &client,
+                Rejection::of_request(status, reason, body),
+            );
+        };
         if let Some(rejection) = response::check_content_type(request.headers()) {
+            reject(rejection.status(), "the Content-Type is not application/json", &[]);
             return rejection;
         }
         let not_acceptable = response::check_accept(request.headers());
         let path = tocsin_path(request.headers());
-        let push = PushOrigin::from_sender(&sender(&request));
+        let push = PushOrigin::from_sender(&client);
         let looped = leads_through(&path, &self.id);
         let body = match limits.read(request).await {
             Ok(body) => body,
-            Err(error) => return response::json_string(error.status(), &error.to_string()),
+            Err(error) => {
+                reject(error.status(), &error.to_string(), &[]);
+                return response::json_string(error.status(), &error.to_string());
+            }
         };
         // go-openapi checks `Accept` only if the request has no body.
         if let Some(rejection) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
             return rejection;
         }
         if looped {
-            if metrics.looped.get() == 0 {
-                tracing::info!(component = "intake", path = %path, "Forwarding loop detected: ignoring alerts that already passed through this \
-                    tocsin. Check the alertmanagers of each tocsin in the path");
-            }
-            metrics.looped.inc();
-            let message = "forwarding loop: these alerts already passed through this tocsin";
-            return response::json_string(StatusCode::LOOP_DETECTED, message);
+            return reject_loop(metrics, &path);
         }
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
@@ -101,7 +110,11 @@ impl Intake {
         };
         let batch = match batch {
             Ok(batch) => batch,
-            Err(error) => return response::undecodable(&error),
+            Err(error) => {
+                let response = response::undecodable(&error);
+                reject(response.status(), &error.message, body.as_ref());
+                return response;
+            }
         };
         drop(body);
         daemon.record_dropped(batch.dropped, &rules, now);
@@ -110,8 +123,53 @@ impl Intake {
         } else {
             daemon.push(batch.alerts, path, batch.push).await
         };
-        push_response(pushed, &batch.invalid)
+        if matches!(pushed, PushOutcome::Full(_)) {
+            reject(StatusCode::SERVICE_UNAVAILABLE, "the alert store is full", &[]);
+        }
+        let errors: Vec<String> = batch.invalid.iter().map(|(_, error)| error.clone()).collect();
+        self.rejections.record(daemon, metrics, &client, Rejection::of_alerts(batch.invalid));
+        push_response(pushed, &errors)
     }
+
+    /// Records a push to Alertmanager's removed API v1. Ignores its other requests.
+    pub(crate) async fn record_v1<B>(
+        &self,
+        daemon: &Handle,
+        limits: &BodyLimits,
+        metrics: &ApiMetrics,
+        request: Request<B>,
+    ) where
+        B: Body<Data = Bytes> + Unpin + Send,
+        B::Error: std::fmt::Display,
+    {
+        if request.method() != http::Method::POST || !request.uri().path().ends_with("/alerts") {
+            return;
+        }
+        let client = sender(&request);
+        let body = limits.read(request).await.ok();
+        let body = body.as_ref().map(AsRef::as_ref).unwrap_or_default();
+        let reason = "API v1 was removed; push to /api/v2/alerts (api_version: v2)";
+        self.rejections.record(
+            daemon,
+            metrics,
+            &client,
+            Rejection::of_request(StatusCode::GONE, reason, body),
+        );
+    }
+}
+
+fn reject_loop(metrics: &ApiMetrics, path: &str) -> Response {
+    if metrics.looped.get() == 0 {
+        tracing::info!(
+            component = "intake",
+            path = %path,
+            "Forwarding loop detected: ignoring alerts that already passed through this tocsin. \
+             Check the alertmanagers of each tocsin in the path"
+        );
+    }
+    metrics.looped.inc();
+    let message = "forwarding loop: these alerts already passed through this tocsin";
+    response::json_string(StatusCode::LOOP_DETECTED, message)
 }
 
 /// Describes the client, as in `Prometheus/3.5.3 at 127.0.0.1`.
@@ -135,7 +193,8 @@ struct Batch {
     alerts: Vec<Alert>,
     /// The labels of each dropped alert, with the index of the rule that dropped it.
     dropped: Vec<(LabelSet, usize)>,
-    invalid: Vec<String>,
+    /// The labels and the error of each invalid alert.
+    invalid: Vec<(LabelSet, String)>,
 }
 
 fn accept(
@@ -157,14 +216,15 @@ fn accept(
         } else {
             resolved += 1;
         }
+        let before = posted.labels.clone();
         let mut alert = match posted.validate(now, rules.resolve_timeout, rules.names) {
             Ok(alert) => alert,
             Err(error) => {
-                batch.invalid.push(error.to_string());
+                batch.invalid.push((before, error.to_string()));
                 continue;
             }
         };
-        let before = alert.labels.clone();
+
         match rules.relabel(&mut alert.labels) {
             None => {
                 batch.push.relabelled(before, &alert.labels);

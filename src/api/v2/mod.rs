@@ -7,5 +7,6 @@ pub mod intake;
 mod listed_alert;
 pub mod openapi;
 pub mod receivers;
+mod rejections;
 pub mod silences;
 pub mod status;

@@ -1,5 +1,7 @@
 //! `tocsin history`: lists past notifications and their results.
 
+mod as_test;
+mod entry;
 mod show;
 
 use std::collections::HashSet;
@@ -12,10 +14,11 @@ use clap::{Args, Subcommand};
 use http::StatusCode;
 use serde_json::Value;
 
+use self::entry::{list, result, shown_time, text};
 use crate::cli::amtool::Table;
 use crate::cli::connection::Connection;
 use crate::cli::selector::selector;
-use crate::cli::time::{back, format_local, parse_ago, parse_time, zone};
+use crate::cli::time::{Since, format_local, parse_since, parse_time, zone};
 use crate::history;
 use crate::model::{printable, printable_line};
 
@@ -36,10 +39,10 @@ pub(super) struct History {
     /// Only these alerts: a name, label matchers, or both as in PromQL.
     #[arg(value_name = "ALERT")]
     matchers: Vec<String>,
-    /// How far to look back from --until.
-    #[arg(long, value_name = "DURATION", default_value = "1d", value_parser = parse_ago,
+    /// Start of the period: a time, or a duration before --until.
+    #[arg(long, value_name = "TIME", default_value = "1d", value_parser = parse_since,
         allow_hyphen_values = true)]
-    since: Duration,
+    since: Since,
     /// End of the period: 03:12, -3h or 2026-12-17T03:12:00Z. Default: now.
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true,
         conflicts_with = "follow")]
@@ -50,7 +53,7 @@ pub(super) struct History {
     /// Only this receiver.
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
-    /// Only failed notifications.
+    /// Only notifications with a failed attempt, even if a retry succeeded.
     #[arg(long)]
     failed: bool,
     /// Keep printing new entries until Ctrl-C.
@@ -65,7 +68,7 @@ pub(super) struct History {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Export the whole history as an SQLite file. docs/history.md describes its tables.
+    /// Export the whole history as an SQLite file. docs/reference/history.md describes its tables.
     Export(Export),
     /// Show one notification with its alerts, or print it as a case for `tocsin test`.
     Show(show::Show),
@@ -109,15 +112,14 @@ impl History {
             query.push(("filter", selector(&self.matchers)?.to_string()));
         }
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
-        query.extend(self.failed.then(|| ("outcome", "failed".to_owned())));
+        query.extend(self.failed.then(|| ("failures", "true".to_owned())));
         // Events older than the first printed line must not be printed as new later.
         let before = self
             .follow
-            .then(|| self.fetch(&query, FOLLOW_WINDOW, MAX_FOLLOW_EVENTS))
+            .then(|| self.fetch(&query, Since::Ago(FOLLOW_WINDOW), MAX_FOLLOW_EVENTS))
             .transpose()?;
         let response = self.fetch(&query, self.since, self.limit)?;
-        let shown =
-            if self.json { format!("{response}\n") } else { render(&response, self.failed) };
+        let shown = if self.json { format!("{response}\n") } else { render(&response) };
         print!("{}", printable(&shown));
         print_notes(&response);
         if let Some(before) = before {
@@ -129,12 +131,12 @@ impl History {
     fn fetch(
         &self,
         query: &[(&'static str, String)],
-        since: Duration,
+        since: Since,
         limit: usize,
     ) -> anyhow::Result<Value> {
         let mut query = query.to_vec();
         let end = self.until.unwrap_or_else(jiff::Timestamp::now);
-        query.extend(back(end, since).map(|since| ("since", since.to_string())));
+        query.extend(since.start(end).map(|since| ("since", since.to_string())));
         query.extend(self.until.map(|until| ("at", until.to_string())));
         query.push(("limit", limit.to_string()));
         let (status, response) = self.connection.get("/api/v1/history", &query)?;
@@ -158,7 +160,7 @@ impl History {
         let mut shown: HashSet<String> = known.map(Value::to_string).collect();
         loop {
             std::thread::sleep(FOLLOW_INTERVAL);
-            let response = match self.fetch(query, FOLLOW_WINDOW, MAX_FOLLOW_EVENTS) {
+            let response = match self.fetch(query, Since::Ago(FOLLOW_WINDOW), MAX_FOLLOW_EVENTS) {
                 Ok(response) => response,
                 Err(error) => {
                     if !std::mem::replace(&mut is_down, true) {
@@ -185,24 +187,23 @@ impl History {
     }
 }
 
-/// The events of a response, oldest first.
+/// The events of a response, in the order of the times that are shown.
 fn events(response: &Value) -> impl Iterator<Item = &Value> {
-    response["events"].as_array().into_iter().flatten().rev()
+    let mut events: Vec<&Value> = list(&response["events"]).rev().collect();
+    events.sort_by_key(|event| shown_time(event));
+    events.into_iter()
 }
 
 fn row(event: &Value) -> [String; 6] {
     let outcome = text(&event["outcome"]);
-    // Name the failed integration, because the receiver's others may have succeeded.
-    let to = if outcome == "failed" { "integrations" } else { "receivers" };
-    let receivers = event[to].as_array().into_iter().flatten().map(text);
-    let result = match (outcome, event["attempts"].as_u64().unwrap_or_default()) {
-        ("failed", attempts @ 2..) => format!("FAILED {attempts}×: {}", text(&event["reason"])),
-        ("failed", _) => format!("FAILED: {}", text(&event["reason"])),
-        _ => text(&event["reason"]).to_owned(),
-    };
+    // Name the integration that had trouble, because the receiver's others may have had none.
+    let had_trouble = outcome == "failed"
+        || event["lastError"].is_string()
+        || list(&event["warnings"]).next().is_some();
+    let receivers = list(&event[if had_trouble { "integrations" } else { "receivers" }]).map(text);
     let cells = [
         event["id"].to_string(),
-        format_local(text(&event["at"])),
+        format_local(shown_time(event)),
         receivers.collect::<Vec<_>>().join(", "),
         match text(&event["alertname"]) {
             "" => format!("(no name) ×{}", event["count"]),
@@ -213,7 +214,7 @@ fn row(event: &Value) -> [String; 6] {
             why if event["fallback"] == true => format!("{why} (fallback)"),
             why => why.to_owned(),
         },
-        result,
+        result(event),
     ];
     cells.map(|cell| printable_line(&cell))
 }
@@ -226,14 +227,14 @@ fn print_notes(response: &Value) {
     }
 }
 
-fn render(response: &Value, only_failed: bool) -> String {
+fn render(response: &Value) -> String {
     let mut table =
         Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why", "Result"]);
     for event in events(response) {
         table.row(row(event));
     }
     let counts = response["counts"].as_object().into_iter().flatten();
-    let counts = counts.filter(|(outcome, _)| !only_failed || *outcome == "failed");
+
     let counts: Vec<String> = counts.map(|(outcome, count)| format!("{count} {outcome}")).collect();
     let counts = match text(&response["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
@@ -249,10 +250,6 @@ fn render(response: &Value, only_failed: bool) -> String {
     format!("{}{counts}.{more}\n", table.text())
 }
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -260,15 +257,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_listed_is_counted() {
-        assert!(
-            render(&json!({ "counts": { "notified": 2 } }), true)
-                .ends_with("\nNo notifications.\n")
-        );
-        assert!(
-            render(&json!({ "counts": { "notified": 2, "failed": 1 } }), true)
-                .ends_with("\n1 failed.\n")
-        );
+    fn a_retried_notification_shows_its_delivery() {
+        let event = json!({
+            "at": "2026-01-01T00:00:00.000Z", "deliveredAt": "2026-01-01T00:00:14.200Z", "attempts": 7,
+            "outcome": "notified", "reason": "200 OK", "lastError": "503", "warnings": ["title cut"],
+            "integrations": ["team/slack[0]"],
+        });
+        let row = row(&event);
+        assert!(row[1].ends_with(":14") && row[2] == "team/slack[0]", "{row:?}");
+        assert_eq!(row[5], "200 OK; 7 attempts, 14s late; last error: 503; warning: title cut");
     }
 
     #[test]

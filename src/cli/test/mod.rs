@@ -9,6 +9,7 @@ mod simulation;
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -19,7 +20,7 @@ use self::coverage::Coverage;
 use self::junit::Suite;
 use self::simulation::{SentNotification, Simulation};
 use super::virtual_run::max_notify_delay;
-use crate::engine::DeliveryView;
+use crate::engine::{DeliveryView, Plan};
 use crate::model::{LabelSet, Timestamp, format_duration, printable, quote};
 
 /// How long a test waits for a time interval to end. Every date occurs within a year.
@@ -87,7 +88,8 @@ impl Test {
         path: &Path,
         known: &mut BTreeMap<PathBuf, Coverage>,
     ) -> anyhow::Result<Suite> {
-        let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
+        let text =
+            crate::config::text_file::read(path).with_context(|| path.display().to_string())?;
         let file = TestFile::parse(path, &text)?;
         let Some(config) = self.config.as_ref().or(file.config.as_ref()) else {
             bail!(
@@ -149,15 +151,45 @@ fn check(case: &Case, coverage: &mut Coverage) -> Vec<String> {
         failures.extend(view.iter().flat_map(|view| check_alert(alert, view, simulation.run.now)));
     }
     if let Some(expected) = &case.notifications {
-        let delay = max_notify_delay(&coverage.plan);
-        simulation.run_until(case, case.last() + delay);
-        // Keep running until the notifications that a time interval delays have been sent.
-        while let Some(end) = simulation.muted_until(case.last() + MAX_MUTE_WAIT) {
-            simulation.run_until(case, end + delay);
-        }
+        run_to_end(case, &coverage.plan, &mut simulation);
         failures.extend(check_notifications(case, expected, simulation.sent));
     }
     failures
+}
+
+/// Runs until every notification that the case's inputs cause has been sent.
+fn run_to_end(case: &Case, plan: &Plan, simulation: &mut Simulation) {
+    let delay = max_notify_delay(plan);
+    simulation.run_until(case, case.last() + delay);
+    // Keep running until the notifications that a time interval delays have been sent.
+    while let Some(end) = simulation.muted_until(case.last() + MAX_MUTE_WAIT) {
+        simulation.run_until(case, end + delay);
+    }
+}
+
+/// A notification as a test expects it.
+#[derive(PartialEq, Eq)]
+pub(super) struct Expectation {
+    /// In the test file's syntax.
+    pub(super) line: String,
+    pub(super) receiver: Arc<str>,
+    /// Each with whether it is firing.
+    pub(super) alerts: Vec<(LabelSet, bool)>,
+}
+
+/// Returns the notifications that the first case in `text` has to expect.
+pub(super) fn simulate(text: &str, plan: &Arc<Plan>) -> anyhow::Result<Vec<Expectation>> {
+    let file = TestFile::parse(Path::new("the generated test"), text)?;
+    let case = file.tests.first().context("the generated test is empty")?;
+    let mut simulation = Simulation::new(plan, case.start);
+    run_to_end(case, plan, &mut simulation);
+    let expectations = simulation.sent.into_iter().map(|sent| {
+        let line = format_notification(sent.at, &sent.receiver, &sent.firing, &sent.resolved);
+        let firing = sent.firing.into_iter().map(|labels| (labels, true));
+        let resolved = sent.resolved.into_iter().map(|labels| (labels, false));
+        Expectation { line, receiver: sent.receiver, alerts: firing.chain(resolved).collect() }
+    });
+    Ok(expectations.collect())
 }
 
 fn check_alert(alert: &TestAlert, view: &DeliveryView, now: Timestamp) -> Vec<String> {
@@ -236,7 +268,7 @@ fn labels_match(expected: &[LabelSet], sent: &[LabelSet]) -> bool {
 }
 
 /// Formats a notification in the test file's syntax.
-pub(super) fn format_notification(
+fn format_notification(
     at: Duration,
     receiver: &str,
     firing: &[LabelSet],
@@ -246,7 +278,8 @@ pub(super) fn format_notification(
         let alerts: Vec<String> = alerts.iter().map(format_labels).collect();
         (!alerts.is_empty()).then(|| format!("{word}: [{}]", alerts.join(", ")))
     };
-    let parts = [format!("at: {}", format_duration(at)), format!("receiver: {receiver}")];
+    let parts =
+        [format!("at: {}", format_duration(at)), format!("receiver: {}", format_name(receiver))];
     let parts =
         parts.into_iter().chain(alerts("firing", firing)).chain(alerts("resolved", resolved));
     format!("{{{}}}", parts.collect::<Vec<_>>().join(", "))
@@ -254,9 +287,19 @@ pub(super) fn format_notification(
 
 /// Formats labels in the test file's syntax.
 pub(super) fn format_labels(labels: &LabelSet) -> String {
-    let labels: Vec<String> =
-        labels.iter().map(|(name, value)| format!("{name}: {}", quote(value))).collect();
+    let labels: Vec<String> = labels
+        .iter()
+        .map(|(name, value)| format!("{}: {}", format_name(name), quote(value)))
+        .collect();
     format!("{{{}}}", labels.join(", "))
+}
+
+/// Quotes a name unless YAML reads it as that string.
+fn format_name(name: &str) -> String {
+    let is_plain = name.starts_with(|first: char| first.is_alphabetic() || first == '_')
+        && name.chars().all(|one| one.is_alphanumeric() || "_-./".contains(one))
+        && !name.eq_ignore_ascii_case("null");
+    if is_plain { name.to_owned() } else { quote(name) }
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::daemon::clock;
 use crate::daemon::reload::intake_rules::IntakeRules;
 use crate::engine::{AlertView, DeliveryView, GroupView, Report, StateVersion, StatusView};
 use crate::history::{HistoryEvent, PushOrigin, Rules};
-use crate::model::{Alert, LabelSet, Timestamp};
+use crate::model::{Alert, LabelSet, Timestamp, truncate_for_display};
 use crate::notify::{GroupRoute, rendered_route_labels};
 
 /// A push is split into chunks of this size, so that a huge request cannot block the engine.
@@ -81,6 +81,21 @@ impl Handle {
         history.record(dropped.into_iter().map(|(labels, rule)| {
             let report = Report::Dropped { labels, by: rules.name(rule) };
             HistoryEvent::new(at, report, &unknown)
+        }));
+    }
+
+    /// Records in the history the alerts of a push that was rejected, each with its error.
+    pub fn record_rejected(
+        &self,
+        alerts: impl Iterator<Item = (LabelSet, String)>,
+        status: u16,
+        at: Timestamp,
+    ) {
+        let Some(history) = &self.history else { return };
+        let unknown = Rules::default();
+        history.record(alerts.map(|(labels, reason)| {
+            let reason = truncate_for_display(&reason).into_owned();
+            HistoryEvent::new(at, Report::PushRejected { labels, status, reason }, &unknown)
         }));
     }
 

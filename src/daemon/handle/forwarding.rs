@@ -1,5 +1,6 @@
 //! The state of the Alertmanagers and their queues.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
@@ -51,6 +52,15 @@ impl Handle {
     pub async fn failing_alertmanagers(&self) -> Vec<String> {
         let queues = self.manager.queues().await.into_iter();
         queues.filter(|queue| queue.failing).map(|queue| queue.alertmanager).collect()
+    }
+
+    /// The error of each Alertmanager whose last request failed, by push URL.
+    pub async fn last_push_errors(&self) -> HashMap<String, String> {
+        let errors = self.manager.queues().await.into_iter().filter_map(|queue| {
+            let response = queue.last_response.filter(|response| !response.delivered)?;
+            Some((queue.alertmanager, response.error))
+        });
+        errors.collect()
     }
 
     /// The data of `GET /api/v1/queues`.

@@ -155,6 +155,8 @@ pub(crate) struct Span {
     /// The hash of the alert's labels.
     pub(crate) alert: u64,
     pub(crate) times: Firing,
+    /// True if the alert's arrival is not recorded.
+    pub(crate) lacks_start: bool,
     pub(crate) texts: ContentLocation,
 }
 
@@ -195,10 +197,10 @@ pub(crate) fn firings(
                 timed_out: false,
                 received_at: [from_nanos(change.received_nanos), Timestamp::ZERO],
             };
-            let span = Span { alert: change.alert, times, texts: (id, number - 1) };
+            let lacks_start = change.kind == ChangeKind::StillFiring as u8;
+            let span = Span { alert: change.alert, times, lacks_start, texts: (id, number - 1) };
             if let Some(known) = known {
-                let continues = change.kind == ChangeKind::StillFiring as u8
-                    || known.times.resolved_at.is_none();
+                let continues = lacks_start || known.times.resolved_at.is_none();
                 if continues && span.times.starts_at <= known.times.starts_at {
                     (known.times.resolved_at, known.times.timed_out) = (None, false);
                     continue;

@@ -11,7 +11,7 @@ const FIRST_VERSION: i64 = 9;
 /// The SQL that turns each version into the next, starting at [`FIRST_VERSION`]. To change the
 /// schema, append a step and add `testdata/schema-N.sql`. Never edit [`TABLES`] or a released step:
 /// existing files would not get the change.
-const MIGRATIONS: &[&str] = &[];
+const MIGRATIONS: &[&str] = &[TO_VERSION_10];
 /// The current schema version, stored in `PRAGMA user_version`.
 pub(crate) const VERSION: i64 = FIRST_VERSION + MIGRATIONS.len() as i64;
 /// The versions that this release can open.
@@ -109,6 +109,28 @@ CREATE TABLE dropped (
   PRIMARY KEY (labels, reason));
 CREATE TABLE recorded (until INTEGER NOT NULL);
 INSERT INTO recorded VALUES (0);
+";
+
+/// Adds the details of a delivery, rejected pushes, and the configuration of each period.
+///
+/// `failed_at` is the end of the first failed attempt, and `unconfirmed_at` the start of the first
+/// that may have arrived. `details.rs` encodes `warnings` and `omitted`, and `rules.rs` a `plan`.
+const TO_VERSION_10: &str = "
+ALTER TABLE notifications ADD COLUMN last_error TEXT;
+ALTER TABLE notifications ADD COLUMN failed_at INTEGER;
+ALTER TABLE notifications ADD COLUMN unconfirmed_at INTEGER;
+ALTER TABLE notifications ADD COLUMN escalated_from TEXT;
+ALTER TABLE notifications ADD COLUMN escalated_when TEXT;
+ALTER TABLE notifications ADD COLUMN escalation_file TEXT;
+ALTER TABLE notifications ADD COLUMN escalation_line INTEGER;
+ALTER TABLE notifications ADD COLUMN warnings TEXT;
+ALTER TABLE notifications ADD COLUMN omitted BLOB;
+ALTER TABLE dropped ADD COLUMN status INTEGER;
+CREATE TABLE plans (
+  id INTEGER PRIMARY KEY,
+  at INTEGER NOT NULL,
+  digest INTEGER NOT NULL,
+  plan TEXT NOT NULL);
 ";
 
 /// The schema version, or `None` if the database has no tables yet.

@@ -5,13 +5,12 @@ use std::time::Duration;
 use rusqlite::Connection;
 use tokio::time::Instant;
 
-use super::search::Search;
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, VisitedChange};
 use crate::history::format::schema::{millis, timestamp};
 use crate::history::format::texts::{ContentReader, Prefilter};
 use crate::history::handle::History;
-use crate::model::{Fingerprint, HashedMap, LabelSet, Matchers, Timestamp, summary};
+use crate::model::{Fingerprint, HashedMap, LabelSet, Matchers, Timestamp};
 
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many non-matching alerts a scan remembers. Beyond that, rereading their labels is faster.
@@ -38,6 +37,20 @@ impl History {
         Ok(found)
     }
 
+    /// Returns the matching alerts that were firing at `at`. Blocks on I/O.
+    pub fn firing_at(
+        &self,
+        labels: &Matchers,
+        at: Timestamp,
+    ) -> Result<Vec<LabelSet>, HistoryError> {
+        let mut found = Vec::new();
+        visit(&self.open()?, (millis(at), millis(at)), labels, |_, labels, _| {
+            found.push(labels);
+            Ok(())
+        })?;
+        Ok(found)
+    }
+
     /// Visits every alert that was firing at or after `since`. Blocks on I/O.
     pub fn visit_since(
         &self,
@@ -51,16 +64,35 @@ impl History {
     }
 }
 
-/// Returns the label hashes of the alerts that match a search.
+/// Returns the labels of the alerts with these label hashes.
+pub(super) fn labels_of(
+    connection: &Connection,
+    alerts: impl Iterator<Item = u64>,
+) -> rusqlite::Result<HashedMap<Option<LabelSet>>> {
+    let mut found: HashedMap<Option<LabelSet>> = alerts.map(|alert| (alert, None)).collect();
+    let mut texts = ContentReader::new(connection);
+    blocks::visit_back(connection, |change| -> rusqlite::Result<()> {
+        if let Some(location) = change.texts
+            && let Some(labels @ None) = found.get_mut(&change.alert)
+        {
+            *labels = texts.labels(location)?.and_then(LabelSet::from_packed);
+        }
+        Ok(())
+    })?;
+    Ok(found)
+}
+
+/// Returns the label hashes of the alerts that fired before `until`, match `labels` and contain
+/// `text`.
 pub(super) fn searched(
     connection: &Connection,
-    search: &Search,
+    labels: &Matchers,
+    text: &str,
+    until: i64,
 ) -> Result<HashedMap<()>, HistoryError> {
     let mut found = HashedMap::default();
-    let text = search.text.to_lowercase();
-    // An alert that fired after `until` cannot be in a notification from before it.
-    let until = search.until.filter(|_| search.hours_from.is_none()).map_or(i64::MAX, millis);
-    visit(connection, (i64::MIN, until), &search.labels, |last, labels, texts| {
+    let text = text.to_lowercase();
+    visit(connection, (i64::MIN, until), labels, |last, labels, texts| {
         let has_text = |value: &str| value.to_lowercase().contains(&text);
         // Few alerts contain the text at all, so check the packed form before the individual
         // values.
@@ -72,7 +104,7 @@ pub(super) fn searched(
                         Some(texts.annotations(location)?).filter(|packed| has_text(packed));
                     annotations
                         .and_then(LabelSet::from_packed)
-                        .is_some_and(|found| has_text(summary(&found)))
+                        .is_some_and(|found| found.iter().any(|(_, value)| has_text(value)))
                 }
                 None => false,
             };

@@ -1,4 +1,7 @@
-//! Finds alerts that a relabelling rule or a limit dropped at intake.
+//! Finds alerts that were not accepted: dropped by a rule or a limit, or pushed in a rejected
+//! request.
+
+use rusqlite::{OptionalExtension as _, Row};
 
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
@@ -7,19 +10,36 @@ use crate::model::{Matchers, Timestamp};
 
 const MAX_SCANNED_ROWS: u32 = 10_000;
 
-/// An alert that was dropped at intake.
+/// An alert that was not accepted.
 #[derive(Debug, Clone)]
 pub struct Dropped {
     pub labels: String,
-    /// The rule or limit that dropped it.
+    /// The rule or limit that dropped it, or the error of the rejected push.
     pub by: String,
-    /// When it was last dropped.
+    /// The HTTP status, if the push was rejected.
+    pub status: Option<u16>,
+    /// When this last happened.
     pub at: Timestamp,
     pub times: u64,
 }
 
+impl Dropped {
+    /// The `labels` of a rejected push whose alerts are unknown.
+    pub const NO_LABELS: &str = "{}";
+
+    fn from_row(row: &Row<'_>) -> rusqlite::Result<Self> {
+        Ok(Self {
+            labels: row.get("labels")?,
+            by: row.get("reason")?,
+            status: row.get("status")?,
+            at: timestamp(row.get("at")?),
+            times: row.get::<_, i64>("times")?.cast_unsigned(),
+        })
+    }
+}
+
 impl History {
-    /// Returns the most recent matching alert that was dropped at or after `since`. Blocks on I/O.
+    /// Returns the last matching alert that was not accepted at or after `since`. Blocks on I/O.
     pub fn dropped(
         &self,
         wanted: &Matchers,
@@ -27,16 +47,21 @@ impl History {
     ) -> Result<Option<Dropped>, HistoryError> {
         let connection = self.open()?;
         let mut query = connection.prepare(
-            "SELECT labels, reason, at, times FROM dropped WHERE at >= ? ORDER BY at DESC LIMIT ?",
+            "SELECT * FROM dropped WHERE at >= ? AND labels != ? ORDER BY at DESC LIMIT ?",
         )?;
-        let mut rows = query.query((millis(since), MAX_SCANNED_ROWS))?;
-        while let Some(row) = rows.next()? {
-            let labels: String = row.get(0)?;
-            if wanted.passes_formatted(&labels) {
-                let (by, at, times) = (row.get(1)?, timestamp(row.get(2)?), row.get::<_, i64>(3)?);
-                return Ok(Some(Dropped { labels, by, at, times: times.cast_unsigned() }));
-            }
-        }
-        Ok(None)
+        let parameters = (millis(since), Dropped::NO_LABELS, MAX_SCANNED_ROWS);
+        let mut all = query.query_map(parameters, Dropped::from_row)?;
+        let found =
+            all.find(|row| !row.as_ref().is_ok_and(|row| !wanted.passes_formatted(&row.labels)));
+        Ok(found.transpose()?)
+    }
+
+    /// Returns the last push at or after `since` that was rejected and whose alerts are unknown.
+    /// Blocks on I/O.
+    pub fn unreadable_push(&self, since: Timestamp) -> Result<Option<Dropped>, HistoryError> {
+        let query = "SELECT * FROM dropped WHERE labels = ? AND at >= ? AND status IS NOT NULL \
+                     ORDER BY at DESC LIMIT 1";
+        let parameters = (Dropped::NO_LABELS, millis(since));
+        Ok(self.open()?.query_row(query, parameters, Dropped::from_row).optional()?)
     }
 }

@@ -8,10 +8,10 @@ use std::path::Path;
 use rusqlite::{Connection, OpenFlags, Transaction, params};
 
 use crate::history::error::HistoryError;
-use crate::history::format::notified::{self, OUTCOMES};
+
 use crate::history::format::schema::{millis, nanos};
 use crate::history::format::texts::ContentReader;
-use crate::history::format::{blocks, file, forwarded, lists};
+use crate::history::format::{blocks, file, forwarded, lists, notified};
 use crate::model::{Fingerprint, LabelSet, summary};
 
 const TABLES: &str = "
@@ -163,13 +163,8 @@ fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     notified::visit(transaction, i64::MIN, |item, alerts| {
         for (alert, firing) in alerts.iter() {
             if written.is_ok() {
-                let row = params![
-                    alert.cast_signed(),
-                    item.id,
-                    firing,
-                    item.at,
-                    OUTCOMES[usize::from(item.outcome)]
-                ];
+                let row =
+                    params![alert.cast_signed(), item.id, firing, item.at, item.outcome.as_str()];
                 written = put.execute(row);
             }
         }

@@ -2,6 +2,7 @@
 
 pub(super) mod alert_history;
 pub(super) mod alerts;
+pub(super) mod configs;
 pub(super) mod dropped;
 mod export;
 mod gaps;

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use super::recorded::{HistoryReader, RecordedNotification};
+use super::search::{SearchEntry, entry_by_id};
 use crate::history::error::HistoryError;
 use crate::history::handle::History;
 use crate::history::types::Firing;
@@ -15,6 +16,8 @@ const RESOLVE_LOOKBACK: Duration = Duration::from_hours(24);
 /// A notification and the history of its alerts.
 #[derive(Debug)]
 pub struct NotificationDetail {
+    /// The result of the requested notification.
+    pub entry: SearchEntry,
     /// The firings of its alerts and of the alert that inhibited them, oldest first.
     pub firings: Vec<(LabelSet, Firing)>,
     /// All notifications since the first firing. The requested one is last.
@@ -26,7 +29,9 @@ pub struct NotificationDetail {
 impl History {
     /// Returns the notification, or the decision not to notify, with this ID. Blocks on I/O.
     pub fn notification_detail(&self, id: i64) -> Result<Option<NotificationDetail>, HistoryError> {
-        let recording = HistoryReader::of(self.open()?);
+        let connection = self.open()?;
+        let Some(entry) = entry_by_id(&connection, id)? else { return Ok(None) };
+        let recording = HistoryReader::of(connection);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };
         let at = notification.at;
         let mut missing: HashSet<u64> =
@@ -51,7 +56,7 @@ impl History {
                 && !silence.is_acknowledgement()
                 && firings.iter().any(|(labels, _)| silence_matches(silence, labels))
         });
-        Ok(Some(NotificationDetail { firings, notifications, silences }))
+        Ok(Some(NotificationDetail { entry, firings, notifications, silences }))
     }
 }
 

@@ -7,11 +7,12 @@ use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::alerts;
 use crate::history::error::HistoryError;
-use crate::history::format::notified::{self, OUTCOMES};
 use crate::history::format::schema::{millis, timestamp};
+use crate::history::format::{details, notified};
 use crate::history::handle::History;
+use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::rules::Rule;
-use crate::model::{Matchers, Timestamp};
+use crate::model::{LabelSet, Matchers, Timestamp};
 
 /// The default and maximum of [`Search::limit`].
 const DEFAULT_LIMIT: usize = 100;
@@ -19,15 +20,21 @@ const MAX_LIMIT: usize = 10_000;
 /// How many rows are collected beyond the limit, because rows for several receivers merge into one
 /// entry.
 const EXTRA_ROWS: usize = 5000;
+/// Deliveries that are further apart than this stay separate entries.
+const MAX_MERGED_SPREAD_MILLIS: u64 = 2000;
 
 /// The filters of a search.
 #[derive(Debug, Default)]
 pub struct Search {
     pub labels: Matchers,
-    /// A substring of a label value or the summary. Case-insensitive.
+    /// A substring of a label value or an annotation. Case-insensitive.
     pub text: String,
     pub receiver: Option<String>,
     pub outcome: Option<String>,
+    /// Only notifications with a failed attempt, even if a retry succeeded.
+    pub only_failures: bool,
+    /// Requests [`SearchEntry::labels`].
+    pub with_labels: bool,
     /// Inclusive.
     pub since: Option<Timestamp>,
     /// Inclusive.
@@ -54,8 +61,11 @@ pub struct SearchResult {
 pub struct SearchEntry {
     /// The ID of one of the merged rows.
     pub id: i64,
+    /// When the group was flushed.
     pub at: Timestamp,
-    pub outcome: String,
+    /// When the service accepted the notification.
+    pub delivered_at: Option<Timestamp>,
+    pub outcome: NotificationOutcome,
     pub receivers: Vec<String>,
     /// For example, `team/webhook[0]`. Empty if the whole receiver was muted.
     pub integrations: Vec<String>,
@@ -63,6 +73,9 @@ pub struct SearchEntry {
     pub alertname: String,
     pub summary: String,
     pub fingerprint: String,
+    pub labels: Option<LabelSet>,
+    /// The hash of its labels.
+    alert: u64,
     /// The number of alerts.
     pub count: u64,
     /// What triggered the notification.
@@ -70,6 +83,10 @@ pub struct SearchEntry {
     /// The service's response, or what muted the notification.
     pub reason: String,
     pub attempts: u32,
+    /// The error of the last failed attempt, even if a retry succeeded.
+    pub last_error: Option<String>,
+    pub warnings: Vec<String>,
+    pub escalation: Option<Escalation>,
     /// True if tocsin notified as the fallback for the Alertmanagers.
     pub fallback: bool,
     pub rule: Rule,
@@ -84,45 +101,54 @@ impl History {
 }
 
 fn find(connection: &Connection, search: &Search) -> Result<SearchResult, HistoryError> {
-    let is_any = search.labels.is_empty() && search.text.is_empty();
-    let wanted = (!is_any).then(|| alerts::searched(connection, search)).transpose()?;
-    let receiver = search.receiver.as_deref().map(notified::receiver_hash);
     let outcome = search.outcome.as_deref();
-    let outcomes = OUTCOMES.map(|name| outcome.is_none_or(|outcome| outcome == name));
+    let outcomes =
+        NotificationOutcome::ALL.map(|known| outcome.is_none_or(|name| name == known.as_str()));
+    let receiver = search.receiver.as_deref().map(notified::receiver_hash);
     let since = search.since.map_or(i64::MIN, millis);
     let until = search.until.map_or(i64::MAX, millis);
     let hours_from = search.hours_from.map_or(i64::MAX, millis);
+    // An alert that fired after `until` cannot be in a notification from before it.
+    let fired_until = if search.hours_from.is_some() { i64::MAX } else { until };
+    let is_any = search.labels.is_empty() && search.text.is_empty();
+    let wanted =
+        (!is_any).then(|| alerts::searched(connection, &search.labels, &search.text, fired_until));
+    let wanted = wanted.transpose()?;
     let limit = search.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
-    let (mut counts, mut hours) = ([0; OUTCOMES.len()], BTreeMap::new());
+    let (mut counts, mut hours) = ([0; NotificationOutcome::ALL.len()], BTreeMap::new());
     let mut newest = NewestRows::new(limit + EXTRA_ROWS);
-    notified::visit(connection, since.min(hours_from), |item, alerts| {
-        let is_wanted = receiver.is_none_or(|receiver| item.target == receiver)
+    let mut matches = 0_u64;
+    notified::visit(connection, since.min(hours_from), |entry, alerts| {
+        let is_wanted = receiver.is_none_or(|receiver| entry.receiver == receiver)
+            && (entry.has_failed || !search.only_failures)
             && wanted
                 .as_ref()
                 .is_none_or(|wanted| alerts.iter().any(|(alert, _)| wanted.contains_key(&alert)));
         if !is_wanted {
             return;
         }
-        let outcome = usize::from(item.outcome) % OUTCOMES.len();
-        if (since..=until).contains(&item.at) {
+        let outcome = entry.outcome as usize;
+        if (since..=until).contains(&entry.at) {
             counts[outcome] += 1;
             if outcomes[outcome] {
-                newest.push((item.at, item.id));
+                matches += 1;
+                newest.push((entry.at, entry.id));
             }
         }
-        if outcomes[outcome] && item.at >= hours_from {
-            *hours.entry((item.at - hours_from).cast_unsigned() / 3_600_000).or_default() += 1;
+        if outcomes[outcome] && entry.at >= hours_from {
+            *hours.entry((entry.at - hours_from).cast_unsigned() / 3_600_000).or_default() += 1;
         }
     })?;
-    let all: u64 = outcomes
-        .iter()
-        .zip(counts)
-        .filter(|(is_wanted, _)| **is_wanted)
-        .map(|(_, count)| count)
-        .sum();
-    let (entries, shown) = page(connection, newest, limit)?;
-    let counts = OUTCOMES.into_iter().zip(counts).filter(|(_, count)| *count > 0).collect();
-    Ok(SearchResult { counts, entries, more: all.saturating_sub(shown), hours })
+    let (mut entries, shown) = page(connection, newest, limit)?;
+    if search.with_labels {
+        let labels = alerts::labels_of(connection, entries.iter().map(|entry| entry.alert))?;
+        for entry in &mut entries {
+            entry.labels = labels.get(&entry.alert).cloned().flatten();
+        }
+    }
+    let names = NotificationOutcome::ALL.map(NotificationOutcome::as_str);
+    let counts = names.into_iter().zip(counts).filter(|(_, count)| *count > 0).collect();
+    Ok(SearchResult { counts, entries, more: matches.saturating_sub(shown), hours })
 }
 
 /// Keeps the newest `limit` rows.
@@ -152,14 +178,10 @@ fn page(
     newest: NewestRows,
     limit: usize,
 ) -> rusqlite::Result<(Vec<SearchEntry>, u64)> {
-    let mut query = connection.prepare(
-        "SELECT id, at, outcome, receiver, name, summary, fingerprint, alerts, why, reason, attempts, \
-         rule, file, line, fallback, integration FROM notifications WHERE id = ?",
-    )?;
     let mut entries = Vec::new();
     let mut shown = 0;
     for Reverse((_, id)) in newest.rows.into_sorted_vec() {
-        let Some(entry) = query.query_row([id], entry).optional()? else { continue };
+        let Some(entry) = entry_by_id(connection, id.into())? else { continue };
         if !merge(&mut entries, &entry) {
             if entries.len() >= limit {
                 break;
@@ -171,43 +193,53 @@ fn page(
     Ok((entries, shown))
 }
 
+pub(super) fn entry_by_id(
+    connection: &Connection,
+    id: i64,
+) -> rusqlite::Result<Option<SearchEntry>> {
+    let mut query = connection.prepare_cached("SELECT * FROM notifications WHERE id = ?")?;
+    query.query_row([id], entry).optional()
+}
+
 fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
-    let (receiver, integration): (String, String) = (row.get(3)?, row.get(15)?);
+    let (receiver, integration): (String, String) = (row.get("receiver")?, row.get("integration")?);
+    let outcome: NotificationOutcome = row.get("outcome")?;
+    let at = row.get("at")?;
+    // A peer's notification has no response time, and `at` is when it was sent.
+    let answered_at = row.get::<_, Option<i64>>("answered_at")?.unwrap_or(at);
     Ok(SearchEntry {
-        id: row.get(0)?,
-        at: timestamp(row.get(1)?),
-        outcome: row.get(2)?,
+        id: row.get("id")?,
+        at: timestamp(at),
+        delivered_at: outcome.is_delivered().then(|| timestamp(answered_at)),
+        outcome,
         integrations: Vec::from_iter(
             (!integration.is_empty()).then(|| format!("{receiver}/{integration}")),
         ),
         receivers: vec![receiver],
-        alertname: row.get(4)?,
-        summary: row.get(5)?,
-        fingerprint: row.get(6)?,
-        count: row.get::<_, i64>(7)?.cast_unsigned(),
-        why: row.get(8)?,
-        reason: row.get(9)?,
-        attempts: row.get(10)?,
-        fallback: row.get(14)?,
-        rule: Rule {
-            text: row.get(11)?,
-            file: row.get(12)?,
-            line: row.get::<_, Option<u32>>(13)?.unwrap_or_default(),
-        },
+        alertname: row.get("name")?,
+        summary: row.get("summary")?,
+        fingerprint: row.get("fingerprint")?,
+        labels: None,
+        alert: row.get::<_, i64>("alert")?.cast_unsigned(),
+        count: row.get::<_, i64>("alerts")?.cast_unsigned(),
+        why: row.get("why")?,
+        reason: row.get("reason")?,
+        attempts: row.get("attempts")?,
+        last_error: row.get("last_error")?,
+        warnings: details::warnings(row)?,
+        escalation: details::escalation(row)?,
+        fallback: row.get("fallback")?,
+        rule: Rule::from_row(row)?,
     })
 }
 
 /// Merges `entry` into the last one if it is the same event for another receiver. Returns true if
 /// it did.
 fn merge(entries: &mut [SearchEntry], entry: &SearchEntry) -> bool {
-    let Some(last) = entries.last_mut().filter(|last| {
-        (last.at, &last.outcome, &last.fingerprint, last.count)
-            == (entry.at, &entry.outcome, &entry.fingerprint, entry.count)
-            // Successful responses differ only in their latency. Other reasons must be equal.
-            && (last.reason == entry.reason || matches!(&*entry.outcome, "notified" | "resolved"))
-    }) else {
+    let Some(last) = entries.last_mut().filter(|last| is_same_event(last, entry)) else {
         return false;
     };
+    last.delivered_at = last.delivered_at.max(entry.delivered_at);
     for name in &entry.receivers {
         if !last.receivers.contains(name) {
             last.receivers.push(name.clone());
@@ -217,4 +249,19 @@ fn merge(entries: &mut [SearchEntry], entry: &SearchEntry) -> bool {
     // Rows arrive newest first, so this ends up with the first receiver's response.
     last.reason.clone_from(&entry.reason);
     true
+}
+
+fn is_same_event(one: &SearchEntry, other: &SearchEntry) -> bool {
+    let has_same_result = match one.delivered_at.zip(other.delivered_at) {
+        // Successful responses differ in their latency, so they are not compared.
+        Some((at, other_at)) => {
+            one.attempts == other.attempts
+                && millis(at).abs_diff(millis(other_at)) <= MAX_MERGED_SPREAD_MILLIS
+        }
+        None => one.reason == other.reason,
+    };
+    has_same_result
+        && (one.at, one.outcome, one.alert, one.count)
+            == (other.at, other.outcome, other.alert, other.count)
+        && (&one.warnings, &one.escalation) == (&other.warnings, &other.escalation)
 }

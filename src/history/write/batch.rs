@@ -9,7 +9,7 @@ use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::ChangeKind;
 use crate::history::format::gaps;
 use crate::history::format::schema::{millis, nanos};
-use crate::model::{Change, HashedMap, format_label_set, hash_labels};
+use crate::model::{Change, HashedMap, LabelSet, Timestamp, format_label_set, hash_labels};
 
 impl RowWriter<'_> {
     /// Writes a batch of events.
@@ -27,10 +27,11 @@ impl RowWriter<'_> {
         self.cache.block.write(self.transaction)?;
         self.cache.notified.write(self.transaction)?;
         self.cache.forwarded.write(self.transaction)?;
-        // Drops are timed by the intake, not the engine, and are not in the journal. They must not
-        // advance the recovery point.
-        let last =
-            events.iter().flatten().rfind(|event| !matches!(event.report, Report::Dropped { .. }));
+        // Drops and rejections are timed by the intake, not the engine, and are not in the journal.
+        // They must not advance the recovery point.
+        let last = events.iter().flatten().rfind(|event| {
+            !matches!(event.report, Report::Dropped { .. } | Report::PushRejected { .. })
+        });
         let Some(last) = last else { return Ok(()) };
         self.transaction
             .prepare_cached("UPDATE recorded SET until = ?")?
@@ -58,7 +59,6 @@ impl RowWriter<'_> {
             ),
             Report::Flushing { .. }
             | Report::Snapshot
-            | Report::PushRejected { .. }
             | Report::Created(_)
             | Report::Grouped { .. }
             | Report::Ungrouped { .. }
@@ -74,16 +74,27 @@ impl RowWriter<'_> {
             Report::Downtime(since) => {
                 gaps::write(self.transaction, gaps::AWAY, [*since, event.at].map(millis), 0)
             }
-            Report::Dropped { labels, by } => {
-                let mut insert = self.transaction.prepare_cached(
-                    "INSERT INTO dropped (labels, reason, at, times) VALUES (?, ?, ?, 1) \
-                     ON CONFLICT DO UPDATE SET at = excluded.at, times = times + 1",
-                )?;
-                insert
-                    .execute(params![format_label_set(&labels.shortened()), by, millis(event.at)])
-                    .map(drop)
+            Report::Dropped { labels, by } => self.dropped(event.at, labels, by, None),
+            Report::PushRejected { labels, status, reason } => {
+                self.dropped(event.at, labels, reason, Some(*status))
             }
         }
+    }
+
+    fn dropped(
+        &self,
+        at: Timestamp,
+        labels: &LabelSet,
+        reason: &str,
+        status: Option<u16>,
+    ) -> rusqlite::Result<()> {
+        let mut insert = self.transaction.prepare_cached(
+            "INSERT INTO dropped (labels, reason, at, times, status) VALUES (?, ?, ?, 1, ?) \
+             ON CONFLICT DO UPDATE SET at = excluded.at, times = times + 1",
+        )?;
+        insert
+            .execute(params![format_label_set(&labels.shortened()), reason, millis(at), status])
+            .map(drop)
     }
 }
 

@@ -68,7 +68,7 @@ impl LastRows {
         if !last.is_empty() {
             notified::visit(connection, since, |item, alerts| {
                 for (alert, _) in alerts.iter() {
-                    if let Some(known) = last.get_mut(&(alert ^ u64::from(item.target))) {
+                    if let Some(known) = last.get_mut(&(alert ^ u64::from(item.receiver))) {
                         known.get_or_insert(item.id);
                     }
                 }

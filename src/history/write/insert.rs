@@ -1,21 +1,17 @@
-//! Inserts and updates the rows for alerts, notifications, silences and configurations.
-
-use std::borrow::Cow;
-use std::sync::Arc;
+//! Inserts and updates the rows for alerts, notifications and silences.
 
 use rusqlite::{Transaction, params};
 
 use super::cache::{LastRows, RowCache};
+use super::row::NotificationRow;
 use crate::engine::{NotifyRequest, RequestStatus};
 use crate::history::event::{HistoryEvent, PushOrigin};
 use crate::history::format::blocks::{self, ChangeKind};
-use crate::history::format::notified;
 use crate::history::format::schema::{UNFINISHED, key, millis};
+use crate::history::format::{details, notified};
+use crate::history::records::{INTERRUPTED_REASON, NotificationOutcome};
 use crate::history::rules::Rule;
-use crate::history::types::INTERRUPTED_REASON;
-use crate::model::{
-    Alert, IntegrationId, Receipt, Silence, Timestamp, hash_labels, truncate_for_display,
-};
+use crate::model::{Alert, IntegrationId, Silence, Timestamp, hash_labels, truncate_for_display};
 
 /// Writes rows within one transaction.
 pub(super) struct RowWriter<'a> {
@@ -68,22 +64,6 @@ impl<'a> RowWriter<'a> {
         }
     }
 
-    pub(super) fn configured(&self, event: &HistoryEvent) -> rusqlite::Result<()> {
-        let mut insert =
-            self.transaction.prepare("INSERT INTO configurations VALUES (?, ?, ?, ?, ?)")?;
-        for (kind, file, md5) in event.rules.files() {
-            let file = std::path::absolute(file).unwrap_or_else(|_| file.clone());
-            insert.execute(params![
-                millis(event.at),
-                kind.name(),
-                file.to_string_lossy(),
-                md5,
-                env!("CARGO_PKG_VERSION")
-            ])?;
-        }
-        Ok(())
-    }
-
     /// At startup, marks the requests that were in flight as failed. Their responses will never
     /// arrive.
     pub(super) fn fail_in_flight(&mut self, now: Timestamp) -> rusqlite::Result<()> {
@@ -95,7 +75,8 @@ impl<'a> RowWriter<'a> {
             .query_map([INTERRUPTED_REASON], |row| row.get(0))?
             .collect::<rusqlite::Result<Vec<i64>>>()?;
         self.cache.open.clear();
-        ids.into_iter().try_for_each(|id| self.add_to_index(now, id, ("", "failed"), &[]))
+        ids.into_iter()
+            .try_for_each(|id| self.add_to_index(now, id, ("", NotificationOutcome::Failed), &[]))
     }
 
     pub(super) fn notification(
@@ -115,58 +96,14 @@ impl<'a> RowWriter<'a> {
         if let Some(id) = known.filter(|_| *answer == RequestStatus::InFlight) {
             return self.record_retry(id, request);
         }
-        let is_firing = |alert: &Arc<Alert>| !alert.is_resolved_at(request.flushed_at);
-        let some_fire = request.alerts.iter().any(is_firing);
-        let receipt = event.receipt.as_deref();
-        let (outcome, reason) = match answer {
-            RequestStatus::InFlight => ("pending", "on its way".to_owned()),
-            RequestStatus::Withheld => ("withheld", "not sent: --delivery.local=shadow".to_owned()),
-            RequestStatus::Accepted => (delivered_outcome(some_fire), accepted(receipt)),
-            RequestStatus::Failed { error, .. } => ("failed", error.clone()),
-        };
-        let (retried, unconfirmed) = match answer {
-            RequestStatus::Failed { is_retried, unconfirmed, .. } => (*is_retried, *unconfirmed),
-            _ => (false, false),
-        };
-        let duration =
-            receipt.map(|receipt| i64::try_from(receipt.duration.as_millis()).unwrap_or(i64::MAX));
+        let row = NotificationRow::of(event, request, answer);
         let id = if let Some(id) = known {
-            let mut update = self.transaction.prepare_cached(
-                "UPDATE notifications SET outcome = ?2, reason = ?3, answered_at = ?4, duration = ?5, attempts = ?6, \
-                 unconfirmed = ?7, retried = ?8 WHERE id = ?1",
-            )?;
-            let at = millis(event.at);
-            let attempts = request.attempts;
-            update.execute(params![
-                id,
-                outcome,
-                reason,
-                at,
-                duration,
-                attempts,
-                unconfirmed,
-                retried
-            ])?;
-            self.add_to_index(event.at, id, ("", outcome), &[])?;
+            self.update(event.at, id, &row)?;
             id
         } else {
-            let row = NotificationRow {
-                outcome,
-                receiver: &request.integration.receiver,
-                integration: format!("{}[{}]", request.integration.kind, request.integration.index),
-                reason,
-                why: request.reason.as_str(),
-                fallback: request.fallback,
-                unconfirmed,
-                retried,
-                duration,
-                attempts: request.attempts,
-                answered_at: (*answer != RequestStatus::InFlight).then(|| millis(event.at)),
-                rule: Cow::Borrowed(event.rules.route(request.group.route)),
-                ..NotificationRow::default()
-            };
+            let alerts = request.alerts.iter();
             let alerts: Vec<_> =
-                request.alerts.iter().map(|alert| (&**alert, is_firing(alert))).collect();
+                alerts.map(|alert| (&**alert, !alert.is_resolved_at(request.flushed_at))).collect();
             self.insert(request.flushed_at, &row, &alerts)?
         };
         match answer {
@@ -180,6 +117,37 @@ impl<'a> RowWriter<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Records the response to a later attempt. What earlier attempts left behind stays.
+    fn update(
+        &mut self,
+        at: Timestamp,
+        id: i64,
+        row: &NotificationRow<'_>,
+    ) -> rusqlite::Result<()> {
+        let mut update = self.transaction.prepare_cached(
+            "UPDATE notifications SET outcome = ?, reason = ?, answered_at = ?, duration = ?, \
+             attempts = ?, unconfirmed = ?, retried = ?, last_error = ifnull(?, last_error), \
+             failed_at = ifnull(failed_at, ?), unconfirmed_at = ifnull(unconfirmed_at, ?), \
+             warnings = ?, omitted = ? WHERE id = ?",
+        )?;
+        update.execute(params![
+            row.outcome.as_str(),
+            row.reason,
+            row.answered_at,
+            row.duration,
+            row.attempts,
+            row.unconfirmed_at.is_some(),
+            row.retried,
+            row.error(),
+            row.error().and(row.answered_at),
+            row.unconfirmed_at,
+            details::encode_warnings(row.warnings),
+            details::encode_omitted(row.omitted),
+            id,
+        ])?;
+        self.add_to_index(at, id, ("", row.outcome), &[])
     }
 
     /// Records a retry. The previous attempt's outcome stays until this one has a response.
@@ -223,14 +191,17 @@ impl<'a> RowWriter<'a> {
         self.last.forget(&keys, row.receiver);
         let first = alerts.first().map(|(alert, _)| *alert);
         let mut insert = self.transaction.prepare_cached(
-            "INSERT INTO notifications (at, outcome, receiver, integration, alert, fingerprint, name, summary, \
-             alerts, why, fallback, reason, unconfirmed, retried, answered_at, duration, attempts, cause, rule, file, line) \
-             VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            "INSERT INTO notifications (at, outcome, receiver, integration, alert, fingerprint, name, \
+             summary, alerts, why, fallback, reason, unconfirmed, retried, answered_at, duration, \
+             attempts, cause, rule, file, line, last_error, failed_at, unconfirmed_at, warnings, \
+             omitted, escalated_from, escalated_when, escalation_file, escalation_line) \
+             VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
         )?;
+        let escalation = row.escalation.as_ref();
         let Rule { text, file, line } = &*row.rule;
         let id = insert.insert(params![
             millis(at),
-            row.outcome,
+            row.outcome.as_str(),
             row.receiver,
             row.integration,
             keys.first().map_or(0, |(key, _)| key.cast_signed()),
@@ -241,7 +212,7 @@ impl<'a> RowWriter<'a> {
             row.why,
             row.fallback,
             row.reason,
-            row.unconfirmed,
+            row.unconfirmed_at.is_some(),
             row.retried,
             row.answered_at,
             row.duration,
@@ -250,6 +221,15 @@ impl<'a> RowWriter<'a> {
             text,
             file,
             (*line > 0).then_some(line),
+            row.error(),
+            row.error().and(row.answered_at),
+            row.unconfirmed_at,
+            details::encode_warnings(row.warnings),
+            details::encode_omitted(row.omitted),
+            escalation.map(|rule| &rule.from),
+            escalation.map(|rule| &rule.when),
+            escalation.map(|rule| &rule.file),
+            escalation.map(|rule| rule.line),
         ])?;
         self.add_to_index(at, id, (row.receiver, row.outcome), &keys)?;
         Ok(id)
@@ -260,7 +240,7 @@ impl<'a> RowWriter<'a> {
         &mut self,
         at: Timestamp,
         id: i64,
-        (receiver, outcome): (&str, &str),
+        (receiver, outcome): (&str, NotificationOutcome),
         alerts: &[(u64, bool)],
     ) -> rusqlite::Result<()> {
         self.cache.notified.push(
@@ -297,39 +277,6 @@ impl<'a> RowWriter<'a> {
             ])
             .map(drop)
     }
-}
-
-/// Returns the outcome of a delivered notification.
-pub(super) const fn delivered_outcome(some_fire: bool) -> &'static str {
-    if some_fire { "notified" } else { "resolved" }
-}
-
-/// A row of `notifications`, without its alerts.
-#[derive(Debug, Default)]
-pub(super) struct NotificationRow<'a> {
-    pub(super) outcome: &'static str,
-    pub(super) receiver: &'a str,
-    pub(super) integration: String,
-    pub(super) reason: String,
-    pub(super) why: &'static str,
-    /// True if tocsin notified as the fallback for the Alertmanagers.
-    pub(super) fallback: bool,
-    /// True if the notification failed but may have arrived.
-    pub(super) unconfirmed: bool,
-    /// True if another attempt was scheduled.
-    pub(super) retried: bool,
-    pub(super) duration: Option<i64>,
-    pub(super) attempts: u32,
-    pub(super) answered_at: Option<i64>,
-    pub(super) cause: String,
-    pub(super) rule: Cow<'a, Rule>,
-}
-
-/// Formats the reason of a delivered notification, such as `200 OK in 210 ms`.
-fn accepted(receipt: Option<&Receipt>) -> String {
-    let Some(receipt) = receipt else { return "accepted; the answer was not kept".to_owned() };
-    let answer = if receipt.response.is_empty() { "accepted" } else { &receipt.response };
-    format!("{answer} in {} ms", receipt.duration.as_millis())
 }
 
 /// Formats the matchers of a silence.

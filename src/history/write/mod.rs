@@ -2,10 +2,12 @@
 
 mod batch;
 mod cache;
+mod configs;
 mod forwarded;
 mod insert;
 pub(super) mod muted;
 mod peers;
 pub(super) mod queue;
 pub(super) mod retention;
+mod row;
 pub(super) mod writer;

@@ -6,10 +6,12 @@ use std::collections::BTreeMap;
 
 use rusqlite::params;
 
-use super::insert::{NotificationRow, RowWriter, matchers};
+use super::insert::{RowWriter, matchers};
+use super::row::NotificationRow;
 use crate::engine::{GroupOrigin, MutedAlert, MutedBy};
 use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
+use crate::history::records::NotificationOutcome;
 use crate::history::rules::{Rule, Rules};
 use crate::model::{Alert, Suppression, hash_labels, truncate_for_display};
 
@@ -69,7 +71,8 @@ impl RowWriter<'_> {
         let mut is_same = self.transaction.prepare_cached(
             "SELECT outcome = ? AND reason = ? AND cause = ? AND at >= ? FROM notifications WHERE id = ?",
         )?;
-        let parameters = params![row.outcome, row.reason, row.cause, millis(alert.starts_at), last];
+        let parameters =
+            params![row.outcome.as_str(), row.reason, row.cause, millis(alert.starts_at), last];
         is_same.query_row(parameters, |row| row.get(0))
     }
 }
@@ -83,7 +86,7 @@ fn row<'a>(
     let row = NotificationRow { receiver: &group.receiver, ..NotificationRow::default() };
     match by {
         MutedBy::Silence(silence) => NotificationRow {
-            outcome: "silenced",
+            outcome: NotificationOutcome::Silenced,
             reason: format!("silenced by {}", truncate_for_display(&silence.created_by)),
             cause: silence.id.to_string(),
             rule: Cow::Owned(Rule {
@@ -93,14 +96,14 @@ fn row<'a>(
             ..row
         },
         MutedBy::Inhibition { rule, source } => NotificationRow {
-            outcome: "inhibited",
+            outcome: NotificationOutcome::Inhibited,
             reason: format!("inhibited by {}", truncate_for_display(source.name())),
             cause: source.fingerprint().to_string(),
             rule: Cow::Owned(rules.inhibit_rule(*rule)),
             ..row
         },
         MutedBy::Time(names) => NotificationRow {
-            outcome: "muted",
+            outcome: NotificationOutcome::Muted,
             reason: if reason == Suppression::ActiveTime {
                 format!("muted outside of {}", names.join(", "))
             } else {

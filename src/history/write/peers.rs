@@ -4,10 +4,12 @@ use std::borrow::Cow;
 
 use xxhash_rust::xxh64::xxh64;
 
-use super::insert::{NotificationRow, RowWriter, delivered_outcome};
+use super::insert::RowWriter;
+use super::row::NotificationRow;
 use crate::engine::PeerNotification;
 use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
+use crate::history::records::NotificationOutcome;
 use crate::model::{Alert, hash_labels};
 
 impl RowWriter<'_> {
@@ -38,7 +40,7 @@ impl RowWriter<'_> {
             late.iter().map(|(alert, _)| alert.starts_at).max().unwrap_or(*at).min(event.at);
         for (alerts, at, when) in [(known, *at, ""), (late, began, ", before it fired here")] {
             let row = NotificationRow {
-                outcome: delivered_outcome(alerts.iter().any(|(_, fires)| *fires)),
+                outcome: NotificationOutcome::delivered(alerts.iter().any(|(_, fires)| *fires)),
                 receiver: &group.receiver,
                 integration: format!("{}[{}]", integration.kind, integration.index),
                 reason: format!("by a peer of the cluster{which}{when}"),

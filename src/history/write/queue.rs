@@ -49,6 +49,11 @@ struct State {
     dropped: u64,
     health: Health,
     is_stopping: bool,
+    /// Set by a reader that waits for the queued events.
+    is_flush_wanted: bool,
+    /// How many batches the writer has taken, and how many of them it has written.
+    batches_taken: u64,
+    batches_written: u64,
     /// Set by a reader that found the file missing, to make the writer recreate it.
     is_file_missing: bool,
     has_stopped: bool,
@@ -95,6 +100,22 @@ impl Queue {
             .or_else(|| is_late.then(|| "the history writer is lagging".to_owned()))
     }
 
+    /// Waits until the queued events are written. Returns early once [`Self::delay`] reports that
+    /// the writer is late.
+    pub(crate) fn flush(&self) {
+        let mut state = self.lock();
+        let Some(oldest) = state.taken.or(state.since) else { return };
+        let wanted = state.batches_taken + u64::from(state.count > 0);
+        state.is_flush_wanted = state.count > 0;
+        self.changed.notify_all();
+        while state.batches_written < wanted && state.health.error.is_none() && !state.has_stopped {
+            let waiting_since = state.taken.or(state.since).unwrap_or(oldest);
+            let Some(left) = LATE_THRESHOLD.checked_sub(waiting_since.elapsed()) else { return };
+            state =
+                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+        }
+    }
+
     pub(crate) fn stop_within(&self, timeout: Duration) {
         let deadline = Instant::now() + timeout;
         let mut state = self.lock();
@@ -126,7 +147,10 @@ impl Queue {
                 self.changed.wait_timeout(state, timeout).unwrap_or_else(PoisonError::into_inner).0;
         }
         let deadline = Instant::now() + BATCH_DELAY;
-        while (1..BATCH_SIZE).contains(&state.count) && !state.is_stopping && !state.is_file_missing
+        while (1..BATCH_SIZE).contains(&state.count)
+            && !state.is_flush_wanted
+            && !state.is_stopping
+            && !state.is_file_missing
         {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
@@ -139,6 +163,8 @@ impl Queue {
             return None;
         }
         state.taken = state.since;
+        state.batches_taken += 1;
+        state.is_flush_wanted = false;
         (state.count, state.bytes, state.since) = (0, 0, None);
         Some((std::mem::take(&mut state.waiting), std::mem::take(&mut state.dropped)))
     }
@@ -163,7 +189,7 @@ impl Queue {
         state.is_stopping
     }
 
-    /// Asks the writer to recreate the file, and waits for it.
+    /// Asks the writer to recreate or migrate the file, and waits for it.
     pub(crate) fn request_recreate(&self) {
         let deadline = Instant::now() + RECREATE_TIMEOUT;
         let mut state = self.lock();
@@ -181,10 +207,10 @@ impl Queue {
         let mut state = self.lock();
         if error.is_none() {
             state.taken = None;
+            state.batches_written = state.batches_taken;
         }
-        if std::mem::take(&mut state.is_file_missing) {
-            self.changed.notify_all();
-        }
+        state.is_file_missing = false;
+        self.changed.notify_all();
         std::mem::replace(&mut state.health.error, error.clone()).is_some() != error.is_some()
     }
 

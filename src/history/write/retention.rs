@@ -57,7 +57,8 @@ fn oldest(connection: &Connection) -> rusqlite::Result<Option<i64>> {
     connection.query_row(
         "SELECT min(at) FROM (SELECT min(until) AS at FROM changes UNION ALL SELECT min(until) FROM notified \
          UNION ALL SELECT min(until) FROM forwarded UNION ALL SELECT min(at) FROM dropped \
-         UNION ALL SELECT min(at) FROM silence_versions)",
+         UNION ALL SELECT min(at) FROM silence_versions UNION ALL SELECT min(at) FROM plans \
+         WHERE id > (SELECT min(id) FROM plans))",
         [],
         |row| row.get(0),
     )
@@ -95,6 +96,7 @@ fn remove_before(connection: &Connection, cutoff: i64, grace: i64) -> rusqlite::
         "DELETE FROM silence_versions WHERE at < ?1",
         // The last configuration before the cutoff was still in use at that time.
         "DELETE FROM configurations WHERE at < (SELECT max(at) FROM configurations WHERE at < ?1)",
+        "DELETE FROM plans WHERE id < (SELECT max(id) FROM plans WHERE at < ?1)",
         "DELETE FROM dropped WHERE at < ?1",
     ] {
         transaction.execute(statement, [cutoff])?;

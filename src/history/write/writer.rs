@@ -11,7 +11,7 @@ use super::cache::RowCache;
 use super::insert::RowWriter;
 use super::queue::Queue;
 use super::retention::Retention;
-use crate::engine::Report;
+use crate::engine::{Plan, Report};
 use crate::history::error::FileError;
 use crate::history::event::HistoryEvent;
 use crate::history::format::file::{self, FILE_NAME, identity, with_suffix};
@@ -193,18 +193,24 @@ impl Writer {
             self.settings.clone();
         let mut events = Vec::new();
         let mut written = Ok(());
+        let mut in_force: Option<Option<Arc<Plan>>> = None;
+        let mut rules = Rules::default();
         // If the journal is unreadable, the history starts empty.
         let replayed = replay_journal(&directory, since.max(until - time), memory, |engine| {
-            let reports = engine.take_reports();
-            if !reports.is_empty() {
-                let rules = self.rules.for_plan(engine.delivery().plan());
-                events.extend(
-                    reports
-                        .into_iter()
-                        .filter(|(at, _)| since < *at && *at < until)
-                        .map(|(at, report)| HistoryEvent::new(at, report, &rules)),
-                );
+            let plan = engine.delivery().plan();
+            let mut reports = Vec::new();
+            // The journal has each plan, but not the report that it was loaded.
+            if in_force.as_ref().map(|known| known.as_ref().map(Arc::as_ptr))
+                != Some(plan.map(Arc::as_ptr))
+            {
+                in_force = Some(plan.cloned());
+                rules = self.rules.for_plan(plan);
+                reports.push((engine.ran_until(), Report::Configured));
             }
+
+            let reports = reports.into_iter().chain(engine.take_reports());
+            let reports = reports.filter(|(at, _)| since < *at && *at < until);
+            events.extend(reports.map(|(at, report)| HistoryEvent::new(at, report, &rules)));
             if events.len() >= RECOVERY_BATCH_SIZE {
                 written = self.commit(&[std::mem::take(&mut events)], 0);
             }

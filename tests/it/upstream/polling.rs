@@ -77,7 +77,7 @@ async fn a_hung_alertmanager_does_not_keep_explain_from_asking_another() {
     tocsin.wait_for_metric("prometheus_notifications_sent_total", 2.0).await;
     let explain = || tocsin.get("/api/v1/explain?filter=alertname=%22Down%22");
     let names_the_silence =
-        || async { explain().await.filter(|text| text.contains("test has silenced it")) };
+        || async { explain().await.filter(|text| text.contains("silenced by test")) };
     eventually("explain names the silence", names_the_silence).await;
     hung.set_reply(Reply::Never);
     eventually("explain still names the silence", names_the_silence).await;

@@ -1,0 +1,44 @@
+//! Reads one entry of the history API.
+
+use serde_json::Value;
+
+use crate::history::describe_attempts;
+use crate::model::Timestamp;
+
+/// Returns when the notification was delivered, or else when its group was flushed.
+pub(super) fn shown_time(entry: &Value) -> &str {
+    entry["deliveredAt"].as_str().unwrap_or_else(|| text(&entry["at"]))
+}
+
+/// Formats the response or error, with the retries, the delay and the warnings.
+pub(super) fn result(entry: &Value) -> String {
+    let reason = text(&entry["reason"]);
+    let attempts = entry["attempts"].as_u64().unwrap_or_default() as u32;
+    let mut parts = vec![match (text(&entry["outcome"]), attempts) {
+        ("failed", 2..) => format!("FAILED {attempts}×: {reason}"),
+        ("failed", _) => format!("FAILED: {reason}"),
+        _ => reason.to_owned(),
+    }];
+    if let Some((delivered, flushed)) = time(&entry["deliveredAt"]).zip(time(&entry["at"])) {
+        parts.extend(describe_attempts(
+            attempts,
+            delivered.since(flushed),
+            text(&entry["lastError"]),
+        ));
+    }
+    parts.extend(entry["escalation"]["from"].as_str().map(|from| format!("escalated from {from}")));
+    parts.extend(list(&entry["warnings"]).map(|warning| format!("warning: {}", text(warning))));
+    parts.join("; ")
+}
+
+pub(super) fn time(value: &Value) -> Option<Timestamp> {
+    Timestamp::parse(value.as_str()?).ok()
+}
+
+pub(super) fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}

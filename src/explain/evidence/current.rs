@@ -1,0 +1,186 @@
+//! What the engine knows about a firing alert.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use smol_str::SmolStr;
+
+use crate::engine::{
+    ForwardStatus, LiveAlert, LiveGroup, MuteReason, NotifyStatus, StatusView, muted_in_all,
+};
+use crate::explain::mute::GroupMute;
+use crate::history::{Rule, Rules};
+use crate::model::{Alert, Timestamp, truncate_for_display};
+
+/// The state of a firing alert.
+#[derive(Debug)]
+pub(crate) struct CurrentState {
+    pub(crate) alert: Arc<Alert>,
+    /// What mutes the alert for all receivers.
+    pub(crate) mute: Option<Mute>,
+    /// True if tocsin is a fallback and leaves the alert to the Alertmanagers.
+    pub(crate) is_covered: bool,
+    pub(crate) acknowledged_by: Option<String>,
+    /// For a muted group, only the integrations that were notified before.
+    pub(crate) statuses: Vec<IntegrationStatus>,
+    /// For a restored alert whose `endsAt` has passed: when it resolves unless it is resent.
+    pub(crate) restored_until: Option<Timestamp>,
+    /// The push URLs of the Alertmanagers that accepted the alert.
+    pub(crate) accepted_by: Vec<Arc<str>>,
+    /// The push URLs of the Alertmanagers for which the alert is pending.
+    pub(crate) pending_at: Vec<Arc<str>>,
+    /// The push URL and error of an Alertmanager that rejected the alert permanently.
+    pub(crate) rejection: Option<(Arc<str>, String)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct IntegrationStatus {
+    pub(crate) receiver: Arc<str>,
+    /// For example, `webhook[0]`.
+    pub(crate) integration: String,
+    pub(crate) status: NotifyStatus,
+    /// The timer that triggers the group's next flush.
+    pub(crate) timer: Timer,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Timer {
+    GroupWait(Duration),
+    GroupInterval(Duration),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MuteKind {
+    Silence,
+    Inhibition,
+    TimeInterval,
+}
+
+/// What mutes an alert, or muted it.
+#[derive(Debug, Clone)]
+pub(crate) struct Mute {
+    pub(crate) kind: MuteKind,
+    /// As the history records it, such as `silenced by ana`.
+    pub(crate) reason: String,
+    /// The ID of the silence.
+    pub(crate) silence: Option<String>,
+    pub(crate) until: Option<Timestamp>,
+    /// The `equal` labels of the inhibition rule.
+    pub(crate) equal: Vec<SmolStr>,
+    /// Empty if unknown.
+    pub(crate) rule: Rule,
+}
+
+impl Mute {
+    pub(super) fn new(kind: MuteKind, reason: String) -> Self {
+        Self { kind, reason, silence: None, until: None, equal: Vec::new(), rule: Rule::default() }
+    }
+
+    /// Returns the silence or inhibition that mutes `alert`.
+    fn of_alert(live: &StatusView, rules: &Rules, alert: &LiveAlert) -> Option<Self> {
+        let source = match live.mute_reason(alert)? {
+            MuteReason::Inhibited(source) => source,
+            MuteReason::Silenced(silence) => {
+                let reason = format!("silenced by {}", truncate_for_display(&silence.created_by));
+                return Some(Self {
+                    silence: Some(silence.id.to_string()),
+                    until: Some(silence.ends_at),
+                    ..Self::new(MuteKind::Silence, reason)
+                });
+            }
+        };
+        let delivery = live.delivery.as_ref()?;
+        let targets = live.targets(alert, None);
+        let (index, _) = delivery.inhibitor(&targets, &alert.alert.labels, live.at)?;
+        let reason = format!("inhibited by {}", truncate_for_display(source.name()));
+        Some(Self {
+            equal: delivery.plan().inhibit_rules.get(index)?.equal.clone(),
+            rule: rules.inhibit_rule(index),
+            ..Self::new(MuteKind::Inhibition, reason)
+        })
+    }
+
+    fn of_group(GroupMute { names, is_outside, until }: &GroupMute) -> Self {
+        let reason = format!("muted {} {names}", if *is_outside { "outside of" } else { "by" });
+        Self { until: *until, ..Self::new(MuteKind::TimeInterval, reason) }
+    }
+}
+
+impl CurrentState {
+    /// Reads the state of `alert`, for one receiver or for all.
+    pub(super) fn of(
+        live: &StatusView,
+        rules: &Rules,
+        alert: &LiveAlert,
+        receiver: Option<&str>,
+    ) -> Self {
+        let mut statuses = Vec::new();
+        let mut group_mutes = Vec::new();
+        for (group, member) in live.groups_of(alert.id) {
+            if receiver.is_some_and(|receiver| *group.options.receiver != *receiver) {
+                continue;
+            }
+            let mute = GroupMute::of(live, group).filter(|_| !alert.is_covered);
+            statuses.extend(group.statuses(alert, member).filter_map(|(id, status)| {
+                Some(IntegrationStatus {
+                    receiver: Arc::clone(&id.receiver),
+                    integration: format!("{}[{}]", id.kind, id.index),
+                    status: if mute.is_some() { while_muted(&status)? } else { status },
+                    timer: timer(group),
+                })
+            }));
+            group_mutes.push(mute);
+        }
+        let urls = |wanted: ForwardStatus<'_>| {
+            let all = live.at_alertmanagers(alert);
+            all.filter(|(_, status)| *status == wanted).map(|(url, _)| Arc::clone(url)).collect()
+        };
+        Self {
+            alert: Arc::clone(&alert.alert),
+            mute: Mute::of_alert(live, rules, alert)
+                .or_else(|| muted_in_all(group_mutes).as_ref().map(Mute::of_group)),
+            is_covered: alert.is_covered,
+            acknowledged_by: live.acknowledgement(alert).map(|ack| ack.created_by.clone()),
+            statuses,
+            restored_until: alert.restored_until,
+            accepted_by: urls(ForwardStatus::Accepted),
+            pending_at: urls(ForwardStatus::Pending),
+            rejection: live.at_alertmanagers(alert).find_map(|(url, status)| match status {
+                ForwardStatus::Rejected(error) => Some((Arc::clone(url), error.to_owned())),
+                _ => None,
+            }),
+        }
+    }
+
+    /// Returns the receivers that have an integration with such a status, each once.
+    pub(crate) fn receivers(&self, is_wanted: impl Fn(&NotifyStatus) -> bool) -> Vec<&str> {
+        let mut names = Vec::new();
+        for found in self.statuses.iter().filter(|found| is_wanted(&found.status)) {
+            if !names.contains(&&*found.receiver) {
+                names.push(&*found.receiver);
+            }
+        }
+        names
+    }
+
+    pub(crate) fn waits_for_peers(&self) -> bool {
+        self.statuses.iter().any(|found| matches!(found.status, NotifyStatus::PeersFirst { .. }))
+    }
+}
+
+fn timer(group: &LiveGroup) -> Timer {
+    if group.has_flushed {
+        Timer::GroupInterval(group.options.group_interval)
+    } else {
+        Timer::GroupWait(group.options.group_wait)
+    }
+}
+
+/// A muted group sends nothing, so only its past notifications remain.
+fn while_muted(status: &NotifyStatus) -> Option<NotifyStatus> {
+    match *status {
+        NotifyStatus::Notified { at, .. } => Some(NotifyStatus::Notified { at, next: None }),
+        NotifyStatus::Withheld { at, .. } => Some(NotifyStatus::Withheld { at, next: None }),
+        _ => None,
+    }
+}

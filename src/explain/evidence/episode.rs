@@ -1,0 +1,78 @@
+//! Keeps the firings of one alert apart, so that a verdict never rests on an earlier one.
+
+use super::current::CurrentState;
+use crate::engine::{NotifyStatus, StatusView};
+use crate::history::{AlertHistory, Firing, NotificationRecord};
+use crate::model::LabelSet;
+
+/// Adds what the engine knows and the history does not: a timeout before the next sweep, or changes
+/// that could not be written.
+pub(super) fn reconcile(
+    live: &StatusView,
+    labels: &LabelSet,
+    current: Option<&mut CurrentState>,
+    past: &mut AlertHistory,
+) {
+    let Some(last) = past.firings.first_mut() else { return };
+    let Some(current) = current else {
+        // The history is read after the engine, so it may have an alert that has just arrived.
+        if last.resolved_at.is_none() && last.received_at[0] <= live.at {
+            let timed_out = live.timed_out.iter().find(|alert| alert.labels == *labels);
+            last.timed_out = timed_out.is_some();
+            last.resolved_at = Some(timed_out.map_or(live.at, |alert| alert.ends_at));
+        }
+        return;
+    };
+    let starts_at = current.alert.starts_at;
+    // An alert that is pushed with only an `endsAt` gets a later `startsAt` with each resend.
+    if last.starts_at.unix_millis() < starts_at.unix_millis() && starts_at <= live.at {
+        last.resolved_at.get_or_insert(starts_at);
+        past.firings.insert(0, Firing { starts_at, accepted_at: starts_at, ..Firing::default() });
+        past.notifications.clear();
+        past.forwards.clear();
+    }
+    // The engine attributes a peer's early notification to this firing. If the previous firing had
+    // not ended by then, it belongs to that one.
+    let previous_end = past.firings.get(1).and_then(|previous| previous.resolved_at);
+    for found in &mut current.statuses {
+        if let NotifyStatus::Notified { at: Some(at), next } = found.status
+            && at < starts_at
+            && previous_end.is_some_and(|end| at < end)
+        {
+            found.status = NotifyStatus::NotifiedBefore { at, next };
+        }
+    }
+}
+
+/// Returns the previous firing if the latest one claims to have started before its end. This
+/// happens when an alert times out and the rule engine resumes it with the same `startsAt`.
+pub(super) fn interrupted(firings: &[Firing]) -> Option<&Firing> {
+    let [last, previous, ..] = firings else { return None };
+    let recorded_end = previous.resolved_at.filter(|_| !previous.received_at[1].is_zero());
+    let overlaps = recorded_end.is_some_and(|end| last.starts_at < end);
+    (last.starts_at <= previous.starts_at || overlaps).then_some(previous)
+}
+
+/// Removes and returns the notifications from before an interruption. A delivery stays unless its
+/// resolve followed, because the receiver's incident is then still open.
+pub(super) fn take_earlier(past: &mut AlertHistory) -> Vec<NotificationRecord> {
+    let resumed = interrupted(&past.firings).and_then(|_| past.firings.first());
+    let Some(resumed_at) = resumed.map(|firing| firing.accepted_at) else { return Vec::new() };
+    let is_before = |record: &NotificationRecord| record.flushed_at < resumed_at;
+    let is_closed = |record: &NotificationRecord| {
+        past.notifications.iter().any(|resolve| {
+            resolve.has_same_target(record)
+                && is_before(resolve)
+                && resolve.outcome.is_completed()
+                && !resolve.firing
+                && resolve.at >= record.at
+        })
+    };
+    let counts = |record: &NotificationRecord| {
+        let may_have_arrived = record.outcome.is_completed() || record.is_uncertain();
+        !is_before(record) || (may_have_arrived && !is_closed(record))
+    };
+    let (kept, earlier) = past.notifications.iter().cloned().partition(counts);
+    past.notifications = kept;
+    earlier
+}

@@ -1,0 +1,199 @@
+//! Reads the evidence from the engine's status view and the history.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::current::CurrentState;
+use super::episode::{reconcile, take_earlier};
+use super::lookup::{absence, find, last_dropped};
+use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
+use super::routing::Routing;
+use super::types::{Alertmanagers, Configurations, Evidence, Missing};
+use crate::history::{AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError};
+use crate::model::{LabelSet, Matchers, Silence, Timestamp};
+
+/// Finds the alert that `question` is about, and collects the evidence. Blocks on I/O.
+pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evidence, ExplainError> {
+    if let Some(history) = &sources.history {
+        history.flush();
+    }
+    let gaps = read(sources, History::gaps)?;
+    let Some((labels, others)) = find(sources, question)? else {
+        return Err(absence(sources, question, &gaps)?.into());
+    };
+    let Some(mut evidence) = of_alert(sources, question, &labels, &gaps)? else {
+        return Err(absence(sources, question, &gaps)?.into());
+    };
+    evidence.others = others;
+    if let Some(receiver) = question.receiver {
+        restrict_to(&mut evidence, sources, receiver)?;
+    }
+    if question.verbose {
+        let firing = possible_inhibitors(sources, &evidence)?;
+        let is_recorded = evidence.config.is_recorded;
+        let unmatched = is_recorded.then(|| evidence.config.routing.unmatched(&labels, &firing));
+        evidence.unmatched = Some(unmatched.unwrap_or_default());
+    }
+    let began = began(&evidence.past, evidence.current.as_ref(), evidence.at);
+    match (last_dropped(sources, question, began)?, evidence.ended()) {
+        // The drop is the newer event, so it is the answer.
+        (Some(dropped), Some(end)) if (end..=evidence.at).contains(&dropped.at) => {
+            let has_alertmanagers = sources.rules.forwards();
+            Err(Absence::Dropped { dropped, fired_until: Some(end), has_alertmanagers }.into())
+        }
+        (dropped, _) => Ok(Evidence { dropped, ..evidence }),
+    }
+}
+
+/// Runs a query. Without a history, the result is empty.
+fn read<T: Default>(
+    sources: &Sources,
+    query: impl FnOnce(&History) -> Result<T, HistoryError>,
+) -> Result<T, HistoryError> {
+    sources.history.as_ref().map_or_else(|| Ok(T::default()), query)
+}
+
+/// Returns `None` if the alert had not arrived at the time in question.
+fn of_alert(
+    sources: &Sources,
+    question: &Question<'_>,
+    labels: &LabelSet,
+    gaps: &[Gap],
+) -> Result<Option<Evidence>, HistoryError> {
+    let live = &sources.live;
+    let at = question.at.unwrap_or(sources.now);
+    let mut past = read(sources, |history| history.alert_history(labels, question.at))?;
+    let mut current = None;
+    if question.at.is_none() {
+        let alert = live.alerts.iter().find(|live| live.alert.labels == *labels);
+        current =
+            alert.map(|alert| CurrentState::of(live, &sources.rules, alert, question.receiver));
+        reconcile(live, labels, current.as_mut(), &mut past);
+    }
+    let content = match (&current, past.alert.take()) {
+        (Some(current), recorded) => AlertContent {
+            origin: recorded.unwrap_or_default().origin,
+            ..AlertContent::of(&current.alert)
+        },
+        (None, Some(recorded)) => recorded,
+        (None, None) => return Ok(None),
+    };
+    let began = began(&past, current.as_ref(), at);
+    let ended = past.firings.first().and_then(|firing| firing.resolved_at);
+    let end = ended.filter(|_| current.is_none()).unwrap_or(at);
+    // An alert can arrive after its end. It is then routed on arrival.
+    let routed_at = past.firings.first().map_or(end, |firing| end.max(firing.accepted_at));
+    let configs = read(sources, |history| history.configs(began, routed_at, &sources.rules))?;
+    let gaps = gaps.iter().filter(|gap| gap.touches(began, end) || gap.touches(at, at));
+    Ok(Some(Evidence {
+        at,
+        earlier: take_earlier(&mut past),
+        acknowledgements: acknowledgements(sources, labels, began, end),
+        missing: Missing {
+            is_history_disabled: sources.history.is_none(),
+            gaps: gaps.cloned().collect(),
+            predates_history: past.lacks_start
+                && configs.first_at.is_none_or(|first| began < first),
+            has_peers: sources.has_peers,
+        },
+        config: configurations(sources, labels, &configs, current.is_some()),
+        alertmanagers: Alertmanagers {
+            discovered: live.alertmanagers.clone(),
+            are_missing: sources.lacks_alertmanagers,
+            errors: sources.forwarding_errors.clone(),
+            statuses: Vec::new(),
+            inhibitors: HashMap::new(),
+        },
+        retrying: match current {
+            None if past.notifications.is_empty() => {
+                read(sources, |history| history.retrying(end))?
+            }
+            _ => Vec::new(),
+        },
+        content,
+        current,
+        past,
+        unrouted_receiver: None,
+        others: Vec::new(),
+        dropped: None,
+        unmatched: None,
+    }))
+}
+
+/// Returns the earliest time at which a notification was possible. An alert fires on arrival, even
+/// if its `startsAt` is later.
+fn began(past: &AlertHistory, current: Option<&CurrentState>, at: Timestamp) -> Timestamp {
+    let recorded = past.firings.first().map(|firing| firing.starts_at.min(firing.accepted_at));
+    let starts = recorded.into_iter().chain(current.map(|current| current.alert.starts_at));
+    starts.fold(at, Timestamp::min)
+}
+
+fn acknowledgements(
+    sources: &Sources,
+    labels: &LabelSet,
+    since: Timestamp,
+    until: Timestamp,
+) -> Vec<Arc<Silence>> {
+    let delivery = sources.live.delivery.iter();
+    delivery.flat_map(|view| view.silences().acknowledgements(labels, since, until)).collect()
+}
+
+fn configurations(
+    sources: &Sources,
+    labels: &LabelSet,
+    configs: &ConfigHistory,
+    is_firing_now: bool,
+) -> Configurations {
+    let running = Routing::of(&sources.rules, labels);
+    let periods = configs.periods.iter().map(|(since, rules)| (*since, Routing::of(rules, labels)));
+    let periods = periods.collect();
+    let Some((_, rules)) = configs.periods.first().filter(|_| !is_firing_now) else {
+        return Configurations {
+            routing: running,
+            is_recorded: is_firing_now,
+            periods,
+            rerouted: None,
+        };
+    };
+    let routing = Routing::of(rules, labels);
+    let receivers = running.receivers();
+    let rerouted = configs.last_at.filter(|_| receivers != routing.receivers());
+    Configurations {
+        routing,
+        is_recorded: true,
+        periods,
+        rerouted: rerouted.map(|at| (at, receivers)),
+    }
+}
+
+/// Removes the evidence about other receivers.
+fn restrict_to(
+    evidence: &mut Evidence,
+    sources: &Sources,
+    receiver: &str,
+) -> Result<(), ExplainError> {
+    evidence.past.notifications.retain(|record| record.receiver == receiver);
+    evidence.earlier.retain(|record| record.receiver == receiver);
+    let routing = &mut evidence.config.routing;
+    if routing.routes.iter().any(|route| *route.options.receiver == *receiver) {
+        routing.routes.retain(|route| *route.options.receiver == *receiver);
+    } else if evidence.past.notifications.is_empty() {
+        if routing.rules.plan().is_none_or(|plan| plan.receiver(receiver).is_none()) {
+            check_receiver(&sources.live, receiver)?;
+        }
+        evidence.unrouted_receiver = Some(receiver.to_owned());
+    }
+    Ok(())
+}
+
+/// Returns the alerts that were firing at the same time.
+fn possible_inhibitors(
+    sources: &Sources,
+    evidence: &Evidence,
+) -> Result<Vec<LabelSet>, HistoryError> {
+    if evidence.current.is_some() {
+        return Ok(sources.live.alerts.iter().map(|live| live.alert.labels.clone()).collect());
+    }
+    let at = evidence.ended().unwrap_or(evidence.at);
+    read(sources, |history| history.firing_at(&Matchers::default(), at))
+}

@@ -1,0 +1,169 @@
+//! Finds the alert that a question is about.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::time::Duration;
+
+use super::question::{Absence, ExplainError, Question, Sources};
+use crate::history::{Dropped, Gap, History, HistoryError};
+use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp};
+
+/// How long before the time in question an unreadable push may have carried the alert.
+const REJECTION_LOOKBACK: Duration = Duration::from_hours(1);
+
+/// An alert that matches the question.
+#[derive(Debug)]
+pub(crate) struct Match {
+    pub(crate) labels: LabelSet,
+    pub(crate) starts_at: Timestamp,
+    urgency: Urgency,
+}
+
+impl Match {
+    pub(crate) fn is_firing(&self) -> bool {
+        self.urgency > Urgency::Resolved
+    }
+}
+
+/// Of several matches, the most urgent one is explained.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Urgency {
+    Resolved,
+    Firing,
+    /// Firing, and neither notified nor accepted by an Alertmanager.
+    Undelivered,
+}
+
+/// Returns the labels of the alert to explain, and the other matches, most urgent first.
+pub(super) fn find(
+    sources: &Sources,
+    question: &Question<'_>,
+) -> Result<Option<(LabelSet, Vec<Match>)>, HistoryError> {
+    if let Some(fingerprint) = question.fingerprint {
+        return Ok(by_fingerprint(sources, fingerprint)?.map(|labels| (labels, Vec::new())));
+    }
+    let mut matches = by_matchers(sources, &question.matchers, question.at)?.into_iter();
+    Ok(matches.next().map(|first| (first.labels, matches.collect())))
+}
+
+fn by_fingerprint(sources: &Sources, text: &str) -> Result<Option<LabelSet>, HistoryError> {
+    let Ok(wanted) = text.parse::<Fingerprint>() else { return Ok(None) };
+    let firing = sources.live.alerts.iter().find(|live| live.alert.fingerprint() == wanted);
+    let mut found = firing.map(|live| live.alert.labels.clone());
+    if let Some(history) = sources.history.as_ref().filter(|_| found.is_none()) {
+        history.visit_since(Timestamp::ZERO, |fingerprint, labels| {
+            if fingerprint == wanted {
+                found = Some(labels.clone());
+            }
+        })?;
+    }
+    Ok(found)
+}
+
+fn by_matchers(
+    sources: &Sources,
+    matchers: &Matchers,
+    at: Option<Timestamp>,
+) -> Result<Vec<Match>, HistoryError> {
+    let mut found: HashMap<LabelSet, (Timestamp, Urgency)> = HashMap::new();
+    if let Some(history) = &sources.history {
+        let recorded = history.alerts(matchers, at)?.into_iter();
+        found.extend(recorded.map(|(starts_at, labels)| (labels, (starts_at, Urgency::Resolved))));
+        if let Some(at) = at.filter(|_| found.len() > 1) {
+            for labels in history.firing_at(matchers, at)? {
+                found.entry(labels).and_modify(|(_, urgency)| *urgency = Urgency::Firing);
+            }
+        }
+    }
+    if at.is_none() {
+        let delivered = sources.live.known();
+        for live in &sources.live.alerts {
+            if matchers.passes_filter(&live.alert.labels) {
+                let is_delivered = delivered.contains(&live.id);
+                let urgency = if is_delivered { Urgency::Firing } else { Urgency::Undelivered };
+                found.insert(live.alert.labels.clone(), (live.starts_at, urgency));
+            }
+        }
+    }
+    let mut matches: Vec<Match> = found
+        .into_iter()
+        .map(|(labels, (starts_at, urgency))| Match { labels, starts_at, urgency })
+        .collect();
+    let rank = |found: &Match| Reverse((found.urgency, found.starts_at));
+    matches.sort_by(|a, b| rank(a).cmp(&rank(b)).then_with(|| a.labels.compare(&b.labels)));
+    Ok(matches)
+}
+
+/// Returns the last matching alert that was dropped or rejected at or after `since`.
+pub(super) fn last_dropped(
+    sources: &Sources,
+    question: &Question<'_>,
+    since: Timestamp,
+) -> Result<Option<Dropped>, HistoryError> {
+    if question.fingerprint.is_some() {
+        return Ok(None);
+    }
+    let matchers = &question.matchers;
+    let recorded = sources.history.as_ref().map(|history| history.dropped(matchers, since));
+    let dropped = recorded.transpose()?.flatten().or_else(|| {
+        let drops = sources.drops.iter().filter(|drop| drop.is_for(matchers));
+        let last = drops.max_by_key(|drop| &drop.at)?;
+        let at = Timestamp::parse(&last.at).ok().filter(|at| *at >= since)?;
+        let (labels, by) = (last.labels.clone(), last.by.clone());
+        Some(Dropped { labels, by, status: None, at, times: last.count })
+    });
+    // Only the last time is stored, so a repeated drop may have begun before `at`.
+    Ok(dropped.filter(|dropped| dropped.times > 1 || question.at.is_none_or(|at| dropped.at <= at)))
+}
+
+/// Describes why no stored alert matches.
+pub(super) fn absence(
+    sources: &Sources,
+    question: &Question<'_>,
+    gaps: &[Gap],
+) -> Result<Absence, ExplainError> {
+    if let Some(dropped) = last_dropped(sources, question, Timestamp::ZERO)? {
+        let has_alertmanagers = sources.rules.forwards();
+        return Ok(Absence::Dropped { dropped, fired_until: None, has_alertmanagers });
+    }
+    let selector = question.fingerprint.map_or_else(|| question.matchers.to_string(), String::from);
+    if let Some(labels) = same_name(sources, &question.matchers).filter(|_| question.at.is_none()) {
+        return Ok(Absence::OtherLabels { selector, labels: labels.clone() });
+    }
+    let Some(history) = &sources.history else { return Ok(Absence::HistoryDisabled { selector }) };
+    let at = question.at.unwrap_or(sources.now);
+    let gap = gaps.iter().find(|gap| gap.touches(at, at)).cloned();
+    if gap.is_none()
+        && question.at.is_some()
+        && let Some((labels, arrived)) = first_after(sources, history, question, at)?
+    {
+        return Ok(Absence::TooEarly { asked: at, labels, arrived });
+    }
+    let rejected = history.unreadable_push(at - REJECTION_LOOKBACK)?;
+    Ok(Absence::NotRecorded { selector, asked: question.at, gap, rejected })
+}
+
+/// Returns a matching alert that first arrived after `at`, with the time of its arrival.
+fn first_after(
+    sources: &Sources,
+    history: &History,
+    question: &Question<'_>,
+    at: Timestamp,
+) -> Result<Option<(LabelSet, Timestamp)>, HistoryError> {
+    let labels = match question.fingerprint {
+        Some(fingerprint) => by_fingerprint(sources, fingerprint)?,
+        None => {
+            let later = history.alerts(&question.matchers, None)?.into_iter();
+            later.min_by_key(|(starts_at, _)| *starts_at).map(|(_, labels)| labels)
+        }
+    };
+    let Some(labels) = labels else { return Ok(None) };
+    let next = history.alert_history(&labels, Some(at))?.next_firing;
+    Ok(next.map(|firing| (labels, firing.accepted_at)))
+}
+
+/// Returns a firing alert with the requested name.
+fn same_name<'a>(sources: &'a Sources, matchers: &Matchers) -> Option<&'a LabelSet> {
+    let name = matchers.iter().find(|matcher| matcher.name() == "alertname")?;
+    sources.live.alerts.iter().map(|live| &live.alert.labels).find(|labels| name.matches(labels))
+}

@@ -1,0 +1,114 @@
+//! What is asked, where the evidence comes from, and why there may be none.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use crate::engine::StatusView;
+use crate::explain::relabel_drops::RelabelDrop;
+use crate::history::{Dropped, Gap, History, HistoryError, Rules};
+use crate::model::{LabelSet, Matchers, Timestamp};
+
+/// Which alert to explain.
+#[derive(Default)]
+pub(crate) struct Question<'a> {
+    /// Takes precedence over `matchers`.
+    pub(crate) fingerprint: Option<&'a str>,
+    pub(crate) matchers: Matchers,
+    /// The time to explain. `None` means now.
+    pub(crate) at: Option<Timestamp>,
+    pub(crate) receiver: Option<&'a str>,
+    /// Also lists the routes and inhibition rules that do not apply.
+    pub(crate) verbose: bool,
+}
+
+/// Where the evidence comes from.
+pub(crate) struct Sources {
+    pub(crate) now: Timestamp,
+    pub(crate) live: Arc<StatusView>,
+    pub(crate) history: Option<History>,
+    /// The running configuration.
+    pub(crate) rules: Rules,
+    pub(crate) drops: Vec<RelabelDrop>,
+    /// True if Alertmanagers are configured but none is discovered.
+    pub(crate) lacks_alertmanagers: bool,
+    /// The last error of each Alertmanager whose last request failed, by push URL.
+    pub(crate) forwarding_errors: HashMap<String, String>,
+    pub(crate) has_peers: bool,
+}
+
+/// Why there is no evidence about an alert.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ExplainError {
+    #[error("no matching alert is known")]
+    Absent(Box<Absence>),
+    #[error(transparent)]
+    UnknownReceiver(#[from] UnknownReceiver),
+    #[error(transparent)]
+    History(#[from] HistoryError),
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("There is no receiver {name:?}. {}", list_receivers(.known))]
+pub(crate) struct UnknownReceiver {
+    name: String,
+    known: Vec<Arc<str>>,
+}
+
+/// What is known instead when no stored alert answers the question.
+#[derive(Debug)]
+pub(crate) enum Absence {
+    /// Relabelling or a limit dropped a matching alert, or its push was rejected.
+    Dropped {
+        dropped: Dropped,
+        /// The end of an earlier firing that was accepted.
+        fired_until: Option<Timestamp>,
+        /// Whether the rule engine may also push to the Alertmanagers.
+        has_alertmanagers: bool,
+    },
+    /// The first matching alert arrived after the time that was asked about.
+    TooEarly {
+        asked: Timestamp,
+        labels: LabelSet,
+        arrived: Timestamp,
+    },
+    /// An alert with the same name fires, but its labels do not match.
+    OtherLabels {
+        selector: String,
+        labels: LabelSet,
+    },
+    HistoryDisabled {
+        selector: String,
+    },
+    NotRecorded {
+        selector: String,
+        asked: Option<Timestamp>,
+        /// A gap in the history at that time.
+        gap: Option<Gap>,
+        /// A recent rejected push whose alerts could not be read.
+        rejected: Option<Dropped>,
+    },
+}
+
+impl From<Absence> for ExplainError {
+    fn from(absence: Absence) -> Self {
+        Self::Absent(Box::new(absence))
+    }
+}
+
+/// Fails unless the running configuration has this receiver.
+pub(crate) fn check_receiver(live: &StatusView, receiver: &str) -> Result<(), UnknownReceiver> {
+    let receivers = live.delivery.iter().flat_map(|view| &view.plan().definition().receivers);
+    let known: Vec<_> = receivers.map(|receiver| Arc::clone(&receiver.name)).collect();
+    if known.iter().any(|name| **name == *receiver) {
+        return Ok(());
+    }
+    Err(UnknownReceiver { name: receiver.to_owned(), known })
+}
+
+fn list_receivers(known: &[Arc<str>]) -> String {
+    if known.is_empty() {
+        "tocsin only forwards alerts to Alertmanagers.".to_owned()
+    } else {
+        format!("The receivers are {}.", known.join(", "))
+    }
+}

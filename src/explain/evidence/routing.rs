@@ -1,0 +1,160 @@
+//! Applies one configuration to an alert: its routes, and the rules that do not apply to it.
+
+use std::sync::Arc;
+
+use smol_str::SmolStr;
+
+use crate::engine::{Plan, RouteOptions};
+use crate::history::{Rule, Rules};
+use crate::model::{LabelSet, Matcher};
+
+/// When tocsin notifies receivers itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// There is no `alertmanager.yml`.
+    Never,
+    Always,
+    Fallback,
+    Shadow,
+}
+
+/// How one configuration treats an alert.
+#[derive(Debug)]
+pub(crate) struct Routing {
+    pub(crate) rules: Rules,
+    pub(crate) mode: Mode,
+    pub(crate) routes: Vec<MatchedRoute>,
+}
+
+#[derive(Debug)]
+pub(crate) struct MatchedRoute {
+    /// The route's ancestors and itself, root first.
+    pub(crate) path: Vec<String>,
+    pub(crate) rule: Rule,
+    pub(crate) options: Arc<RouteOptions>,
+    pub(crate) has_integrations: bool,
+    /// True if an integration of the receiver has `send_resolved`.
+    pub(crate) sends_resolved: bool,
+}
+
+/// A route or an inhibition rule that does not apply to the alert.
+#[derive(Debug)]
+pub(crate) struct Unmatched {
+    pub(crate) is_route: bool,
+    pub(crate) rule: Rule,
+    pub(crate) why: Mismatch,
+}
+
+#[derive(Debug)]
+pub(crate) enum Mismatch {
+    /// The first matcher that fails.
+    Matcher(Matcher),
+    /// An earlier sibling without `continue` matches.
+    Shadowed,
+    /// No firing alert matches the source matchers.
+    NoSource,
+    /// An `equal` label has this other value in a source alert.
+    Equal { name: SmolStr, source: Option<String> },
+    /// The alert and its sources match both sides of the rule.
+    Mutual,
+}
+
+impl Routing {
+    pub(super) fn of(rules: &Rules, labels: &LabelSet) -> Self {
+        let Some(plan) = rules.plan() else {
+            return Self { rules: rules.clone(), mode: Mode::Never, routes: Vec::new() };
+        };
+        let routes = plan.routes.matching(labels).into_iter().filter_map(|index| {
+            let options = Arc::clone(&plan.routes.get(index)?.options);
+            let integrations = &plan.receiver(&options.receiver)?.integrations;
+            Some(MatchedRoute {
+                path: rules.path(index),
+                rule: rules.route(Some(index)).clone(),
+                has_integrations: !integrations.is_empty(),
+                sends_resolved: integrations.iter().any(|(_, send_resolved)| *send_resolved),
+                options,
+            })
+        });
+        let mode = match plan.options() {
+            options if options.shadow => Mode::Shadow,
+            options if options.fallback_after.is_some() => Mode::Fallback,
+            _ => Mode::Always,
+        };
+        Self { rules: rules.clone(), mode, routes: routes.collect() }
+    }
+
+    /// Returns the receivers of the routes, each once.
+    pub(crate) fn receivers(&self) -> Vec<Arc<str>> {
+        let mut names: Vec<Arc<str>> = Vec::new();
+        for route in &self.routes {
+            if !names.contains(&route.options.receiver) {
+                names.push(Arc::clone(&route.options.receiver));
+            }
+        }
+        names
+    }
+
+    /// Lists the routes next to the alert's path and the inhibition rules that do not apply to it.
+    /// `firing` are the alerts that could inhibit it.
+    pub(super) fn unmatched(&self, labels: &LabelSet, firing: &[LabelSet]) -> Vec<Unmatched> {
+        let Some(plan) = self.rules.plan() else { return Vec::new() };
+        let inhibitions = plan.inhibit_rules.iter().enumerate().filter_map(|(index, rule)| {
+            let why = first_mismatch(&rule.target_matchers, labels).or_else(|| {
+                why_not_inhibited(
+                    &rule.source_matchers,
+                    &rule.target_matchers,
+                    &rule.equal,
+                    labels,
+                    firing,
+                )
+            })?;
+            Some(Unmatched { is_route: false, rule: self.rules.inhibit_rule(index), why })
+        });
+        self.unmatched_routes(plan, labels).into_iter().chain(inhibitions).collect()
+    }
+
+    fn unmatched_routes(&self, plan: &Plan, labels: &LabelSet) -> Vec<Unmatched> {
+        let matching = plan.routes.matching(labels).into_iter();
+        let taken: Vec<usize> = matching.flat_map(|index| self.rules.ancestors(index)).collect();
+        let is_next_to_path = |index: usize| {
+            let parent = self.rules.ancestors(index).nth(1);
+            !taken.contains(&index) && parent.is_some_and(|parent| taken.contains(&parent))
+        };
+        let routes = plan.routes.iter().enumerate().filter(|(index, _)| is_next_to_path(*index));
+        let unmatched = routes.map(|(index, route)| Unmatched {
+            is_route: true,
+            rule: self.rules.route(Some(index)).clone(),
+            why: first_mismatch(route.matchers.as_slice(), labels).unwrap_or(Mismatch::Shadowed),
+        });
+        unmatched.collect()
+    }
+}
+
+fn first_mismatch(matchers: &[Matcher], labels: &LabelSet) -> Option<Mismatch> {
+    matchers.iter().find(|matcher| !matcher.matches(labels)).cloned().map(Mismatch::Matcher)
+}
+
+/// For an alert that matches a rule's target side, returns why no source inhibits it, or `None` if
+/// one does.
+fn why_not_inhibited(
+    source_side: &[Matcher],
+    target_side: &[Matcher],
+    equal: &[SmolStr],
+    labels: &LabelSet,
+    firing: &[LabelSet],
+) -> Option<Mismatch> {
+    let matches = |side: &[Matcher], labels: &LabelSet| side.iter().all(|one| one.matches(labels));
+    let mut why = Mismatch::NoSource;
+    for source in firing.iter().filter(|other| *other != labels && matches(source_side, other)) {
+        why = match equal.iter().find(|name| source.get(name) != labels.get(name)) {
+            Some(name) => {
+                Mismatch::Equal { name: name.clone(), source: source.get(name).map(String::from) }
+            }
+            None if matches(source_side, labels) && matches(target_side, source) => {
+                Mismatch::Mutual
+            }
+            None => return None,
+        };
+    }
+    Some(why)
+}

@@ -1,0 +1,225 @@
+//! The evidence about one alert.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::current::{CurrentState, Mute, MuteKind};
+use super::episode::interrupted;
+use super::lookup::Match;
+use super::routing::{MatchedRoute, Mode, Routing, Unmatched};
+use crate::daemon::UpstreamStatus;
+use crate::engine::StatusView;
+use crate::history::{
+    AlertContent, AlertHistory, Dropped, Firing, ForwardRecord, Gap, NotificationOutcome,
+    NotificationRecord,
+};
+use crate::model::{Fingerprint, LabelSet, Outcome, Silence, Timestamp};
+
+/// Everything that is known about an alert's latest firing.
+#[derive(Debug)]
+pub(crate) struct Evidence {
+    /// The time that is explained.
+    pub(crate) at: Timestamp,
+    pub(crate) content: AlertContent,
+    /// `None` if the alert has resolved, or the question is about the past.
+    pub(crate) current: Option<CurrentState>,
+    /// With a receiver in the question, only the notifications to that receiver.
+    pub(crate) past: AlertHistory,
+    /// The notifications from before the alert timed out and was resumed. They are shown, but do
+    /// not count.
+    pub(crate) earlier: Vec<NotificationRecord>,
+    pub(crate) acknowledgements: Vec<Arc<Silence>>,
+    pub(crate) config: Configurations,
+    pub(crate) missing: Missing,
+    pub(crate) alertmanagers: Alertmanagers,
+    /// The receivers whose notifications were being retried at a past time.
+    pub(crate) retrying: Vec<String>,
+    /// The receiver in the question, if the alert was never routed to it.
+    pub(crate) unrouted_receiver: Option<String>,
+    /// The other alerts that match the question.
+    pub(crate) others: Vec<Match>,
+    /// A matching alert that was dropped or rejected during this firing or after it.
+    pub(crate) dropped: Option<Dropped>,
+    /// `None` unless the question is verbose.
+    pub(crate) unmatched: Option<Vec<Unmatched>>,
+}
+
+/// The configurations that applied to the alert.
+#[derive(Debug)]
+pub(crate) struct Configurations {
+    /// The configuration when the alert resolved, or at the time that is explained. If that was not
+    /// recorded, the running one.
+    pub(crate) routing: Routing,
+    pub(crate) is_recorded: bool,
+    /// The last configurations during the firing, each with when it was loaded, newest first.
+    pub(crate) periods: Vec<(Timestamp, Routing)>,
+    /// If the running configuration routes the alert elsewhere: when it was loaded, and the
+    /// receivers.
+    pub(crate) rerouted: Option<(Timestamp, Vec<Arc<str>>)>,
+}
+
+/// The reasons why a notification may have gone unrecorded.
+#[derive(Debug)]
+pub(crate) struct Missing {
+    pub(crate) is_history_disabled: bool,
+    /// The gaps during the firing or at the time that is explained, newest first.
+    pub(crate) gaps: Vec<Gap>,
+    /// True if the alert was already firing when the history began.
+    pub(crate) predates_history: bool,
+    /// True if cluster peers may notify instead.
+    pub(crate) has_peers: bool,
+}
+
+/// The current state of the Alertmanagers.
+#[derive(Debug)]
+pub(crate) struct Alertmanagers {
+    /// Their push URLs.
+    pub(crate) discovered: Vec<Arc<str>>,
+    /// True if some are configured but none is discovered.
+    pub(crate) are_missing: bool,
+    /// The last errors, by push URL.
+    pub(crate) errors: HashMap<String, String>,
+    /// What they report about the alert.
+    pub(crate) statuses: Vec<UpstreamStatus>,
+    /// The names of the inhibiting alerts in `statuses`, by fingerprint.
+    pub(crate) inhibitors: HashMap<String, String>,
+}
+
+impl Missing {
+    /// Returns a gap in which events were lost. Downtime loses none, because nothing is sent.
+    pub(crate) fn lost_events(&self) -> Option<&Gap> {
+        self.gaps.iter().find(|gap| !matches!(gap, Gap::Downtime(..)))
+    }
+
+    /// Returns true if the history has every notification that this instance sent.
+    pub(crate) fn is_history_complete(&self) -> bool {
+        !self.is_history_disabled && !self.predates_history && self.lost_events().is_none()
+    }
+}
+
+impl Evidence {
+    pub(crate) fn labels(&self) -> &LabelSet {
+        &self.content.labels
+    }
+
+    pub(crate) fn firing(&self) -> Option<&Firing> {
+        self.past.firings.first()
+    }
+
+    /// Returns the previous firing if the latest one resumes it.
+    pub(crate) fn interrupted(&self) -> Option<&Firing> {
+        interrupted(&self.past.firings)
+    }
+
+    pub(crate) fn starts_at(&self) -> Timestamp {
+        let current = self.current.as_ref().map(|current| current.alert.starts_at);
+        current.or_else(|| Some(self.firing()?.starts_at)).unwrap_or_default()
+    }
+
+    /// Returns when the alert resolved, or `None` if it is firing.
+    pub(crate) fn ended(&self) -> Option<Timestamp> {
+        self.firing()?.resolved_at.filter(|_| self.current.is_none())
+    }
+
+    /// Returns true if the alert is firing and no Alertmanager covers it, so the fallback applies.
+    pub(crate) fn is_stranded(&self) -> bool {
+        self.config.routing.mode == Mode::Fallback
+            && self.current.as_ref().is_some_and(|current| !current.is_covered)
+    }
+
+    /// Returns the alert's routes at the time, or none if that configuration was not recorded.
+    pub(crate) fn routes(&self) -> &[MatchedRoute] {
+        if self.config.is_recorded { &self.config.routing.routes } else { &[] }
+    }
+
+    /// Iterates over the notifications that had the alert as firing, newest first.
+    pub(crate) fn while_firing(&self) -> impl DoubleEndedIterator<Item = &NotificationRecord> {
+        self.past.notifications.iter().filter(|record| record.firing)
+    }
+
+    /// Iterates over the attempts to forward the firing alert that had this outcome.
+    pub(crate) fn forwarded(&self, outcome: Outcome) -> impl Iterator<Item = &ForwardRecord> {
+        self.past.forwards.iter().filter(move |record| record.firing && record.outcome == outcome)
+    }
+
+    /// Returns the sorted push URLs of the Alertmanagers that accepted the firing alert.
+    pub(crate) fn accepted_by(&self) -> Vec<&str> {
+        let mut urls: Vec<&str> =
+            self.forwarded(Outcome::Delivered).map(|record| &*record.url).collect();
+        // In the engine, a replacement inherits what its predecessor accepted.
+        if let Some(current) = self.current.as_ref().filter(|_| !self.is_acceptor_gone()) {
+            urls.extend(current.accepted_by.iter().map(|url| &**url));
+        }
+        urls.sort_unstable();
+        urls.dedup();
+        urls
+    }
+
+    /// Returns true if an Alertmanager that accepted the alert has left service discovery.
+    pub(crate) fn is_acceptor_gone(&self) -> bool {
+        let is_discovered =
+            |url: &str| self.alertmanagers.discovered.iter().any(|known| **known == *url);
+        self.forwarded(Outcome::Delivered).any(|record| !is_discovered(&record.url))
+    }
+
+    /// Returns the Alertmanagers whose status of the alert could change the verdict.
+    pub(crate) fn alertmanagers_to_ask(&self) -> Vec<Arc<str>> {
+        if self.current.is_none() || self.while_firing().any(NotificationRecord::was_delivered) {
+            return Vec::new();
+        }
+        self.accepted_by().into_iter().map(Arc::from).collect()
+    }
+
+    /// Adds the Alertmanagers' responses.
+    pub(crate) fn add_upstream_statuses(
+        &mut self,
+        statuses: Vec<UpstreamStatus>,
+        live: &StatusView,
+    ) {
+        let name_of = |wanted: Fingerprint| {
+            let found = live.alerts.iter().find(|live| live.alert.fingerprint() == wanted)?;
+            Some(found.alert.name().to_owned())
+        };
+        let sources =
+            statuses.iter().filter_map(|found| found.status.inhibited_by.as_ref()?.first());
+        self.alertmanagers.inhibitors = sources
+            .filter_map(|source| Some((source.clone(), name_of(source.parse().ok()?)?)))
+            .collect();
+        self.alertmanagers.statuses = statuses;
+    }
+
+    /// Returns what muted the alert, if `record` is a decision not to notify.
+    pub(crate) fn mute_of(&self, record: &NotificationRecord) -> Option<Mute> {
+        let kind = match record.outcome {
+            NotificationOutcome::Silenced => MuteKind::Silence,
+            NotificationOutcome::Inhibited => MuteKind::Inhibition,
+            NotificationOutcome::Muted => MuteKind::TimeInterval,
+            _ => return None,
+        };
+        let mut configs = self.config.periods.iter().filter(|(since, _)| *since <= record.at);
+        let equal =
+            configs.next().and_then(|(_, routing)| routing.rules.equal_labels(&record.rule));
+        Some(Mute {
+            silence: (kind == MuteKind::Silence).then(|| record.cause.clone()),
+            until: record.until,
+            equal: equal.unwrap_or_default().to_vec(),
+            rule: record.rule.clone(),
+            ..Mute::new(kind, record.reason.clone())
+        })
+    }
+
+    /// Returns what mutes a firing alert. Otherwise returns what muted it last, unless a
+    /// notification followed.
+    pub(crate) fn last_mute(&self) -> Option<Mute> {
+        let Some(current) = &self.current else { return self.mute_of(self.while_firing().next()?) };
+        let mut mute = current.mute.clone()?;
+        let mut recorded = self.while_firing().filter_map(|record| self.mute_of(record));
+        if mute.kind != MuteKind::Inhibition
+            && let Some(same) =
+                recorded.find(|other| other.reason == mute.reason && other.silence == mute.silence)
+        {
+            mute.rule = same.rule;
+        }
+        Some(mute)
+    }
+}

@@ -1,0 +1,118 @@
+//! The verdicts of an instance that forwards to Alertmanagers.
+
+use std::time::Duration;
+
+use super::instance::{Instance, assert_verdict, at, destination, question, rendered};
+use crate::daemon::UpstreamStatus;
+use crate::engine::Event;
+use crate::explain::Question;
+use crate::model::{Accepted, AlertStatus, ForwardOutcome, Outcome, Silence, Suppression};
+
+fn sidecar(hosts: &[&str]) -> Instance {
+    Instance::with(None, Some(hosts))
+}
+
+fn report(tocsin: &mut Instance, host: &str, state: &Accepted, outcome: Outcome) {
+    let outcomes = vec![ForwardOutcome {
+        id: state.id,
+        sequence: state.sequence,
+        change: state.change,
+        outcome,
+    }];
+    tocsin.handle(Event::Outcomes { destination: destination(host), outcomes, notifies: true });
+}
+
+#[test]
+fn an_unreachable_alertmanager_may_have_the_alert_from_prometheus() {
+    let mut tocsin = sidecar(&["down", "picky"]);
+    tocsin
+        .forwarding_errors
+        .insert(destination("down").url.to_string(), "connection refused".into());
+    let state = tocsin.fire("Disk");
+    report(&mut tocsin, "picky", &state, Outcome::Suppressed(Suppression::Relabel));
+    let text =
+        "down has not accepted the alert from tocsin: connection refused. Prometheus may have";
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, text);
+    tocsin.run_until(at(9));
+    tocsin.resolve("Disk", 0);
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "Prometheus may have");
+}
+
+#[test]
+fn a_rejection_and_an_empty_discovery_are_named() {
+    let mut tocsin = sidecar(&["strict"]);
+    let state = tocsin.fire("Disk");
+    report(&mut tocsin, "strict", &state, Outcome::Rejected);
+    tocsin.handle(Event::Rejected {
+        destination: destination("strict"),
+        id: state.id,
+        reason: "400".into(),
+    });
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "strict rejected the alert: 400.");
+    let mut tocsin = sidecar(&[]);
+    tocsin.fire("Disk");
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "No Alertmanager is discovered");
+}
+
+#[test]
+fn an_alertmanager_is_credited_only_with_what_it_accepted() {
+    let mut tocsin = sidecar(&["old"]);
+    let state = tocsin.fire("Disk");
+    report(&mut tocsin, "old", &state, Outcome::Delivered);
+    tocsin.handle(Event::Destinations(vec![destination("new")]));
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "forwarded", 3, "old accepted the alert (http://old).");
+    assert_eq!(response["events"][0]["detail"], "Delivered");
+}
+
+#[test]
+fn a_local_decision_says_nothing_about_the_alertmanagers() {
+    let mut tocsin = Instance::with(Some("route: {receiver: pager}"), Some(&["am"]));
+    tocsin.silence("Disk", Duration::from_hours(1));
+    let state = tocsin.fire("Disk");
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "silenced by ana");
+    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "forwarded",
+        3,
+        "has not notified. The alert is silenced",
+    );
+    let other = tocsin.ask(&Question { receiver: Some("both"), ..question("Disk") });
+    assert_verdict(&other, "forwarded", 3, "is routed to pager, not to both.");
+}
+
+#[test]
+fn a_silence_upstream_decides_only_if_it_held_everywhere_from_the_start() {
+    let explain = |hosts: &[&str], silenced_at: Option<u64>| {
+        let mut tocsin = sidecar(hosts);
+        tocsin.run_until(at(10));
+        let source = tocsin.fire("Down").alert.fingerprint().to_string();
+        let state = tocsin.fire("Disk");
+        hosts.iter().for_each(|host| report(&mut tocsin, host, &state, Outcome::Delivered));
+        let status = AlertStatus {
+            inhibited_by: Some(vec![source]),
+            muted_by: None,
+            silenced_by: silenced_at.map(|_| vec!["3f2c".to_owned()]),
+            state: "suppressed".to_owned(),
+        };
+        let silence = silenced_at.map(|second| Silence {
+            starts_at: at(second),
+            created_by: "bob".into(),
+            ..Silence::default()
+        });
+        let mut evidence = tocsin.evidence("Disk");
+        let statuses = vec![UpstreamStatus { url: destination("am").url, status, silence }];
+        evidence.add_upstream_statuses(statuses, &tocsin.sources().live);
+        rendered(&evidence)
+    };
+    assert_verdict(
+        &explain(&["am"], Some(5)),
+        "silenced",
+        1,
+        "silenced by bob at am (silence 3f2c).",
+    );
+    assert_verdict(&explain(&["am"], Some(15)), "forwarded", 3, "At am it is now silenced by bob");
+    assert_verdict(&explain(&["am", "dead"], Some(5)), "forwarded", 3, "am and dead accepted");
+    assert_verdict(&explain(&["am"], None), "forwarded", 3, "it is now inhibited by Down.");
+}

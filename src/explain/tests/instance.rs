@@ -1,0 +1,358 @@
+//! An engine with its history and mock receivers.
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::config::AlertmanagerFile;
+use crate::engine::{
+    Action, Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, Report,
+    ReportLevel, StoreLimits,
+};
+use crate::explain::evidence::Evidence;
+use crate::explain::{ExplainError, Question, Sources, Zone, gather, render, render_absence};
+use crate::history::{History, HistoryEvent, Rules, Settings};
+use crate::model::{
+    Accepted, Alert, DeliveryOutcome, Destination, FailureReason, LabelSet, MatchType, MatcherMode,
+    Notification, Receipt, Silence, SilenceMatcher, Timestamp, hash_labels,
+};
+
+/// 2026-01-06 12:00:00 UTC
+const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
+
+pub(super) const RECEIVERS: &str = "
+receivers:
+  - {name: pager, webhook_configs: [{url: 'http://a/'}]}
+  - {name: both, webhook_configs: [{url: 'http://a/'}, {url: 'http://b/', send_resolved: false}]}
+  - {name: void}
+";
+
+pub(super) fn at(seconds: u64) -> Timestamp {
+    START + Duration::from_secs(seconds)
+}
+
+/// Parses `Disk node=a` as an alert name and further labels.
+pub(super) fn labels(text: &str) -> LabelSet {
+    text.split(' ').map(|word| word.split_once('=').unwrap_or(("alertname", word))).collect()
+}
+
+pub(super) fn destination(host: &str) -> Destination {
+    Destination { set: [host.len() as u8; 16], url: format!("http://{host}/api/v2/alerts").into() }
+}
+
+/// Asserts a verdict's kind, the exit code that it gives, and a part of its text.
+#[track_caller]
+pub(super) fn assert_verdict(response: &Value, kind: &str, exit_code: u8, text: &str) {
+    let verdict = &response["verdict"];
+    let found = match (verdict["notified"] == true, verdict["known"] == true) {
+        (true, _) => 0,
+        (false, true) => 1,
+        (false, false) => 3,
+    };
+    assert_eq!((verdict["kind"].as_str(), found), (Some(kind), exit_code), "{response:#}");
+    assert!(verdict["text"].as_str().unwrap().contains(text), "{response:#}");
+}
+
+/// How a mock integration responds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Reply {
+    #[default]
+    Ok,
+    /// Accepts a message that has only the first alert.
+    FirstAlertOnly,
+    /// Accepts a message whose template failed.
+    PlainText,
+    Unavailable,
+    BadRequest,
+    /// Accepts the message, but the response is lost.
+    Lost,
+}
+
+/// An alert that a receiver got as firing.
+#[derive(Debug)]
+pub(super) struct Page {
+    pub(super) at: Timestamp,
+    pub(super) receiver: Arc<str>,
+    pub(super) alert: Arc<Alert>,
+}
+
+pub(super) struct Instance {
+    pub(super) directory: TempDir,
+    pub(super) now: Timestamp,
+    engine: Engine,
+    pub(super) history: Option<History>,
+    rules: Rules,
+    /// By receiver and integration index.
+    pub(super) replies: HashMap<(&'static str, u32), Reply>,
+    pub(super) latency: Duration,
+    pub(super) pages: Vec<Page>,
+    pub(super) has_peers: bool,
+    pub(super) forwarding_errors: HashMap<String, String>,
+    /// The responses to come, by time and delivery ID.
+    responses: BTreeMap<(Timestamp, u64), (DeliveryEvent, Receipt)>,
+}
+
+impl Instance {
+    /// Notifies receivers. `yaml` is an `alertmanager.yml` without [`RECEIVERS`].
+    pub(super) fn new(yaml: &str) -> Self {
+        Self::with(Some(yaml), None)
+    }
+
+    /// With `alertmanagers`, it forwards to those hosts.
+    pub(super) fn with(yaml: Option<&str>, alertmanagers: Option<&[&str]>) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let settings = Settings {
+            directory: directory.path().to_owned(),
+            retention_time: Duration::from_hours(24 * 365),
+            retention_bytes: u64::MAX,
+            rebuild_memory_bytes: usize::MAX,
+            clock: || START,
+        };
+        let mut instance = Self {
+            directory,
+            now: START,
+            engine: Engine::new(StoreLimits::default()),
+            history: Some(History::start(&settings, Rules::default(), false).unwrap()),
+            rules: Rules::for_test(None, None, alertmanagers.is_some()),
+            replies: HashMap::new(),
+            latency: Duration::from_millis(10),
+            pages: Vec::new(),
+            has_peers: false,
+            forwarding_errors: HashMap::new(),
+            responses: BTreeMap::new(),
+        };
+        instance.start(Timestamp::ZERO);
+        if let Some(hosts) = alertmanagers {
+            instance
+                .handle(Event::Destinations(hosts.iter().map(|host| destination(host)).collect()));
+        }
+        if let Some(yaml) = yaml {
+            instance.reload(yaml);
+        }
+        instance
+    }
+
+    fn start(&mut self, stopped_at: Timestamp) {
+        self.engine.set_report_level(ReportLevel::Changes);
+        self.handle(Event::Delivery(DeliveryEvent::Started {
+            cluster: Cluster::default(),
+            stopped_at,
+        }));
+        self.note(Report::Configured);
+    }
+
+    /// Kills the process, and starts it again after `downtime`.
+    pub(super) fn restart(&mut self, downtime: Duration) {
+        let snapshot = self.engine.snapshot().into_bytes();
+        self.engine = Engine::restore(StoreLimits::default(), &snapshot[..]).unwrap();
+        self.responses.clear();
+        let stopped_at = self.now;
+        self.now = self.now + downtime;
+        self.start(stopped_at);
+    }
+
+    pub(super) fn reload(&mut self, yaml: &str) {
+        self.reload_with(yaml, Options::default());
+    }
+
+    pub(super) fn reload_with(&mut self, yaml: &str, options: Options) {
+        let yaml = format!("{yaml}{RECEIVERS}");
+        let file =
+            AlertmanagerFile::parse(Path::new("am.yml"), &yaml, MatcherMode::default()).unwrap();
+        let plan = Arc::new(Plan::new(PlanDefinition::from_config(&file, options)).unwrap());
+        self.rules = Rules::for_test(Some(&file), Some(Arc::clone(&plan)), self.rules.forwards());
+        self.handle(Event::PlanApplied(plan));
+        self.note(Report::Configured);
+    }
+
+    pub(super) fn note(&mut self, report: Report) {
+        self.engine.note(self.now, report);
+        self.run_actions(None);
+    }
+
+    pub(super) fn handle(&mut self, event: Event) -> Vec<Accepted> {
+        let accepted = self.engine.handle(self.now, event).accepted;
+        self.engine.poll(self.now);
+        self.run_actions(None);
+        accepted
+    }
+
+    pub(super) fn push(
+        &mut self,
+        alert: &str,
+        starts_at: Timestamp,
+        ends_at: Timestamp,
+    ) -> Accepted {
+        let alert = Alert {
+            labels: labels(alert),
+            annotations: LabelSet::default(),
+            starts_at,
+            ends_at,
+            updated_at: self.now,
+            generator_url: "".into(),
+            timeout: false,
+        };
+        self.handle(Event::Alerts { alerts: vec![alert], path: None }).remove(0)
+    }
+
+    /// Fires an alert that needs no resends.
+    pub(super) fn fire(&mut self, alert: &str) -> Accepted {
+        self.push(alert, self.now, self.now + Duration::from_hours(100))
+    }
+
+    pub(super) fn resolve(&mut self, alert: &str, started: u64) {
+        self.push(alert, at(started), self.now);
+    }
+
+    /// Silences the alerts with this name. The silence's ID is the current Unix time.
+    pub(super) fn silence(&mut self, name: &str, length: Duration) {
+        let matcher =
+            SilenceMatcher { kind: MatchType::Equal, name: "alertname".into(), value: name.into() };
+        let silence = Box::new(Silence {
+            matcher_sets: vec![vec![matcher]].into(),
+            starts_at: self.now,
+            ends_at: self.now + length,
+            created_by: "ana".to_owned(),
+            ..Silence::default()
+        });
+        self.handle(Event::SilenceSet {
+            silence,
+            new_id: self.now.unix_seconds().to_string().into(),
+        });
+    }
+
+    pub(super) fn run_until(&mut self, end: Timestamp) {
+        while self.now < end {
+            let due = [self.responses.keys().next().map(|(at, _)| *at), self.engine.next_timeout()];
+            self.now = due.into_iter().flatten().fold(end, Timestamp::min).max(self.now);
+            if let Some(due) = self.responses.first_entry().filter(|due| due.key().0 <= self.now) {
+                let (finished, receipt) = due.remove();
+                self.engine.handle(self.now, Event::Delivery(finished));
+                self.run_actions(Some(&receipt));
+            }
+            self.engine.poll(self.now);
+            self.run_actions(None);
+        }
+    }
+
+    fn run_actions(&mut self, receipt: Option<&Receipt>) {
+        while self.engine.is_behind() {
+            self.engine.compare_silences();
+        }
+        self.engine.record_requests();
+        let events = self.engine.take_reports().into_iter().map(|(at, report)| {
+            let is_response =
+                matches!(&report, Report::Notify { request, .. } if report.is_response_to(request.delivery));
+            let receipt = receipt.filter(|_| is_response).cloned().map(Box::new);
+            HistoryEvent { receipt, ..HistoryEvent::new(at, report, &self.rules) }
+        });
+        if let Some(history) = &self.history {
+            history.record(events);
+        }
+        while let Some(action) = self.engine.next_action() {
+            if let Action::Deliver(notification) = action {
+                self.receive(&notification);
+            }
+        }
+    }
+
+    fn receive(&mut self, notification: &Notification) {
+        let id = &notification.integration;
+        let mut replies = self.replies.iter();
+        let reply = replies.find(|((name, index), _)| (*name, *index) == (&*id.receiver, id.index));
+        let reply = reply.map(|(_, reply)| *reply).unwrap_or_default();
+        let count = match reply {
+            Reply::Ok | Reply::PlainText | Reply::Lost => notification.alerts.len(),
+            Reply::FirstAlertOnly => 1,
+            Reply::Unavailable | Reply::BadRequest => 0,
+        };
+        let (arrived, omitted) = notification.alerts.split_at(count);
+        for alert in arrived.iter().filter(|alert| !notification.is_resolved(alert)) {
+            let (receiver, alert) = (Arc::clone(&id.receiver), Arc::clone(alert));
+            self.pages.push(Page { at: self.now, receiver, alert });
+        }
+        let mut receipt = Receipt::new("200 OK".to_owned(), self.latency);
+        receipt.omitted = omitted.iter().map(|alert| hash_labels(&alert.labels)).collect();
+        receipt.warnings.extend((reply == Reply::PlainText).then(|| "template failed".to_owned()));
+        let reason = FailureReason::Other;
+        let retry = |error: &str, unconfirmed| DeliveryOutcome::Retry {
+            error: error.into(),
+            reason,
+            unconfirmed,
+            after: None,
+        };
+        let outcome = match reply {
+            Reply::Ok | Reply::PlainText | Reply::FirstAlertOnly => {
+                DeliveryOutcome::Delivered(None)
+            }
+            Reply::Unavailable => retry("503", false),
+            Reply::Lost => retry("no response", true),
+            Reply::BadRequest => {
+                DeliveryOutcome::Failed { error: "400".into(), reason, unconfirmed: false }
+            }
+        };
+        let delivery = notification.delivery;
+        let finished = DeliveryEvent::Finished { delivery, outcome };
+        self.responses.insert((self.now + self.latency, delivery.0), (finished, receipt));
+    }
+
+    pub(super) fn sources(&self) -> Sources {
+        // On a loaded machine the writer may be late, which `explain` would report.
+        while self.history.as_ref().is_some_and(|history| !history.is_written()) {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        let live = Arc::new(self.engine.live(self.now));
+        Sources {
+            now: self.now,
+            lacks_alertmanagers: self.rules.forwards() && live.alertmanagers.is_empty(),
+            live,
+            history: self.history.clone(),
+            rules: self.rules.clone(),
+            drops: Vec::new(),
+            forwarding_errors: self.forwarding_errors.clone(),
+            has_peers: self.has_peers,
+        }
+    }
+
+    pub(super) fn evidence(&self, alert: &str) -> Evidence {
+        gather(&self.sources(), &question(alert)).unwrap()
+    }
+
+    pub(super) fn ask(&self, question: &Question<'_>) -> Value {
+        match gather(&self.sources(), question) {
+            Ok(evidence) => rendered(&evidence),
+            Err(ExplainError::Absent(absence)) => render_absence(&absence, &Zone::named(None)),
+            Err(error) => panic!("{error}"),
+        }
+    }
+
+    pub(super) fn explain(&self, alert: &str) -> Value {
+        self.ask(&question(alert))
+    }
+
+    pub(super) fn explain_at(&self, alert: &str, seconds: u64) -> Value {
+        self.ask(&Question { at: Some(at(seconds)), ..question(alert) })
+    }
+}
+
+impl Drop for Instance {
+    fn drop(&mut self) {
+        self.history.iter().for_each(History::stop);
+    }
+}
+
+pub(super) fn question(alert: &str) -> Question<'static> {
+    let selector = crate::model::format_label_set(&labels(alert));
+    Question {
+        matchers: MatcherMode::default().parse_list(&selector).unwrap().value,
+        ..Question::default()
+    }
+}
+
+pub(super) fn rendered(evidence: &Evidence) -> Value {
+    render(evidence, &Zone::named(None))
+}

@@ -1,0 +1,253 @@
+//! Finds what decided whether a receiver was notified.
+
+use super::types::{Cause, Delivery, Failure, RuleKind, UpstreamMute, Wait};
+use crate::daemon::UpstreamStatus;
+use crate::engine::NotifyStatus;
+use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode};
+use crate::history::{NotificationOutcome, NotificationRecord, Rule};
+use crate::model::{Outcome, Suppression, Timestamp};
+
+/// Returns the cause and, if that lies with the Alertmanagers, why tocsin did not notify itself.
+pub(super) fn causes<'a>(
+    evidence: &'a Evidence,
+    failures: &[Failure<'_>],
+) -> (Cause<'a>, Option<Cause<'a>>) {
+    if let Some(delivery) = delivery(evidence, false) {
+        return (Cause::Delivered(delivery), None);
+    }
+    if let Some(delivery) = delivery(evidence, true) {
+        return (Cause::Withheld(delivery), None);
+    }
+    let local = local(evidence, failures);
+    if let Some(forwarded) = forwarded(evidence) {
+        let notifies = evidence.config.routing.mode == Mode::Always || evidence.is_stranded();
+        return (forwarded, local.filter(|_| notifies || evidence.unrouted_receiver.is_some()));
+    }
+    let is_covered = evidence.current.as_ref().is_some_and(|current| current.is_covered);
+    let cause = if is_covered {
+        not_forwarded(evidence).or(local)
+    } else {
+        local.or_else(|| not_forwarded(evidence))
+    };
+    (cause.unwrap_or_else(|| unattempted(evidence)), None)
+}
+
+/// Returns the integrations that were notified or, if `is_shadow`, would have been.
+fn delivery(evidence: &Evidence, is_shadow: bool) -> Option<Delivery<'_>> {
+    let counts = |record: &&NotificationRecord| {
+        if is_shadow {
+            record.outcome == NotificationOutcome::Withheld
+        } else {
+            record.was_delivered()
+        }
+    };
+    let recorded = || evidence.while_firing().rev().filter(counts);
+    let statuses = evidence.current.iter().flat_map(|current| &current.statuses);
+    let logged = statuses.filter(|found| match found.status {
+        NotifyStatus::Notified { at, .. } => !is_shadow && may_be_unrecorded(evidence, found, at),
+        NotifyStatus::Withheld { at, .. } => is_shadow && may_be_unrecorded(evidence, found, at),
+        _ => false,
+    });
+    let logged = logged.map(|found| (&*found.receiver, &*found.integration));
+    let mut targets = Vec::new();
+    for target in recorded().map(NotificationRecord::target).chain(logged) {
+        if !targets.contains(&target) {
+            targets.push(target);
+        }
+    }
+    (!targets.is_empty()).then(|| Delivery { targets, first: recorded().next() })
+}
+
+/// Returns true if a notification in the engine's log may be missing from the history. Otherwise
+/// the history decides: the log knows neither truncation nor which firing was sent.
+fn may_be_unrecorded(
+    evidence: &Evidence,
+    found: &IntegrationStatus,
+    at: Option<Timestamp>,
+) -> bool {
+    let target = (&*found.receiver, &*found.integration);
+    let is_before_arrival =
+        evidence.firing().is_none_or(|firing| at.is_some_and(|at| at < firing.accepted_at));
+    let missing = &evidence.missing;
+    (!missing.is_history_complete() || missing.has_peers || is_before_arrival)
+        && !evidence.while_firing().any(|record| record.omitted && record.target() == target)
+}
+
+/// Returns why tocsin has not notified, if it has decided or attempted anything.
+fn local<'a>(evidence: &'a Evidence, failures: &[Failure<'_>]) -> Option<Cause<'a>> {
+    if let Some(receiver) = &evidence.unrouted_receiver {
+        return Some(Cause::NotRouted(receiver));
+    }
+    let mute = evidence.last_mute();
+    // A failure before the mute counts more. One that only concerns the alert's group does not.
+    if failures.iter().any(|failure| failure.record.is_some() || mute.is_none()) {
+        return Some(Cause::Failed);
+    }
+    let is_pending = |record: &&NotificationRecord| record.outcome == NotificationOutcome::Pending;
+    if let Some(record) = evidence.while_firing().find(is_pending) {
+        return Some(Cause::Sending(record));
+    }
+    if let Some(mute) = mute {
+        return Some(Cause::Muted(mute));
+    }
+    // A restored alert whose `endsAt` has passed is not notified unless it is resent.
+    let current = evidence.current.as_ref().filter(|current| current.restored_until.is_none());
+    current.and_then(waiting).or_else(|| no_integrations(evidence))
+}
+
+/// Returns the wait that ends first, with the receivers that share it.
+fn waiting(current: &CurrentState) -> Option<Cause<'_>> {
+    let wait = |found: &IntegrationStatus| match found.status {
+        NotifyStatus::PeersFirst { .. } => Some(((0, None), Wait::Peers)),
+        NotifyStatus::Queued => Some(((1, None), Wait::SendQueue)),
+        NotifyStatus::Pending { next: Some(at) } => {
+            Some(((2, Some(at)), Wait::Timer(found.timer, at)))
+        }
+        NotifyStatus::Pending { next: None } => Some(((3, None), Wait::Admission)),
+        NotifyStatus::NotifiedBefore { .. } | NotifyStatus::Notified { .. } => {
+            Some(((4, None), Wait::Repeat))
+        }
+        _ => None,
+    };
+    let (_, first) = current.statuses.iter().filter_map(wait).min_by_key(|(order, _)| *order)?;
+    let same =
+        current.statuses.iter().filter(|found| wait(found).is_some_and(|(_, wait)| wait == first));
+    let mut receivers: Vec<&str> = same.map(|found| &*found.receiver).collect();
+    receivers.dedup();
+    Some(Cause::Waiting { receivers, wait: first })
+}
+
+fn no_integrations(evidence: &Evidence) -> Option<Cause<'_>> {
+    let routes = evidence.routes();
+    if routes.is_empty() || routes.iter().any(|route| route.has_integrations) {
+        return None;
+    }
+    let mut receivers: Vec<&str> = routes.iter().map(|route| &*route.options.receiver).collect();
+    receivers.dedup();
+    Some(Cause::NoIntegrations(receivers))
+}
+
+/// Returns the cause if an Alertmanager accepted the alert.
+fn forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
+    let urls = evidence.accepted_by();
+    if urls.is_empty() {
+        return None;
+    }
+    let statuses = &evidence.alertmanagers.statuses;
+    let mutes: Option<Vec<_>> =
+        statuses.iter().map(|found| Some((&*found.url, upstream_mute(evidence, found)?))).collect();
+    let mute = mutes.and_then(|mutes| mutes.into_iter().next());
+    // Only a silence has a start time. An inhibition may have begun after a notification.
+    let is_silenced_from_start = |url: &&str| {
+        let silence = statuses
+            .iter()
+            .find(|found| *found.url == **url)
+            .and_then(|found| found.silence.as_ref());
+        silence.is_some_and(|silence| silence.starts_at <= evidence.starts_at())
+    };
+    Some(match mute {
+        Some((url, UpstreamMute::Silence { id, author: Some(author) }))
+            if urls.iter().all(is_silenced_from_start) =>
+        {
+            Cause::SilencedUpstream { url, id, author }
+        }
+        mute => Cause::Forwarded { urls, mute },
+    })
+}
+
+fn upstream_mute<'a>(
+    evidence: &'a Evidence,
+    found: &'a UpstreamStatus,
+) -> Option<UpstreamMute<'a>> {
+    let first = |list: &'a Option<Vec<String>>| list.as_ref()?.first().map(String::as_str);
+    if let Some(id) = first(&found.status.silenced_by) {
+        let author = found.silence.as_ref().map(|silence| &*silence.created_by);
+        return Some(UpstreamMute::Silence { id, author });
+    }
+    if let Some(source) = first(&found.status.inhibited_by) {
+        let name = evidence.alertmanagers.inhibitors.get(source);
+        return Some(UpstreamMute::Inhibition(name.map_or(source, String::as_str)));
+    }
+    first(&found.status.muted_by).map(UpstreamMute::TimeInterval)
+}
+
+/// Returns why no Alertmanager has accepted the alert.
+fn not_forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
+    // An alert whose `endsAt` has passed is not forwarded.
+    let current = evidence.current.as_ref().filter(|current| current.restored_until.is_none());
+    let are_missing = evidence.alertmanagers.are_missing;
+    if let Some(current) = current.filter(|current| !current.pending_at.is_empty() && !are_missing)
+    {
+        let urls: Vec<&str> = current.pending_at.iter().map(|url| &**url).collect();
+        let error = urls.iter().find_map(|url| evidence.alertmanagers.errors.get(*url));
+        let fallback = current.receivers(|status| *status == NotifyStatus::Forwarded);
+        return Some(Cause::NotAccepted { urls, error: error.map(String::as_str), fallback });
+    }
+    if let Some(record) = evidence.forwarded(Outcome::Rejected).next() {
+        return Some(Cause::RejectedUpstream { url: &record.url, error: &record.reason });
+    }
+    if let Some((url, error)) = evidence.current.as_ref().and_then(|now| now.rejection.as_ref()) {
+        return Some(Cause::RejectedUpstream { url, error });
+    }
+    if are_missing && current.is_some() {
+        return Some(Cause::NoAlertmanager);
+    }
+    evidence.forwarded(Outcome::Suppressed(Suppression::Relabel)).next().map(Cause::RelabelledAway)
+}
+
+/// Returns the cause if nothing was attempted or decided.
+fn unattempted(evidence: &Evidence) -> Cause<'_> {
+    if evidence.current.as_ref().is_some_and(|current| current.restored_until.is_some()) {
+        return Cause::ExpiredDuringDowntime;
+    }
+    let Some(end) = evidence.ended() else { return Cause::NotYet };
+    let mut records = evidence.past.notifications.iter();
+    match records.find(|record| !record.firing && record.was_delivered()) {
+        // A resolve in a message with firing alerts may be of an alert that was never sent.
+        Some(resolve)
+            if evidence.missing.predates_history
+                && resolve.outcome == NotificationOutcome::Resolved =>
+        {
+            Cause::DeliveredBeforeHistory(resolve)
+        }
+        resolve => Cause::ResolvedFirst { after: end.since(evidence.starts_at()), resolve },
+    }
+}
+
+/// Returns the part of the configuration behind `cause`, if it is known.
+pub(super) fn deciding_rule(
+    evidence: &Evidence,
+    cause: &Cause<'_>,
+    failures: &[Failure<'_>],
+) -> Option<(RuleKind, Rule)> {
+    let route_to = |receiver: Option<&str>| {
+        let mut routes = evidence.routes().iter();
+        let route =
+            routes.find(|route| receiver.is_none_or(|name| *route.options.receiver == *name));
+        route.map(|route| &route.rule)
+    };
+    let (kind, rule) = match cause {
+        Cause::Muted(mute) => (RuleKind::Mute(mute.kind), &mute.rule),
+        Cause::RelabelledAway(record) => (RuleKind::Relabelling, &record.rule),
+        Cause::Delivered(delivery) | Cause::Withheld(delivery) => {
+            (RuleKind::Route, &delivery.first?.rule)
+        }
+        Cause::DeliveredBeforeHistory(record) | Cause::Sending(record) => {
+            (RuleKind::Route, &record.rule)
+        }
+        Cause::Failed => {
+            let failure = failures.first()?;
+            let recorded = failure.record.map(|record| &record.rule);
+            (RuleKind::Route, recorded.or_else(|| route_to(Some(failure.receiver)))?)
+        }
+        Cause::Waiting { receivers, .. } => {
+            (RuleKind::Route, route_to(receivers.first().copied())?)
+        }
+        Cause::NoIntegrations(_)
+        | Cause::NotRouted(_)
+        | Cause::ResolvedFirst { .. }
+        | Cause::NotYet => (RuleKind::Route, route_to(None)?),
+        _ => return None,
+    };
+    (*rule != Rule::default()).then(|| (kind, rule.clone()))
+}

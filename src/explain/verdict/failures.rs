@@ -1,0 +1,64 @@
+//! Finds the integrations that did not get what they should have.
+
+use super::types::{Failure, Impact};
+use crate::engine::NotifyStatus;
+use crate::explain::evidence::{Evidence, IntegrationStatus};
+use crate::history::{NotificationOutcome, NotificationRecord};
+
+/// Returns at most one failure per integration, the most serious first.
+pub(super) fn failures(evidence: &Evidence) -> Vec<Failure<'_>> {
+    let records = &evidence.past.notifications;
+    let mut targets: Vec<(&str, &str)> = records.iter().map(NotificationRecord::target).collect();
+    targets.sort_unstable();
+    targets.dedup();
+    let mut failures: Vec<_> =
+        targets.iter().filter_map(|target| recorded_failure(records, *target)).collect();
+    for status in evidence.current.iter().flat_map(|current| &current.statuses) {
+        let target = (&*status.receiver, &*status.integration);
+        if !targets.contains(&target) {
+            targets.push(target);
+            failures.extend(current_failure(status));
+        }
+    }
+    failures.sort_by_key(|failure| failure.impact);
+    failures
+}
+
+fn recorded_failure<'a>(
+    records: &'a [NotificationRecord],
+    target: (&'a str, &'a str),
+) -> Option<Failure<'a>> {
+    let mut finished = records.iter().filter(|record| {
+        record.target() == target && record.outcome != NotificationOutcome::Pending
+    });
+    let has_failed = |record: &&NotificationRecord| record.outcome == NotificationOutcome::Failed;
+    let (record, impact) = if finished.clone().any(|record| record.firing && record.was_delivered())
+    {
+        let latest = finished.next().filter(has_failed)?;
+        (latest, if latest.firing { Impact::Repeat } else { Impact::Resolve })
+    } else {
+        let latest =
+            finished.find(|record| record.firing && (has_failed(record) || record.omitted))?;
+        (latest, if latest.omitted { Impact::Truncated } else { Impact::Missed })
+    };
+    Some(Failure {
+        receiver: target.0,
+        integration: target.1,
+        impact,
+        error: &record.reason,
+        attempts: record.attempts,
+        record: Some(record),
+    })
+}
+
+fn current_failure(found: &IntegrationStatus) -> Option<Failure<'_>> {
+    let NotifyStatus::Failed { attempts, error, .. } = &found.status else { return None };
+    Some(Failure {
+        receiver: &found.receiver,
+        integration: &found.integration,
+        impact: Impact::Missed,
+        error: error.as_deref().unwrap_or("the error was not kept"),
+        attempts: *attempts,
+        record: None,
+    })
+}

@@ -1,0 +1,308 @@
+//! The verdict on an alert.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::explain::evidence::{Mute, MuteKind, Timer};
+use crate::history::{ForwardRecord, Gap, NotificationRecord, Rule};
+use crate::model::Timestamp;
+
+/// Whether a receiver was notified that the alert fires, and why or why not.
+#[derive(Debug)]
+pub(crate) struct Verdict<'a> {
+    pub(crate) cause: Cause<'a>,
+    /// Why tocsin did not notify, if Alertmanagers have the alert and tocsin notifies too.
+    pub(crate) local: Option<Cause<'a>>,
+    /// Why the result is uncertain. `None` if it is certain.
+    pub(crate) doubt: Option<Doubt<'a>>,
+    pub(crate) failures: Vec<Failure<'a>>,
+    pub(crate) caveats: Vec<Caveat<'a>>,
+    /// The part of the configuration that decided.
+    pub(crate) rule: Option<(RuleKind, Rule)>,
+    pub(crate) is_firing_now: bool,
+}
+
+/// What decided.
+#[derive(Debug)]
+pub(crate) enum Cause<'a> {
+    Delivered(Delivery<'a>),
+    /// Shadow mode withheld a notification.
+    Withheld(Delivery<'a>),
+    /// Only the resolve is recorded, but a resolve always follows a firing notification.
+    DeliveredBeforeHistory(&'a NotificationRecord),
+    /// Every attempt failed or left the alert out. The verdict's failures have the details.
+    Failed,
+    /// The first request is in flight.
+    Sending(&'a NotificationRecord),
+    Muted(Mute),
+    Waiting {
+        receivers: Vec<&'a str>,
+        wait: Wait,
+    },
+    NoIntegrations(Vec<&'a str>),
+    /// The alert is not routed to the receiver in the question.
+    NotRouted(&'a str),
+    /// The alert ended before a notification. `resolve` is a delivered notification of its end.
+    ResolvedFirst {
+        after: Duration,
+        resolve: Option<&'a NotificationRecord>,
+    },
+    /// The alert timed out while tocsin was down.
+    ExpiredDuringDowntime,
+    /// The alert was firing, and no notification had been attempted.
+    NotYet,
+    /// These Alertmanagers accepted the alert. `mute` is set if all that responded mute it.
+    Forwarded {
+        urls: Vec<&'a str>,
+        mute: Option<(&'a str, UpstreamMute<'a>)>,
+    },
+    /// Every Alertmanager that has the alert has silenced it since it started.
+    SilencedUpstream {
+        url: &'a str,
+        id: &'a str,
+        author: &'a str,
+    },
+    /// The alert is pending for these Alertmanagers. `fallback` are the receivers that tocsin
+    /// notifies if none accepts it.
+    NotAccepted {
+        urls: Vec<&'a str>,
+        error: Option<&'a str>,
+        fallback: Vec<&'a str>,
+    },
+    RejectedUpstream {
+        url: &'a str,
+        error: &'a str,
+    },
+    NoAlertmanager,
+    /// The `alert_relabel_configs` of the Alertmanager's entry drop the alert.
+    RelabelledAway(&'a ForwardRecord),
+    NoEvidence,
+}
+
+/// The integrations that were notified.
+#[derive(Debug)]
+pub(crate) struct Delivery<'a> {
+    /// Receiver and integration, in the order of their first notification.
+    pub(crate) targets: Vec<(&'a str, &'a str)>,
+    /// `None` if only the engine knows of the notification.
+    pub(crate) first: Option<&'a NotificationRecord>,
+}
+
+/// What a pending notification waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Wait {
+    Timer(Timer, Timestamp),
+    /// The receiver never got the previous firing's resolve, so this one counts as a repeat.
+    Repeat,
+    /// The turn of the peers that come first.
+    Peers,
+    /// The limit on concurrent requests.
+    SendQueue,
+    /// `--dispatch.max-aggregation-groups`, or a flush that is still running.
+    Admission,
+}
+
+/// What mutes an alert at an Alertmanager.
+#[derive(Debug)]
+pub(crate) enum UpstreamMute<'a> {
+    Silence {
+        id: &'a str,
+        author: Option<&'a str>,
+    },
+    /// The name or fingerprint of the source.
+    Inhibition(&'a str),
+    TimeInterval(&'a str),
+}
+
+/// Why it is unknown whether a receiver was notified.
+#[derive(Debug)]
+pub(crate) enum Doubt<'a> {
+    Gap(&'a Gap),
+    HistoryDisabled,
+    BeforeHistory,
+    /// Too many notifications are recorded to read them all.
+    SkippedRecords,
+    ConfigNotRecorded,
+    InFlight,
+    /// A request got no response.
+    Unconfirmed,
+    Peers,
+    /// An Alertmanager accepted the alert.
+    Alertmanagers,
+    /// The rule engine may have pushed to an Alertmanager too.
+    DirectDelivery,
+}
+
+impl Doubt<'_> {
+    pub(crate) fn is_about_history(&self) -> bool {
+        matches!(
+            self,
+            Self::Gap(_)
+                | Self::HistoryDisabled
+                | Self::BeforeHistory
+                | Self::SkippedRecords
+                | Self::ConfigNotRecorded
+        )
+    }
+}
+
+/// An integration that did not get what it should have.
+#[derive(Debug)]
+pub(crate) struct Failure<'a> {
+    pub(crate) receiver: &'a str,
+    pub(crate) integration: &'a str,
+    pub(crate) impact: Impact,
+    pub(crate) error: &'a str,
+    pub(crate) attempts: u32,
+    /// `None` if only the engine knows of the failure.
+    pub(crate) record: Option<&'a NotificationRecord>,
+}
+
+/// What a failure cost. The most serious comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Impact {
+    /// The integration was never notified of the alert.
+    Missed,
+    /// Its message was delivered without the alert.
+    Truncated,
+    /// It was notified, but not of the resolve.
+    Resolve,
+    /// It was notified, but its latest notification failed.
+    Repeat,
+}
+
+/// A fact that does not change the result, but that the reader needs.
+#[derive(Debug)]
+pub(crate) enum Caveat<'a> {
+    /// The rule engine stopped resending the alert.
+    TimedOut(Timestamp),
+    /// These receivers were notified, and the resolve was muted.
+    ResolveMuted(Vec<&'a str>, Mute),
+    /// A warning about a delivered message.
+    Warning(&'a NotificationRecord, &'a str),
+    /// Receivers that are still to be notified.
+    StillPending(Vec<&'a str>),
+    /// What muted the alert after a notification or a failure.
+    MutedLater(Mute),
+    Acknowledged {
+        by: &'a str,
+        stops_repeats: bool,
+    },
+    /// The alert arrived this long after its `startsAt`.
+    ReceivedLate(Duration),
+    /// The fallback notified. `forwarded_first` if an Alertmanager had accepted the alert before.
+    Fallback {
+        forwarded_first: bool,
+    },
+    Stranded,
+    AlertmanagersReplaced,
+    /// These receivers were retrying other notifications, which delays a group's next flush.
+    Retrying(Vec<&'a str>),
+    /// The previous firing had ended this shortly before.
+    Flapped(Duration),
+    Downtime(&'a Gap),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RuleKind {
+    Route,
+    Mute(MuteKind),
+    Relabelling,
+}
+
+/// The verdict in a word.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Kind {
+    Notified,
+    Partial,
+    Truncated,
+    Withheld,
+    Silenced,
+    Inhibited,
+    Muted,
+    Failed,
+    Pending,
+    Forwarded,
+    /// No integration is configured to receive the alert.
+    Nobody,
+    Resolved,
+    Dropped,
+    Rejected,
+    Unknown,
+}
+
+impl From<MuteKind> for Kind {
+    fn from(kind: MuteKind) -> Self {
+        match kind {
+            MuteKind::Silence => Self::Silenced,
+            MuteKind::Inhibition => Self::Inhibited,
+            MuteKind::TimeInterval => Self::Muted,
+        }
+    }
+}
+
+impl Verdict<'_> {
+    /// Returns true if a receiver was certainly notified that the alert fires.
+    pub(crate) fn is_notified(&self) -> bool {
+        self.doubt.is_none()
+            && matches!(self.cause, Cause::Delivered(_) | Cause::DeliveredBeforeHistory(_))
+    }
+
+    /// Returns true if a receiver was notified, but an integration missed the alert or its resolve.
+    pub(crate) fn is_partial(&self) -> bool {
+        self.is_notified() && self.failures.iter().any(|failure| failure.impact != Impact::Repeat)
+    }
+
+    pub(crate) fn kind(&self) -> Kind {
+        let is_truncated =
+            || self.failures.iter().all(|failure| failure.impact == Impact::Truncated);
+        match (self.kind_of_cause(), &self.doubt) {
+            _ if self.is_partial() => Kind::Partial,
+            (kind @ (Kind::Forwarded | Kind::Withheld), Some(doubt))
+                if !doubt.is_about_history() =>
+            {
+                kind
+            }
+            (Kind::Pending, Some(Doubt::InFlight)) => Kind::Pending,
+            (_, Some(_)) => Kind::Unknown,
+            (Kind::Failed, None) if matches!(self.cause, Cause::Failed) && is_truncated() => {
+                Kind::Truncated
+            }
+            (kind, None) => kind,
+        }
+    }
+
+    /// Returns the value of the JSON field `answer`. Its set of values is frozen, so it has neither
+    /// `partial` nor `truncated`, and most doubts show only in the field `known`.
+    pub(crate) fn answer(&self) -> Kind {
+        let misses_resolve = self.failures.iter().any(|failure| failure.impact == Impact::Resolve);
+        match (self.kind_of_cause(), &self.doubt) {
+            (Kind::Notified, None) if misses_resolve => Kind::Failed,
+            (_, Some(Doubt::Peers)) if !matches!(self.cause, Cause::Withheld(_)) => Kind::Unknown,
+            (_, Some(doubt)) if doubt.is_about_history() && !self.is_firing_now => Kind::Unknown,
+            (kind, _) => kind,
+        }
+    }
+
+    fn kind_of_cause(&self) -> Kind {
+        match &self.cause {
+            Cause::Delivered(_) | Cause::DeliveredBeforeHistory(_) => Kind::Notified,
+            Cause::Withheld(_) => Kind::Withheld,
+            Cause::Failed | Cause::RejectedUpstream { .. } | Cause::NoAlertmanager => Kind::Failed,
+            Cause::Sending(_)
+            | Cause::Waiting { .. }
+            | Cause::NotYet
+            | Cause::NotAccepted { .. } => Kind::Pending,
+            Cause::Muted(mute) => mute.kind.into(),
+            Cause::SilencedUpstream { .. } => Kind::Silenced,
+            Cause::NoIntegrations(_) | Cause::NotRouted(_) | Cause::RelabelledAway(_) => {
+                Kind::Nobody
+            }
+            Cause::ResolvedFirst { .. } | Cause::ExpiredDuringDowntime => Kind::Resolved,
+            Cause::Forwarded { .. } => Kind::Forwarded,
+            Cause::NoEvidence => Kind::Unknown,
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Renders the response if no stored alert answers the question.
+
+use serde_json::{Value, json};
+
+use super::text::{Zone, label, seconds, sentence};
+use crate::explain::evidence::Absence;
+use crate::explain::verdict::Kind;
+use crate::history::Dropped;
+use crate::model::format_label_set;
+
+pub(crate) fn render_absence(absence: &Absence, zone: &Zone) -> Value {
+    let (kind, answer, is_known) = match absence {
+        Absence::Dropped { dropped: Dropped { status: None, .. }, .. } => {
+            (Kind::Dropped, Kind::Dropped, true)
+        }
+        Absence::Dropped { has_alertmanagers, .. } => {
+            (Kind::Rejected, Kind::Dropped, !has_alertmanagers)
+        }
+        _ => (Kind::Unknown, Kind::Unknown, false),
+    };
+    let text = text(absence, zone);
+    json!({
+        "error": text,
+        "verdict": {
+            "answer": answer, "kind": kind, "label": label(kind), "notified": false,
+            "known": is_known, "text": text,
+        },
+    })
+}
+
+fn text(absence: &Absence, zone: &Zone) -> String {
+    let sentences = match absence {
+        Absence::Dropped { dropped, fired_until, has_alertmanagers } => vec![
+            Some(dropped_sentence(dropped, zone)),
+            (*has_alertmanagers && dropped.status.is_some())
+                .then(|| "Prometheus may have sent it to an Alertmanager directly.".to_owned()),
+            fired_until.map(|end| {
+                let end = zone.date_time(end);
+                format!("An earlier push was accepted and fired until {end}; explain it with --at.")
+            }),
+        ],
+        Absence::TooEarly { asked, labels, arrived } => vec![Some(format!(
+            "No matching alert had arrived by {}. {} arrived {} later, at {}.",
+            zone.date_time(*asked),
+            format_label_set(labels),
+            seconds(arrived.since(*asked)),
+            zone.date_time(*arrived),
+        ))],
+        Absence::OtherLabels { selector, labels } => vec![Some(format!(
+            "No alert {selector} has arrived, but {} is firing. external_labels and \
+             alert_relabel_configs may have changed its labels.",
+            format_label_set(labels)
+        ))],
+        Absence::HistoryDisabled { selector } => vec![Some(format!(
+            "No alert {selector} is firing, and the history is disabled (--history.enabled=false)."
+        ))],
+        Absence::NotRecorded { selector, asked, gap, rejected } => {
+            let arrived = asked.map(|at| format!("had arrived by {}", zone.date_time(at)));
+            let arrived = arrived.as_deref().unwrap_or("has arrived");
+            let first = match gap {
+                Some(gap) => format!("It is unknown whether an alert {selector} {arrived}: {gap}."),
+                None => format!("No alert {selector} {arrived}, or its history has expired."),
+            };
+            vec![Some(first), rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone))]
+        }
+    };
+    sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+pub(super) fn dropped_sentence(dropped: &Dropped, zone: &Zone) -> String {
+    let Dropped { labels, by, status, at, times } = dropped;
+    let at = zone.date_time(*at);
+    let when =
+        if *times == 1 { format!("at {at}") } else { format!("{times} times, last at {at}") };
+    match status {
+        None => format!("{by} dropped {labels} {when}."),
+        Some(status) if labels == Dropped::NO_LABELS => sentence(&format!(
+            "tocsin rejected a push of unknown alerts with status {status} {when}: {by}"
+        )),
+        Some(status) => {
+            sentence(&format!("tocsin rejected {labels} with status {status} {when}: {by}"))
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Builds the response of `GET /api/v1/explain`.
+
+use serde_json::{Value, json};
+
+use super::absence::dropped_sentence;
+use super::sentences::{Sentences, warning};
+use super::text::{Zone, add_rule, gap_notes, label, list, route_name, seconds};
+use super::timeline;
+use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, MuteKind, Unmatched};
+use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
+use crate::history::Rule;
+use crate::model::{
+    Fingerprint, LabelSet, Timestamp, format_duration, quote, truncate_for_display,
+};
+
+/// How many other matching alerts are listed.
+const MAX_MATCHES: usize = 100;
+
+/// Decides the verdict and renders it with the evidence.
+pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
+    let verdict = decide(evidence);
+    let firings = evidence.past.firings.iter().map(|firing| {
+        let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
+        json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to })
+    });
+    let matches = evidence.others.iter().take(MAX_MATCHES).map(|other| {
+        json!({
+            "fingerprint": Fingerprint::of(&other.labels),
+            "labels": other.labels,
+            "startsAt": other.starts_at.to_rfc3339_millis(),
+            "firing": other.is_firing(),
+        })
+    });
+    let mut response = json!({
+        "alert": {
+            "fingerprint": Fingerprint::of(evidence.labels()),
+            "state": state(evidence),
+            "stranded": evidence.is_stranded(),
+            "labels": evidence.labels(),
+            "annotations": evidence.content.annotations,
+            "startsAt": evidence.starts_at().to_rfc3339_millis(),
+            "generatorURL": evidence.content.generator_url,
+        },
+        "verdict": verdict_json(evidence, &verdict, zone),
+        "receivers": evidence.config.routing.receivers(),
+        "route": route_steps(&evidence.config.routing.routes),
+        "routes": evidence.routes().iter().map(route).collect::<Vec<_>>(),
+        "next": timeline::next(evidence),
+        "events": timeline::events(evidence),
+        "firings": firings.collect::<Vec<_>>(),
+        "others": evidence.others.len(),
+        "matches": matches.collect::<Vec<_>>(),
+        "notes": notes(evidence, &verdict, zone),
+    });
+    if let Some(all) = &evidence.unmatched {
+        response["unmatched"] = all.iter().map(|rule| unmatched(rule, evidence.labels())).collect();
+    }
+    response
+}
+
+fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
+    let failures = verdict.failures.iter().map(|failure| {
+        let error = if failure.impact == Impact::Truncated { "truncated" } else { failure.error };
+        json!({ "receiver": failure.receiver, "integration": failure.integration, "error": error })
+    });
+    let warnings = verdict.caveats.iter().filter_map(|caveat| match caveat {
+        Caveat::Warning(record, text) => Some(warning(record, text)),
+        _ => None,
+    });
+    let mut json = json!({
+        "notified": verdict.is_notified(),
+        "known": verdict.doubt.is_none(),
+        "answer": verdict.answer(),
+        "kind": verdict.kind(),
+        "label": label(verdict.kind()),
+        "partial": verdict.is_partial(),
+        "timedOut": verdict.caveats.iter().any(|caveat| matches!(caveat, Caveat::TimedOut(_))),
+        "failures": failures.collect::<Vec<_>>(),
+        "warnings": warnings.collect::<Vec<_>>(),
+        "text": Sentences { evidence, verdict, zone }.text(),
+    });
+    if let Some((kind, rule)) = &verdict.rule {
+        add_rule(&mut json, rule);
+        json["decidedBy"] = json!(decided_by(*kind, rule));
+    }
+    if let Cause::Muted(mute) = &verdict.cause {
+        json["until"] = json!(mute.until.map(Timestamp::to_rfc3339_millis));
+        if let Some(id) = &mute.silence {
+            json["silence"] = json!(id);
+        }
+    }
+    json
+}
+
+fn decided_by(kind: RuleKind, Rule { text, .. }: &Rule) -> String {
+    match kind {
+        RuleKind::Route if text == Rule::ROOT_ROUTE => route_name(text).to_owned(),
+        RuleKind::Route => format!("route {}", route_name(text)),
+        RuleKind::Mute(MuteKind::Silence) => format!("silence {text}"),
+        RuleKind::Mute(MuteKind::Inhibition) => format!("inhibition rule {text}"),
+        RuleKind::Mute(MuteKind::TimeInterval) => format!("time interval {text}"),
+        RuleKind::Relabelling => text.clone(),
+    }
+}
+
+fn state(evidence: &Evidence) -> Value {
+    if evidence.ended().is_some() {
+        return json!("resolved");
+    }
+    // Of a past mute, only a silence has a known end.
+    let mute = evidence.last_mute().filter(|mute| {
+        evidence.current.is_some() || mute.until.is_some_and(|until| until > evidence.at)
+    });
+    mute.map_or_else(|| json!("firing"), |mute| json!(Kind::from(mute.kind)))
+}
+
+/// Returns the steps of all routes, each once.
+fn route_steps(routes: &[MatchedRoute]) -> Vec<&String> {
+    let mut steps = Vec::new();
+    for step in routes.iter().flat_map(|route| &route.path) {
+        if !steps.contains(&step) {
+            steps.push(step);
+        }
+    }
+    steps
+}
+
+fn route(route: &MatchedRoute) -> Value {
+    let mut json = json!({
+        "path": route.path.iter().map(|step| route_name(step)).collect::<Vec<_>>(),
+        "receiver": route.options.receiver,
+        "groupWait": format_duration(route.options.group_wait),
+        "groupInterval": format_duration(route.options.group_interval),
+        "repeatInterval": format_duration(route.options.repeat_interval),
+    });
+    add_rule(&mut json, &route.rule);
+    json
+}
+
+fn unmatched(unmatched: &Unmatched, labels: &LabelSet) -> Value {
+    let why = match &unmatched.why {
+        Mismatch::Matcher(matcher) => match labels.get(matcher.name()) {
+            Some(value) => format!("{matcher} does not match {}", quote(format!("{value:.100}"))),
+            None => format!("{matcher} does not match: the alert has no such label"),
+        },
+        Mismatch::Shadowed => {
+            "it matches, but so does an earlier route without continue".to_owned()
+        }
+        Mismatch::NoSource => "no firing alert matches source_matchers".to_owned(),
+        Mismatch::Mutual => "both alerts match both sides of the rule".to_owned(),
+        Mismatch::Equal { name, source } => {
+            let [source, target] = [source.as_deref(), labels.get(name)]
+                .map(|value| truncate_for_display(value.unwrap_or("missing")));
+            format!("equal: {name} differs ({source}, {target})")
+        }
+    };
+    let kind = if unmatched.is_route { "route" } else { "inhibition" };
+    let mut json = json!({ "kind": kind, "why": why });
+    add_rule(&mut json, &unmatched.rule);
+    json
+}
+
+/// Returns what the timeline lacks, and what has changed since. Unlike the verdict, this depends on
+/// when the question is asked.
+fn notes(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String> {
+    let mut notes = gap_notes(evidence.missing.gaps.iter());
+    if let Some((at, receivers)) = &evidence.config.rerouted {
+        let to = if receivers.is_empty() { "no receiver".to_owned() } else { list(receivers) };
+        let at = zone.date_time(*at);
+        notes.push(format!(
+            "The configuration last changed at {at} and now routes this alert to {to}."
+        ));
+    }
+    let is_said = matches!(verdict.doubt, Some(Doubt::ConfigNotRecorded));
+    if !evidence.config.is_recorded && !is_said && !evidence.config.routing.routes.is_empty() {
+        notes.push("The routes of that time were not recorded.".to_owned());
+    }
+    if let Some(next) = evidence.past.next_firing {
+        let (at, later) = (zone.date_time(next.accepted_at), next.accepted_at.since(evidence.at));
+        notes.push(format!("The alert fired again {} later, at {at}.", seconds(later)));
+    }
+    if evidence.past.skipped > 0 {
+        notes.push(format!("The timeline omits {} older notifications.", evidence.past.skipped));
+    }
+    notes.extend(evidence.dropped.iter().map(|dropped| dropped_sentence(dropped, zone)));
+    notes
+}

@@ -1,0 +1,11 @@
+//! Renders evidence and verdicts as sentences and JSON. This decides nothing.
+
+mod absence;
+mod json;
+mod sentences;
+mod text;
+mod timeline;
+
+pub(crate) use absence::render_absence;
+pub(crate) use json::render;
+pub(crate) use text::{Zone, add_rule, gap_notes, host, ui_url};

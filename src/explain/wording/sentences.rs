@@ -1,0 +1,361 @@
+//! The text of a verdict: failures, the cause, the doubt and the caveats, in this order.
+
+use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
+use crate::explain::evidence::{Evidence, Mode, Mute, Timer};
+use crate::explain::verdict::{
+    Cause, Caveat, Delivery, Doubt, Failure, Impact, UpstreamMute, Verdict, Wait,
+};
+use crate::history::NotificationRecord;
+use crate::model::{format_duration, quote};
+
+/// Further failures are only counted.
+const MAX_FAILURES: usize = 3;
+
+pub(super) struct Sentences<'a> {
+    pub(super) evidence: &'a Evidence,
+    pub(super) verdict: &'a Verdict<'a>,
+    pub(super) zone: &'a Zone,
+}
+
+impl Sentences<'_> {
+    pub(super) fn text(&self) -> String {
+        let Verdict { cause, local, doubt, caveats, .. } = self.verdict;
+        let mut parts = Vec::new();
+        match cause {
+            Cause::Delivered(_) if self.verdict.is_partial() => {
+                parts.extend([self.failures(), self.cause(cause)]);
+            }
+            Cause::Delivered(_) => parts.extend([self.cause(cause), self.failures()]),
+            _ => parts.push(self.cause(cause)),
+        }
+        if let Some(local) = local {
+            parts.push(format!("tocsin itself has not notified. {}", self.cause(local)));
+        }
+        parts.extend(doubt.iter().map(|doubt| self.doubt(doubt)));
+        parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
+        parts.retain(|part| !part.is_empty());
+        parts.join(" ")
+    }
+
+    fn failures(&self) -> String {
+        let all = &self.verdict.failures;
+        let mut parts: Vec<String> = all.iter().take(MAX_FAILURES).map(failure).collect();
+        if let Some(others) = all.get(MAX_FAILURES..).filter(|others| !others.is_empty()) {
+            let names: Vec<_> =
+                others.iter().map(|one| name((one.receiver, one.integration))).collect();
+            parts.push(format!("{} failed too.", list(&names)));
+        }
+        parts.join(" ")
+    }
+
+    fn cause(&self, cause: &Cause<'_>) -> String {
+        match cause {
+            Cause::Delivered(delivery) => self.delivery(delivery, ["was", "were"]),
+            Cause::Withheld(delivery) => format!(
+                "{} tocsin sends nothing in shadow mode (--delivery.local=shadow).",
+                self.delivery(delivery, ["would have been"; 2])
+            ),
+            Cause::DeliveredBeforeHistory(resolve) => format!(
+                "{} was notified before the history began. Only the resolve is recorded.",
+                resolve.receiver
+            ),
+            Cause::Failed => self.failures(),
+            Cause::Sending(record) => format!("{} is being notified.", name(record.target())),
+            Cause::Muted(mute) => {
+                let is = if self.verdict.is_firing_now { "is" } else { "was" };
+                format!("The alert {is} {}", self.mute(mute))
+            }
+            Cause::Waiting { receivers, wait } => self.waiting(receivers, *wait),
+            Cause::NoIntegrations(receivers) => {
+                let has = if self.verdict.is_firing_now { ["has", "have"] } else { ["had"; 2] };
+                let receiver = if receivers.len() == 1 { "receiver" } else { "receivers" };
+                format!("The {receiver} {} no integrations.", subject(receivers, has[0], has[1]))
+            }
+            Cause::NotRouted(receiver) => {
+                let is = if self.verdict.is_firing_now { "is" } else { "was" };
+                match self.evidence.config.routing.receivers() {
+                    routed if routed.is_empty() || !self.evidence.config.is_recorded => {
+                        format!("No notification to {receiver} is recorded.")
+                    }
+                    routed => {
+                        format!("The alert {is} routed to {}, not to {receiver}.", list(&routed))
+                    }
+                }
+            }
+            Cause::ResolvedFirst { after, resolve } => {
+                let only = resolve
+                    .map(|record| format!(" {} was sent only the resolve.", record.receiver));
+                let (after, awaited) = (seconds(*after), self.awaited());
+                format!(
+                    "The alert ended after {after}, before {awaited}.{}",
+                    only.unwrap_or_default()
+                )
+            }
+            Cause::ExpiredDuringDowntime => {
+                format!("The alert timed out while tocsin was down, before {}.", self.awaited())
+            }
+            Cause::NotYet if self.evidence.config.routing.mode == Mode::Never => {
+                "No Alertmanager had accepted the alert from tocsin yet.".to_owned()
+            }
+            Cause::NotYet => format!("tocsin had not sent a notification yet{}.", self.timers()),
+            Cause::NoEvidence => "No notification is recorded.".to_owned(),
+            Cause::Forwarded { urls, mute } => forwarded(urls, mute.as_ref()),
+            Cause::SilencedUpstream { url, id, author } => {
+                format!("The alert is silenced by {author} at {} (silence {id}).", host(url))
+            }
+            Cause::NotAccepted { urls, error, fallback } => not_accepted(urls, *error, fallback),
+            Cause::RejectedUpstream { url, error } => {
+                sentence(&format!("{} rejected the alert: {error}", host(url)))
+            }
+            Cause::NoAlertmanager => {
+                "No Alertmanager is discovered, so the alert is pending.".to_owned()
+            }
+            Cause::RelabelledAway(record) => {
+                format!("The alert_relabel_configs for {} drop the alert.", host(&record.url))
+            }
+        }
+    }
+
+    fn delivery(&self, delivery: &Delivery<'_>, [singular, plural]: [&str; 2]) -> String {
+        let mut names: Vec<String> = Vec::new();
+        for &(receiver, integration) in &delivery.targets {
+            // The receiver's name alone would hide that another of its integrations missed out.
+            let is_split =
+                self.verdict.failures.iter().any(|failure| {
+                    failure.receiver == receiver && failure.impact <= Impact::Truncated
+                });
+            let name = if is_split { name((receiver, integration)) } else { receiver.to_owned() };
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        let details = delivery.first.map(|first| {
+            let by = if first.is_by_peer() { " by a cluster peer" } else { "" };
+            let after = seconds(first.at.since(self.evidence.starts_at()));
+            match first.attempts {
+                ..=1 => format!("{by} after {after}"),
+                attempts => format!(" after {after} and {attempts} attempts"),
+            }
+        });
+        format!("{} notified{}.", subject(&names, singular, plural), details.unwrap_or_default())
+    }
+
+    fn waiting(&self, receivers: &[&str], wait: Wait) -> String {
+        let will = if self.evidence.config.routing.mode == Mode::Shadow { "would" } else { "will" };
+        let names = list(receivers);
+        match wait {
+            Wait::Timer(timer, at) => {
+                let (key, value) = match timer {
+                    Timer::GroupWait(value) => ("group_wait", format_duration(value)),
+                    Timer::GroupInterval(value) => ("group_interval", format_duration(value)),
+                };
+                format!(
+                    "Waiting for {key} ({value}). {names} {will} be notified at {}.",
+                    self.zone.time(at)
+                )
+            }
+            Wait::Repeat => format!(
+                "The alert fired again before its resolve was sent. {} notified of the previous \
+                 firing, so the next notification waits for repeat_interval.",
+                subject(receivers, "was", "were")
+            ),
+            Wait::Peers => format!("Waiting for the cluster peers that notify {names} first."),
+            Wait::SendQueue => format!(
+                "Waiting for other requests to end (limit on open files). {names} {will} then be notified."
+            ),
+            Wait::Admission => format!(
+                "Waiting for the group's previous notification or for \
+                 --dispatch.max-aggregation-groups. {names} {will} then be notified."
+            ),
+        }
+    }
+
+    /// Returns what had not happened when the alert ended.
+    fn awaited(&self) -> String {
+        match self.evidence.config.routing.mode {
+            Mode::Never => "an Alertmanager accepted it from tocsin".to_owned(),
+            Mode::Fallback => "an Alertmanager accepted it or the fallback notified".to_owned(),
+            Mode::Always | Mode::Shadow => format!("tocsin sent a notification{}", self.timers()),
+        }
+    }
+
+    /// Names both timers, because the history does not record which one the group was waiting for.
+    fn timers(&self) -> String {
+        let route = self.evidence.routes().iter().find(|route| route.has_integrations);
+        let timers = route.map(|route| {
+            let [wait, interval] =
+                [route.options.group_wait, route.options.group_interval].map(format_duration);
+            format!(" (group_wait {wait}, group_interval {interval})")
+        });
+        timers.unwrap_or_default()
+    }
+
+    /// Completes a sentence that starts with "The alert is".
+    fn mute(&self, mute: &Mute) -> String {
+        if let Some(id) = &mute.silence {
+            return format!("{} (silence {id}).", mute.reason);
+        }
+        let labels = self.evidence.labels();
+        let (present, absent): (Vec<_>, Vec<_>) =
+            mute.equal.iter().partition(|name| labels.get(name).is_some());
+        let present: Vec<String> = present
+            .iter()
+            .map(|name| format!("{name}={}", quote(labels.get(name).unwrap_or_default())))
+            .collect();
+        let mut parts = vec![match present[..] {
+            [] => format!("{}.", mute.reason),
+            _ => format!("{} (equal: {}).", mute.reason, present.join(", ")),
+        }];
+        if !absent.is_empty() {
+            parts.push(format!(
+                "Neither alert has the equal label {}, and a label that is missing on both counts as equal.",
+                list(&absent)
+            ));
+        }
+        parts.join(" ")
+    }
+
+    fn doubt(&self, doubt: &Doubt<'_>) -> String {
+        let unknown = |why: &str| format!("The history is incomplete: {why}.");
+        match doubt {
+            Doubt::Gap(gap) => unknown(&gap.to_string()),
+            Doubt::BeforeHistory => unknown("the alert was already firing when it began"),
+            Doubt::ConfigNotRecorded => unknown("it lacks the configuration of that time"),
+            Doubt::SkippedRecords => {
+                "There are too many notifications to check them all; see tocsin history.".to_owned()
+            }
+            Doubt::HistoryDisabled => "An earlier notification cannot be ruled out, because the \
+                history is disabled (--history.enabled=false)."
+                .to_owned(),
+            Doubt::InFlight => "A request is in flight and may have arrived.".to_owned(),
+            Doubt::Unconfirmed => "A request got no response, so it may have arrived.".to_owned(),
+            Doubt::Peers => "A cluster peer may have notified; run explain there too.".to_owned(),
+            Doubt::DirectDelivery => {
+                "Prometheus may have sent the alert to an Alertmanager directly.".to_owned()
+            }
+            Doubt::Alertmanagers if matches!(self.verdict.cause, Cause::Forwarded { .. }) => {
+                "tocsin cannot see which notifications an Alertmanager has sent.".to_owned()
+            }
+            Doubt::Alertmanagers => {
+                format!(
+                    "{} accepted the alert and may have notified.",
+                    hosts(&self.evidence.accepted_by())
+                )
+            }
+        }
+    }
+
+    fn caveat(&self, caveat: &Caveat<'_>) -> String {
+        match caveat {
+            Caveat::TimedOut(at) => format!(
+                "The alert timed out at {} because the rule engine stopped resending it, so the \
+                 problem may persist.",
+                self.zone.date_time(*at)
+            ),
+            Caveat::ResolveMuted(receivers, mute) => format!(
+                "{} not sent the resolve, so the incident stays open there: the alert was {}",
+                subject(receivers, "was", "were"),
+                self.mute(mute)
+            ),
+            Caveat::Warning(record, text) => warning(record, text),
+            Caveat::StillPending(receivers) => {
+                format!("{} not been notified yet.", subject(receivers, "has", "have"))
+            }
+            Caveat::MutedLater(mute) if self.verdict.is_firing_now => {
+                format!("The alert is now {}", self.mute(mute))
+            }
+            Caveat::MutedLater(mute) => format!("The alert was later {}", self.mute(mute)),
+            Caveat::Acknowledged { by, stops_repeats: true } => {
+                format!("{by} acknowledged the alert, so it is not repeated.")
+            }
+            Caveat::Acknowledged { by, .. } => format!("{by} acknowledged the alert."),
+            Caveat::ReceivedLate(late) => {
+                format!("tocsin received the alert {} after it started.", seconds(*late))
+            }
+            Caveat::Fallback { forwarded_first: false } => {
+                "tocsin notified as the fallback.".to_owned()
+            }
+            Caveat::Fallback { forwarded_first: true } => "tocsin notified as the fallback. An \
+                Alertmanager had accepted the alert and may have notified earlier."
+                .to_owned(),
+            Caveat::Stranded => "The alert is stranded, so the fallback applies to it.".to_owned(),
+            Caveat::AlertmanagersReplaced => "The Alertmanagers have changed since; a new one \
+                gets the alert with the next resend."
+                .to_owned(),
+            Caveat::Retrying(receivers) => format!(
+                "Other notifications to {} were being retried, which can delay the group.",
+                list(receivers)
+            ),
+            Caveat::Flapped(pause) => format!(
+                "The previous firing had ended only {} earlier. A receiver that was notified of \
+                 that one is not notified again before repeat_interval.",
+                seconds(*pause)
+            ),
+            Caveat::Downtime(gap) => sentence(&capitalize(&gap.to_string())),
+        }
+    }
+}
+
+/// Formats `team/webhook[0]`.
+fn name((receiver, integration): (&str, &str)) -> String {
+    format!("{receiver}/{integration}")
+}
+
+fn hosts(urls: &[&str]) -> String {
+    list(&urls.iter().map(|url| host(url)).collect::<Vec<_>>())
+}
+
+pub(super) fn warning(record: &NotificationRecord, text: &str) -> String {
+    sentence(&format!("Warning for {}: {text}", name(record.target())))
+}
+
+fn failure(failure: &Failure<'_>) -> String {
+    let name = name((failure.receiver, failure.integration));
+    let error = match failure.record {
+        Some(record) if record.was_interrupted() => "tocsin stopped before the response arrived",
+        _ => failure.error,
+    };
+    let attempts = match failure.attempts {
+        ..=1 => String::new(),
+        attempts => format!(" after {attempts} attempts"),
+    };
+    sentence(&match failure.impact {
+        Impact::Missed => format!("{name} failed{attempts}: {error}"),
+        Impact::Repeat => format!("The latest notification to {name} failed{attempts}: {error}"),
+        Impact::Resolve => format!("The resolve to {name} failed{attempts}: {error}"),
+        Impact::Truncated => {
+            let warnings = failure.record.map(|record| record.warnings.join("; "));
+            let why = warnings.filter(|text| !text.is_empty());
+            let why = why.as_deref().unwrap_or("max_alerts or a size limit");
+            format!("The message to {name} was truncated and left this alert out: {why}")
+        }
+    })
+}
+
+fn forwarded(urls: &[&str], mute: Option<&(&str, UpstreamMute<'_>)>) -> String {
+    let pages: Vec<&str> = urls.iter().map(|url| ui_url(url)).collect();
+    let accepted = format!("{} accepted the alert ({}).", hosts(urls), list(&pages));
+    let Some((url, mute)) = mute else { return accepted };
+    let mute = match mute {
+        UpstreamMute::Silence { id, author: Some(author) } => {
+            format!("silenced by {author} (silence {id})")
+        }
+        UpstreamMute::Silence { id, author: None } => format!("silenced (silence {id})"),
+        UpstreamMute::Inhibition(source) => format!("inhibited by {source}"),
+        UpstreamMute::TimeInterval(name) => format!("muted by {name}"),
+    };
+    format!("{accepted} At {} it is now {mute}.", host(url))
+}
+
+fn not_accepted(urls: &[&str], error: Option<&str>, fallback: &[&str]) -> String {
+    let has = if urls.len() == 1 { "has" } else { "have" };
+    let error = error.map(|error| format!(": {error}")).unwrap_or_default();
+    let pending =
+        sentence(&format!("{} {has} not accepted the alert from tocsin{error}", hosts(urls)));
+    match fallback {
+        [] => pending,
+        _ => {
+            format!("{pending} If no Alertmanager does, the fallback notifies {}.", list(fallback))
+        }
+    }
+}

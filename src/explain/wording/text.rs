@@ -1,0 +1,137 @@
+//! Formats names, times and rules.
+
+use std::time::Duration;
+
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+
+use crate::explain::verdict::Kind;
+use crate::history::{Gap, Rule};
+use crate::model::{Timestamp, format_duration};
+
+/// Longer lists of names are cut off.
+const MAX_NAMES: usize = 4;
+
+/// The time zone of the times in sentences.
+#[derive(Debug, Clone)]
+pub(crate) struct Zone(TimeZone);
+
+impl Zone {
+    /// Looks up an IANA name. An unknown one gives UTC, which the formatted times then show.
+    pub(crate) fn named(name: Option<&str>) -> Self {
+        Self(name.and_then(|name| TimeZone::get(name).ok()).unwrap_or(TimeZone::UTC))
+    }
+
+    pub(super) fn date_time(&self, at: Timestamp) -> String {
+        self.format(at, "%Y-%m-%d %H:%M:%S %Z")
+    }
+
+    pub(super) fn time(&self, at: Timestamp) -> String {
+        self.format(at, "%H:%M:%S %Z")
+    }
+
+    fn format(&self, at: Timestamp, format: &str) -> String {
+        match jiff::Timestamp::from_millisecond(at.unix_millis()) {
+            Ok(at) => at.to_zoned(self.0.clone()).strftime(format).to_string(),
+            Err(_) => at.to_rfc3339_millis(),
+        }
+    }
+}
+
+/// Returns the headline of a verdict.
+pub(super) const fn label(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Notified => "NOTIFIED",
+        Kind::Partial => "PARTIAL",
+        Kind::Truncated => "TRUNCATED",
+        Kind::Withheld => "SHADOW",
+        Kind::Silenced => "SILENCED",
+        Kind::Inhibited => "INHIBITED",
+        Kind::Muted => "MUTED",
+        Kind::Failed => "FAILED",
+        Kind::Pending => "PENDING",
+        Kind::Forwarded => "FORWARDED",
+        Kind::Nobody | Kind::Resolved => "NOT NOTIFIED",
+        Kind::Dropped => "DROPPED",
+        Kind::Rejected => "REJECTED",
+        Kind::Unknown => "UNKNOWN",
+    }
+}
+
+/// Capitalizes a phrase, unless it starts with the program's name.
+pub(super) fn capitalize(phrase: &str) -> String {
+    let mut letters = phrase.chars();
+    match letters.next() {
+        Some(first) if !phrase.starts_with("tocsin") => {
+            first.to_uppercase().chain(letters).collect()
+        }
+        _ => phrase.to_owned(),
+    }
+}
+
+/// Ends a sentence whose last part, such as an error, may have its own full stop.
+pub(super) fn sentence(text: &str) -> String {
+    format!("{}.", text.trim_end().trim_end_matches('.'))
+}
+
+/// Returns a sentence for each gap. Of several in a row of the same kind, only the first is named.
+pub(crate) fn gap_notes<'a>(gaps: impl Iterator<Item = &'a Gap>) -> Vec<String> {
+    let mut gaps: Vec<&Gap> = gaps.collect();
+    gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
+    gaps.into_iter().map(|gap| sentence(&capitalize(&gap.to_string()))).collect()
+}
+
+/// Adds the known parts of a rule to a JSON object.
+pub(crate) fn add_rule(object: &mut Value, rule: &Rule) {
+    if !rule.text.is_empty() {
+        object["rule"] = json!(rule.text);
+    }
+    if rule.line > 0 {
+        object["file"] = json!(rule.file);
+        object["line"] = json!(rule.line);
+    }
+}
+
+/// Names one step of a route path, given its [`Rule::text`].
+pub(super) fn route_name(text: &str) -> &str {
+    match text {
+        Rule::ROOT_ROUTE => "root route",
+        "" => "(no matchers)",
+        matchers => matchers,
+    }
+}
+
+/// Returns the host and port of a URL, which is how an Alertmanager is displayed.
+pub(crate) fn host(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest.split(['/', '?']).next().unwrap_or(rest)
+}
+
+/// Returns the URL of the web UI of the Alertmanager with this push URL.
+pub(crate) fn ui_url(url: &str) -> &str {
+    url.trim_end_matches("/api/v2/alerts")
+}
+
+/// Formats a duration in whole seconds.
+pub(super) fn seconds(duration: Duration) -> String {
+    format_duration(Duration::from_secs(duration.as_secs()))
+}
+
+/// Formats `a`, `a and b`, `a, b and c`, or `a, b, c and 2 others`.
+pub(super) fn list(names: &[impl AsRef<str>]) -> String {
+    let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
+    match names.split_last() {
+        None => String::new(),
+        Some((only, [])) => (*only).to_owned(),
+        Some((last, rest)) if names.len() <= MAX_NAMES => format!("{} and {last}", rest.join(", ")),
+        Some(_) => {
+            let (named, others) = names.split_at(MAX_NAMES - 1);
+            format!("{} and {} others", named.join(", "), others.len())
+        }
+    }
+}
+
+/// Formats names as the subject of a verb, given its singular and plural.
+pub(super) fn subject(names: &[impl AsRef<str>], singular: &str, plural: &str) -> String {
+    format!("{} {}", list(names), if names.len() == 1 { singular } else { plural })
+}

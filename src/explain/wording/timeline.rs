@@ -1,0 +1,257 @@
+//! Renders the events of a firing, and what happens next.
+
+use std::cmp::Reverse;
+
+use serde_json::{Value, json};
+
+use super::text::{add_rule, capitalize, host, list};
+use crate::engine::NotifyStatus;
+use crate::explain::evidence::{Evidence, Mode};
+use crate::history::{
+    AlertContent, Firing, ForwardRecord, NotificationOutcome, NotificationRecord, Origin,
+    describe_attempts,
+};
+use crate::model::{Outcome, Suppression, Timestamp, quote};
+
+/// If more integrations than this have the same outcome in one flush, they share one event.
+const MAX_SEPARATE_TARGETS: usize = 5;
+
+type Event = (Timestamp, Value);
+
+/// Returns the events, newest first.
+pub(super) fn events(evidence: &Evidence) -> Vec<Value> {
+    let mut events = notifications(evidence);
+    events.extend(evidence.past.forwards.iter().map(forwarded));
+    events.extend(evidence.acknowledgements.iter().map(|ack| {
+        let text = format!("Acknowledged by {}", ack.created_by);
+        event(ack.starts_at, "acknowledged", &text, &ack.comment)
+    }));
+    events.extend(reroutes(evidence));
+    events.extend(changes(evidence));
+    events.sort_by_key(|(at, _)| Reverse(*at));
+    events.into_iter().map(|(_, event)| event).collect()
+}
+
+/// Returns what will happen if nothing changes, in order.
+pub(super) fn next(evidence: &Evidence) -> Vec<Value> {
+    let is_shadow = evidence.config.routing.mode == Mode::Shadow;
+    let current = evidence.current.as_ref().filter(|current| current.mute.is_none() && !is_shadow);
+    let Some(current) = current else { return Vec::new() };
+    let expiry = "Resolve, unless the rule engine resends it";
+    let mut next = Vec::from_iter(current.restored_until.map(|at| (at, expiry.to_owned())));
+    for found in &current.statuses {
+        let name = &found.receiver;
+        let (at, text) = match found.status {
+            NotifyStatus::Notified { next, .. } | NotifyStatus::NotifiedBefore { next, .. } => {
+                (next, format!("Notify {name} again if still firing"))
+            }
+            NotifyStatus::Pending { .. } if current.restored_until.is_some() => continue,
+            NotifyStatus::Pending { next } => (next, format!("Notify {name}")),
+            NotifyStatus::PeersFirst { next } => {
+                (next, format!("Notify {name}, unless a peer has"))
+            }
+            NotifyStatus::Failed { next, .. } => {
+                (next, format!("Retry {name}/{}", found.integration))
+            }
+            NotifyStatus::Withheld { .. } | NotifyStatus::Queued | NotifyStatus::Forwarded => {
+                continue;
+            }
+        };
+        next.extend(at.map(|at| (at, text)));
+    }
+    next.sort();
+    next.dedup();
+    next.iter().map(|(at, text)| json!({ "at": at.to_rfc3339_millis(), "text": text })).collect()
+}
+
+fn event(at: Timestamp, kind: &str, text: &str, detail: &str) -> Event {
+    (at, json!({ "at": at.to_rfc3339_millis(), "kind": kind, "text": text, "detail": detail }))
+}
+
+/// Returns when the alert ended, arrived and started.
+fn changes(evidence: &Evidence) -> Vec<Event> {
+    let Some(last) = evidence.firing() else { return Vec::new() };
+    let mut changes = Vec::new();
+    for firing in [last].into_iter().chain(evidence.interrupted()) {
+        changes.extend(firing.resolved_at.map(|at| end(firing, at)));
+        if !firing.received_at[0].is_zero() {
+            let detail = arrival(&evidence.content);
+            changes.push(event(firing.accepted_at, "accepted", "Accepted by tocsin", &detail));
+        }
+    }
+    let source = match host(&evidence.content.generator_url) {
+        "" => String::new(),
+        host => format!("Pushed by {host}"),
+    };
+    changes.push(event(last.starts_at, "firing", "Started firing", &source));
+    changes
+}
+
+fn end(firing: &Firing, at: Timestamp) -> Event {
+    if firing.timed_out {
+        event(at, "resolved", "Timed out", "The rule engine stopped resending it")
+    } else if firing.received_at[1].is_zero() {
+        event(
+            at,
+            "resolved",
+            "No longer firing",
+            "The history does not record when or how it ended",
+        )
+    } else {
+        event(at, "resolved", "Resolved", "")
+    }
+}
+
+/// Formats `Saved on disk; from Prometheus/3.5.3 at 127.0.0.1; cluster="eu1" added`.
+fn arrival(content: &AlertContent) -> String {
+    let Origin { sender, labels } = &content.origin;
+    let mut parts = vec!["Saved on disk".to_owned()];
+    parts.extend((!sender.is_empty()).then(|| format!("from {sender}")));
+    if let Some(pushed) = labels {
+        parts.extend(content.labels.beside(pushed).filter_map(|(name, value, old)| match old {
+            None => Some(format!("{name}={} added", quote(value))),
+            Some(old) => {
+                (old != value).then(|| format!("{name}={} was {}", quote(value), quote(old)))
+            }
+        }));
+        let removed = pushed.beside(&content.labels).filter(|(.., new)| new.is_none());
+        parts.extend(removed.map(|(name, value, _)| format!("{name}={} removed", quote(value))));
+    }
+    parts.join("; ")
+}
+
+/// Returns the reloads that changed the alert's receivers while it was firing.
+fn reroutes(evidence: &Evidence) -> Vec<Event> {
+    let arrived = evidence.firing().map(|firing| firing.accepted_at).unwrap_or_default();
+    let changes = evidence.config.periods.windows(2).filter_map(|pair| {
+        let [(at, new), (_, old)] = pair else { return None };
+        let [new, old] = [new, old].map(|routing| match routing.receivers() {
+            receivers if receivers.is_empty() => "no receiver".to_owned(),
+            receivers => list(&receivers),
+        });
+        let detail = format!("Routed to {new} instead of {old}");
+        (new != old && *at >= arrived)
+            .then(|| event(*at, "configured", "Configuration changed", &detail))
+    });
+    changes.collect()
+}
+
+fn notifications(evidence: &Evidence) -> Vec<Event> {
+    let all =
+        without_repeated_failures(evidence.past.notifications.iter().chain(&evidence.earlier));
+    let flush = |record: &NotificationRecord| {
+        (record.flushed_at, record.outcome, record.firing, record.omitted)
+    };
+    let events = all.iter().enumerate().filter_map(|(index, (record, repeats))| {
+        let is_same = |(other, _): &&(&NotificationRecord, usize)| flush(other) == flush(record);
+        let count = all.iter().filter(is_same).count();
+        if count <= MAX_SEPARATE_TARGETS {
+            return Some(notification(record, None, *repeats));
+        }
+        let is_first = !all[..index].iter().any(|other| is_same(&other));
+        is_first.then(|| notification(record, Some(count), *repeats))
+    });
+    events.collect()
+}
+
+/// Keeps the last and the first of an integration's identical failures. The last comes with the
+/// number of those that were left out.
+fn without_repeated_failures<'a>(
+    newest_first: impl Iterator<Item = &'a NotificationRecord>,
+) -> Vec<(&'a NotificationRecord, usize)> {
+    let mut kept: Vec<(&NotificationRecord, usize)> = Vec::new();
+    for record in newest_first {
+        let repeats = |other: &NotificationRecord| {
+            [record.outcome, other.outcome] == [NotificationOutcome::Failed; 2]
+                && (other.firing, &other.reason) == (record.firing, &record.reason)
+        };
+        let mut newer =
+            (0..kept.len()).rev().filter(|index| kept[*index].0.has_same_target(record));
+        match (newer.next(), newer.next()) {
+            (Some(first), Some(last)) if repeats(kept[first].0) && repeats(kept[last].0) => {
+                kept[first].0 = record;
+                kept[last].1 += 1;
+            }
+            _ => kept.push((record, 0)),
+        }
+    }
+    kept
+}
+
+/// Renders a notification. If `shared_by` is set, it stands for that many integrations.
+fn notification(record: &NotificationRecord, shared_by: Option<usize>, repeats: usize) -> Event {
+    let to =
+        shared_by.map_or_else(|| record.receiver.clone(), |count| format!("{count} integrations"));
+    let of_resolve = if record.firing { "" } else { " of the resolve" };
+    let (kind, text) = match record.outcome {
+        _ if record.omitted => ("failed", format!("Left out of the message to {to}")),
+        NotificationOutcome::Notified if record.firing && record.escalation.is_some() => {
+            ("notified", format!("Escalated to {to}"))
+        }
+        NotificationOutcome::Notified | NotificationOutcome::Resolved => {
+            ("notified", format!("Notified {to}{of_resolve}"))
+        }
+        NotificationOutcome::Withheld => {
+            ("withheld", format!("Would have notified {to}{of_resolve}"))
+        }
+        NotificationOutcome::Failed => ("failed", format!("Could not notify {to}{of_resolve}")),
+        NotificationOutcome::Pending => ("pending", format!("Notifying {to}")),
+        muted => (muted.as_str(), capitalize(&record.reason)),
+    };
+    let (at, mut event) = event(record.at, kind, &text, &detail(record, repeats));
+    match record.outcome {
+        NotificationOutcome::Silenced => event["silence"] = json!(record.cause),
+        NotificationOutcome::Inhibited => event["alert"] = json!(record.cause),
+        NotificationOutcome::Muted => {}
+        _ => {
+            event["integration"] = json!(record.integration);
+            event["attempts"] = json!(record.attempts);
+            event["warnings"] = json!(record.warnings);
+        }
+    }
+    if shared_by.is_none() {
+        event["receiver"] = json!(record.receiver);
+    }
+    if let Some(escalation) = &record.escalation {
+        event["escalation"] = json!(escalation);
+    }
+    add_rule(&mut event, &record.rule);
+    (at, event)
+}
+
+fn detail(record: &NotificationRecord, repeats: usize) -> String {
+    if record.integration.is_empty() {
+        return if record.comment.is_empty() { &record.rule.text } else { &record.comment }.clone();
+    }
+    let mut parts = vec![format!("{}: {}", record.integration, record.reason)];
+    if record.outcome == NotificationOutcome::Failed {
+        parts.extend((record.attempts > 1).then(|| format!("{} attempts", record.attempts)));
+    } else {
+        let late = record.at.since(record.flushed_at);
+        parts.extend(describe_attempts(record.attempts, late, &record.last_error));
+    }
+    parts.extend((repeats > 0).then(|| format!("{repeats} identical failures are not shown")));
+    parts.extend(record.escalation.iter().map(ToString::to_string));
+    parts.extend(record.warnings.iter().cloned());
+    parts.join("; ")
+}
+
+fn forwarded(record: &ForwardRecord) -> Event {
+    let to = host(&record.url);
+    let (sent, not_sent) =
+        if record.firing { ("Sent", "Not sent") } else { ("Resolve sent", "Resolve not sent") };
+    let (kind, text, detail) = match record.outcome {
+        Outcome::Delivered => ("sent", format!("{sent} to {to}"), "Delivered".to_owned()),
+        Outcome::Rejected => ("failed", format!("Rejected by {to}"), record.reason.clone()),
+        Outcome::Suppressed(Suppression::Relabel) => {
+            ("muted", format!("{not_sent} to {to}"), "Dropped by alert_relabel_configs".to_owned())
+        }
+        Outcome::Unnoticed => ("failed", format!("Not sent to {to}"), "Resolved first".to_owned()),
+        other => {
+            ("failed", format!("{not_sent} to {to}"), format!("{} {}", other.name(), record.reason))
+        }
+    };
+    let (at, mut event) = event(record.at, kind, &text, detail.trim());
+    add_rule(&mut event, &record.rule);
+    (at, event)
+}

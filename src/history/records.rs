@@ -1,0 +1,208 @@
+//! What the history records about a notification and about a forwarded change.
+
+use std::fmt;
+use std::time::Duration;
+
+use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
+use serde::Serialize;
+
+use super::rules::Rule;
+use crate::model::{Outcome, Timestamp, format_duration};
+
+/// The reason of a notification that was in flight when tocsin was killed. It is stored and
+/// compared, so it must not change.
+pub(super) const INTERRUPTED_REASON: &str = "sent; tocsin was stopped before the answer came";
+
+/// The outcome of a notification, or of a decision not to notify. The discriminants and the names
+/// are stored on disk.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub enum NotificationOutcome {
+    /// The first request is in flight.
+    #[default]
+    Pending,
+    /// Delivered, with at least one firing alert.
+    Notified,
+    /// Delivered, with only resolved alerts.
+    Resolved,
+    /// Not sent because of shadow mode.
+    Withheld,
+    Failed,
+    Silenced,
+    Inhibited,
+    /// Muted by a time interval.
+    Muted,
+}
+
+impl NotificationOutcome {
+    /// In the order of the discriminants.
+    pub(super) const ALL: [Self; 8] = [
+        Self::Pending,
+        Self::Notified,
+        Self::Resolved,
+        Self::Withheld,
+        Self::Failed,
+        Self::Silenced,
+        Self::Inhibited,
+        Self::Muted,
+    ];
+
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "pending",
+            Self::Notified => "notified",
+            Self::Resolved => "resolved",
+            Self::Withheld => "withheld",
+            Self::Failed => "failed",
+            Self::Silenced => "silenced",
+            Self::Inhibited => "inhibited",
+            Self::Muted => "muted",
+        }
+    }
+
+    pub(super) const fn delivered(has_firing: bool) -> Self {
+        if has_firing { Self::Notified } else { Self::Resolved }
+    }
+
+    /// Returns true if the service accepted the notification.
+    #[must_use]
+    pub const fn is_delivered(self) -> bool {
+        matches!(self, Self::Notified | Self::Resolved)
+    }
+
+    /// Returns true if the notification was delivered, or would have been without shadow mode.
+    #[must_use]
+    pub const fn is_completed(self) -> bool {
+        self.is_delivered() || matches!(self, Self::Withheld)
+    }
+}
+
+impl FromSql for NotificationOutcome {
+    fn column_result(value: ValueRef<'_>) -> FromSqlResult<Self> {
+        let name = value.as_str()?;
+        Self::ALL.into_iter().find(|known| known.as_str() == name).ok_or(FromSqlError::InvalidType)
+    }
+}
+
+/// The rule that made a notification an escalation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Escalation {
+    /// The receiver that was notified first.
+    pub from: String,
+    /// The rule's `when`.
+    pub when: String,
+    pub file: String,
+    /// 0 if unknown.
+    pub line: u32,
+}
+
+impl fmt::Display for Escalation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "escalated from {} when {}", self.from, self.when)?;
+        if self.line > 0 { write!(f, " ({}:{})", self.file, self.line) } else { Ok(()) }
+    }
+}
+
+/// A notification, or a decision not to notify, as it concerns one alert.
+#[derive(Debug, Clone, Default)]
+pub struct NotificationRecord {
+    /// When the group was flushed. Receivers that are notified together share this time.
+    pub flushed_at: Timestamp,
+    /// When the last response arrived. Without a response, the time of the flush.
+    pub at: Timestamp,
+    pub outcome: NotificationOutcome,
+    pub receiver: String,
+    /// For example, `webhook[0]`. Empty for a decision not to notify.
+    pub integration: String,
+    /// True if the alert was firing at the flush.
+    pub firing: bool,
+    /// True if the notification was delivered without this alert.
+    pub omitted: bool,
+    /// The last response or error, or what muted the alert.
+    pub reason: String,
+    pub attempts: u32,
+    /// The error of the last failed attempt, even if a retry succeeded.
+    pub last_error: String,
+    pub warnings: Vec<String>,
+    /// True if a request failed but may have arrived.
+    pub unconfirmed: bool,
+    /// True if a request is waiting for its response.
+    pub in_flight: bool,
+    /// True if tocsin notified as the fallback for the Alertmanagers.
+    pub fallback: bool,
+    pub escalation: Option<Escalation>,
+    /// The ID of the silence, or the fingerprint of the inhibiting alert.
+    pub cause: String,
+    /// The silence's comment. `until` is its end.
+    pub comment: String,
+    pub until: Option<Timestamp>,
+    pub rule: Rule,
+}
+
+impl NotificationRecord {
+    /// Returns the receiver and the integration.
+    #[must_use]
+    pub fn target(&self) -> (&str, &str) {
+        (&self.receiver, &self.integration)
+    }
+
+    #[must_use]
+    pub fn has_same_target(&self, other: &Self) -> bool {
+        self.target() == other.target()
+    }
+
+    /// Returns true if the service accepted a message with this alert.
+    #[must_use]
+    pub fn was_delivered(&self) -> bool {
+        self.outcome.is_delivered() && !self.omitted
+    }
+
+    /// Returns true if a request may have arrived, although no response says so.
+    #[must_use]
+    pub fn is_uncertain(&self) -> bool {
+        self.unconfirmed || self.in_flight
+    }
+
+    #[must_use]
+    pub fn is_by_peer(&self) -> bool {
+        self.outcome.is_delivered() && self.attempts == 0
+    }
+
+    /// Returns true if the notification failed only because tocsin was stopped.
+    #[must_use]
+    pub fn was_interrupted(&self) -> bool {
+        self.reason == INTERRUPTED_REASON
+    }
+}
+
+/// The outcome of one change of an alert at one Alertmanager.
+#[derive(Debug, Clone)]
+pub struct ForwardRecord {
+    pub at: Timestamp,
+    /// The Alertmanager's push URL.
+    pub url: String,
+    /// False if the change was the resolve.
+    pub firing: bool,
+    pub outcome: Outcome,
+    /// The Alertmanager's error, or else the outcome's reason.
+    pub reason: String,
+    /// The relabelling rule that dropped the alert.
+    pub rule: Rule,
+}
+
+/// Describes a delivery that needed retries or came `late` after its flush, as in `7 attempts, 14s
+/// late; last error: 503`. Returns `None` for a prompt one.
+#[must_use]
+pub fn describe_attempts(attempts: u32, late: Duration, last_error: &str) -> Option<String> {
+    let late = Duration::from_secs(late.as_secs());
+    let parts = [
+        (attempts > 1).then(|| format!("{attempts} attempts")),
+        (!late.is_zero()).then(|| format!("{} late", format_duration(late))),
+    ];
+    let text = parts.into_iter().flatten().collect::<Vec<_>>().join(", ");
+    match (text.is_empty(), last_error) {
+        (true, _) => None,
+        (false, "") => Some(text),
+        (false, error) => Some(format!("{text}; last error: {error}")),
+    }
+}

@@ -1,0 +1,123 @@
+//! What `explain` and `history` show about retries, truncation and rejected pushes.
+
+use serde_json::{Value, json};
+
+use super::{explain, firing};
+use crate::harness::{MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually};
+
+async fn with_webhook(sink: &Sink, settings: &str) -> Tocsin {
+    let yaml = format!(
+        "route: {{receiver: team, group_wait: 0s}}\n\
+         receivers: [{{name: team, webhook_configs: [{{url: 'http://{}/', {settings}}}]}}]\n",
+        sink.address()
+    );
+    TocsinBuilder::new(&yaml).flag("--history.retention.size=2GB").start().await
+}
+
+/// Waits until `tocsin explain` prints this headline. Returns the output and the exit code.
+async fn wait_for_headline(tocsin: &Tocsin, alert: &str, headline: &str) -> (String, Option<i32>) {
+    eventually(&format!("{alert} is {headline}"), || async {
+        let output = tocsin.command(&["explain", alert]).await;
+        let text = String::from_utf8(output.stdout).unwrap();
+        text.starts_with(headline).then_some((text, output.status.code()))
+    })
+    .await
+}
+
+#[tokio::test]
+async fn history_shows_the_retries_of_a_delivered_notification() {
+    let sink = Sink::start().await;
+    sink.set_reply(Reply::Status(503));
+    let tocsin = with_webhook(&sink, "").await;
+    tocsin.push(&firing("Disk")).await.expect("a response");
+    eventually("three attempts", || async { (sink.count() >= 3).then_some(()) }).await;
+    sink.set_reply(Reply::Ok);
+    wait_for_headline(&tocsin, "Disk", "NOTIFIED").await;
+
+    let listed = tocsin
+        .printed(&["history", "--failed", &format!("--since={}", ago(600)), "--until=0s"])
+        .await;
+    assert!(
+        listed.contains("team/webhook[0]")
+            && listed.contains(&format!("; {} attempts", sink.count())),
+        "{listed}"
+    );
+    assert!(listed.contains("last error: unexpected status code 503"), "{listed}");
+    let entry = &tocsin.json("/api/v1/history?labels=true").await["events"][0];
+    assert!(entry["deliveredAt"].as_str() > entry["at"].as_str(), "{entry}");
+    assert_eq!(entry["labels"]["instance"], "db1");
+    assert_eq!(tocsin.json("/api/v1/history?outcome=failed").await["events"], json!([]));
+}
+
+#[tokio::test]
+async fn max_alerts_and_a_failed_template_are_reported() {
+    let sink = Sink::start().await;
+    let tocsin =
+        with_webhook(&sink, r#"max_alerts: 1, headers: {X-A: '{{ index .Alerts 5 }}'}"#).await;
+    tocsin.push(&json!([firing("A")[0], firing("B")[0]])).await.expect("a response");
+    let (text, code) = wait_for_headline(&tocsin, "B", "TRUNCATED").await;
+    assert!(text.contains("max_alerts") && code == Some(1), "{text}");
+    let (text, _) = wait_for_headline(&tocsin, "A", "NOTIFIED").await;
+    let listed = tocsin.printed(&["history"]).await;
+    assert!([&text, &listed].iter().all(|text| text.contains("headers.X-A")), "{text}{listed}");
+}
+
+#[tokio::test]
+async fn a_rejected_push_is_logged_counted_and_explained() {
+    let tocsin = with_webhook(&Sink::start().await, "").await;
+    let alert = |name: &str, field: &str, value: Value| {
+        let mut alerts = firing(name);
+        alerts[0][field] = value;
+        alerts
+    };
+    for (version, name, alerts, status, reason) in [
+        (
+            2,
+            "Backwards",
+            alert("Backwards", "endsAt", json!(ago(60))),
+            400,
+            "start time must be before",
+        ),
+        (2, "BadUrl", alert("BadUrl", "generatorURL", json!("no url")), 422, "generatorURL"),
+        (1, "Old", firing("Old"), 410, "API v1 was removed"),
+    ] {
+        for _ in 0..2 {
+            let push = tocsin.request(reqwest::Method::POST, &format!("/api/v{version}/alerts"));
+            assert_eq!(push.json(&alerts).send().await.expect("a response").status(), status);
+        }
+        tocsin.wait_for_log(&["Rejected pushed alerts", name, reason]).await;
+        let counted =
+            tocsin.metric("tocsin_pushes_rejected_total", &[&format!("code=\"{status}\"")]).await;
+        assert_eq!(counted, Some(2.0));
+        let (text, code) = wait_for_headline(&tocsin, name, "REJECTED").await;
+        assert!(text.contains(reason) && code == Some(1), "{text}");
+    }
+    tocsin.push(&json!("no alerts")).await.expect("a response");
+    let (text, code) = wait_for_headline(&tocsin, "Other", "UNKNOWN").await;
+    assert!(
+        text.contains("rejected a push of unknown alerts with status 400") && code == Some(3),
+        "{text}"
+    );
+}
+
+#[tokio::test]
+async fn a_404_from_the_alertmanager_suggests_path_prefix() {
+    let alertmanager =
+        MockServer::start(|_| (404, Vec::new(), "404 page not found".to_owned())).await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
+    tocsin.push(&firing("Disk")).await.expect("a response");
+    eventually("explain has the response", || async {
+        explain(&tocsin, "Disk").await["verdict"]["text"]
+            .as_str()?
+            .contains("404 Not Found; if")
+            .then_some(())
+    })
+    .await;
+    let (text, code) = wait_for_headline(&tocsin, "Disk", "UNKNOWN").await;
+    assert!(
+        text.contains("path_prefix") && text.contains("Prometheus may have") && code == Some(3),
+        "{text}"
+    );
+    assert!(tocsin.printed(&["queues"]).await.contains("path_prefix"));
+    tocsin.wait_for_log(&["404", "path_prefix"]).await;
+}
