@@ -139,7 +139,13 @@ impl Attempt {
             kind: WarningKind::TemplateFailed,
             text: format!("the template of {field} failed: {error}"),
         });
-        let all = self.warnings.iter().cloned().chain(templates);
+        // This describes the last message, not one that the service rejected before it.
+        let excerpt = self.excerpt.as_ref().filter(|_| self.rejection.is_empty());
+        let shortened = excerpt.map(|excerpt| Warning {
+            kind: WarningKind::Truncated,
+            text: excerpt.describe(self.notification.alerts.len()),
+        });
+        let all = self.warnings.iter().cloned().chain(shortened).chain(templates);
         all.map(|warning| Warning { text: self.error_text(warning.text), ..warning }).collect()
     }
 

@@ -8,7 +8,6 @@ use super::excerpt::{Excerpt, Reduction};
 use super::view::{self, MIN_ANNOTATION_CHARS};
 use crate::net::Request;
 use crate::notify::failure::Failure;
-use crate::notify::warning::WarningKind;
 
 /// The most text that is kept when it has to be cut.
 const MAX_CUT_CHARS: usize = 1 << 16;
@@ -47,11 +46,7 @@ impl Attempt {
             let built = build_from(self, Some(Excerpt::new(&whole, &ranking, reduction)));
             if built.is_ok() { self.usage } else { f64::INFINITY }
         });
-        let excerpt = Excerpt::new(&whole, &ranking, reduction);
-        let warning = excerpt.describe(self.notification.alerts.len());
-        let message = build_from(self, Some(excerpt));
-        self.warn(WarningKind::Truncated, warning);
-        message
+        build_from(self, Some(Excerpt::new(&whole, &ranking, reduction)))
     }
 
     /// Like [`Self::fit`], with a limit on the encoded body.
@@ -132,6 +127,20 @@ fn largest(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::notify::testing;
+
+    #[test]
+    fn a_message_at_the_limit_is_built_once() {
+        let deadline = tokio::time::Instant::now();
+        let mut attempt = Attempt::new(testing::mixed(), 0, deadline, &testing::context());
+        let mut builds = 0;
+        let fitted = attempt.fit(|attempt| {
+            builds += 1;
+            attempt.limit_size(100, 100);
+            Ok(())
+        });
+        assert_eq!((fitted, builds, attempt.warnings()), (Ok(()), 1, Vec::new()));
+    }
 
     #[test]
     fn the_search_is_exact_and_short() {

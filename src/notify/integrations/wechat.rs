@@ -96,11 +96,11 @@ impl Wechat {
         let request = service::request(Method::GET, url.as_str(), Bytes::new())?;
         let response = self.service.exchange(attempt, request).await?;
         // No message has been sent yet, so an unreadable response must not count as a delivery.
-        match self.check(attempt, &response) {
-            Err(failure) if failure.retry && failure.cause != Cause::Unreadable => {
-                return Err(failure);
-            }
-            _ => {}
+        let failure = self.check(attempt, &response).err();
+        if let Some(failure) =
+            failure.filter(|failure| failure.retry && failure.cause != Cause::Unreadable)
+        {
+            return Err(failure);
         }
         let fetched: TokenResponse = serde_json::from_slice(&response.body).map_err(|error| {
             Failure::retryable(format!("unexpected response to gettoken: {error}"))

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::services::{SERVICES, Service, json};
 use crate::model::{DeliveryOutcome, Notification};
-use crate::notify::testing::{firing, mixed};
+use crate::notify::testing::{firing, mixed, with_long_text};
 
 /// A plain webhook has no minimal form. Signal and WeChat reject with other responses than 400.
 const WITHOUT_LAST_RESORT_ON_400: [&str; 3] = ["webhook", "signal", "wechat"];
@@ -78,6 +78,15 @@ async fn the_last_resort_of_a_preset_keeps_only_where_it_goes() {
     let sent = Service::intercepted("ntfy", keys, reject).await.send(firing()).await;
     let minimal = &sent.log.accepted[0];
     assert_eq!((&minimal["topic"], &minimal["priority"]), (&"other".into(), &5.into()));
+}
+
+#[tokio::test]
+async fn a_shortened_message_that_was_rejected_is_not_reported_as_sent() {
+    let rejection = Mutex::new(Some(json(413, "")));
+    let service =
+        Service::intercepted("discord", "", move |_| rejection.lock().unwrap().take()).await;
+    let warnings = service.send(with_long_text(5000)).await.receipt.warnings;
+    assert_eq!(warnings, ["tried a minimal message after a rejection: unexpected status code 413"]);
 }
 
 #[tokio::test]
