@@ -52,7 +52,7 @@ async fn an_oversized_notification_keeps_the_small_alerts() {
         eventually("the notification", || async { sink.bodies().pop() }).await["text"],
         "187 too"
     );
-    tocsin.wait_for_log(&["too large for all of its alerts", "left_out=14"]).await;
+    tocsin.wait_for_log(&["64 MiB size limit left out 14 of 201 alerts"]).await;
     let list = tocsin.get("/api/v1/groups?group=n&limit=1000").await.expect("the web UI's list");
     assert!(list.len() < 1 << 20, "{}", list.len());
     assert_serves(&tocsin, "After").await;
