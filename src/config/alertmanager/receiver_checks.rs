@@ -1,10 +1,14 @@
 //! Warnings about the settings of integrations.
 
 use super::global::GlobalConfig;
-use super::integration::{EmailConfig, Integration, PagerdutyKey};
+use super::integration::{
+    EmailConfig, Integration, MattermostConfig, OpsGenieConfig, PagerdutyConfig, PagerdutyKey,
+    PushoverConfig, VictorOpsConfig, WebhookPreset,
+};
 use super::receiver::{IntegrationConfig, ReceiverConfig};
 use crate::config::warning::WarningCode;
 use crate::config::yaml::Value;
+use crate::model::truncate_for_display;
 
 /// The PagerDuty keys that only Events API v2 has.
 const EVENTS_V2_KEYS: [&str; 10] = [
@@ -43,6 +47,27 @@ fn check_settings(value: &Value<'_>, settings: &Integration, global: &GlobalConf
                 unused.warn(WarningCode::NoEffect, message);
             }
         }
+        Integration::Pagerduty(_) => check_choice(value, "severity", PagerdutyConfig::SEVERITIES),
+        Integration::OpsGenie(_) => check_choice(value, "priority", OpsGenieConfig::PRIORITIES),
+        Integration::Pushover(_) => check_choice(value, "priority", PushoverConfig::PRIORITIES),
+        Integration::VictorOps(_) => {
+            check_choice(value, "message_type", VictorOpsConfig::MESSAGE_TYPES);
+        }
+        Integration::Mattermost(_) => {
+            let priority = value.get("priority").and_then(|block| set_value(&block, "priority"));
+            let known = MattermostConfig::PRIORITIES;
+            check_literal(priority, &known.join(", "), |text| {
+                known.iter().any(|known| known.eq_ignore_ascii_case(text))
+            });
+        }
+        Integration::Webhook(webhook) if webhook.request.preset == Some(WebhookPreset::Ntfy) => {
+            let payload = value.get("payload").filter(|payload| payload.is_mapping());
+            let priority = payload.and_then(|payload| set_value(&payload, "priority"));
+            let known = WebhookPreset::NTFY_PRIORITIES;
+            check_literal(priority, &format!("{} to {}", known.start(), known.end()), |text| {
+                text.parse::<i64>().is_ok_and(|number| known.contains(&number))
+            });
+        }
         Integration::MsTeams(_) => value.warn(
             WarningCode::RetiredService,
             "Microsoft is retiring the Office 365 connectors that msteams_configs posts to; create \
@@ -55,6 +80,23 @@ fn check_settings(value: &Value<'_>, settings: &Integration, global: &GlobalConf
 /// Returns the value at `key`, unless it is missing or empty.
 fn set_value<'a>(block: &Value<'a>, key: &str) -> Option<Value<'a>> {
     block.get(key).filter(|value| value.scalar().is_none_or(|scalar| !scalar.text.is_empty()))
+}
+
+fn check_choice(block: &Value<'_>, key: &str, known: &[&str]) {
+    check_literal(set_value(block, key), &known.join(", "), |text| known.contains(&text));
+}
+
+/// Checks a value that is not a template. `expected` describes the valid ones.
+fn check_literal(value: Option<Value<'_>>, expected: &str, is_valid: impl Fn(&str) -> bool) {
+    let Some(value) = value else { return };
+    let Some(text) = value.scalar().map(|scalar| scalar.text.trim()) else { return };
+    if !text.contains("{{") && !is_valid(text) {
+        let text = truncate_for_display(text);
+        let message = format!(
+            "the service does not accept {text:?}, so its default applies; write one of: {expected}"
+        );
+        value.warn(WarningCode::InvalidValue, message);
+    }
 }
 
 /// An integration's own `http_config` replaces the global one. A key that is written, even as

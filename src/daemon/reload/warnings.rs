@@ -70,6 +70,9 @@ impl Checker<'_> {
         for invalid in integration.broken_templates() {
             self.warn(WarningCode::InvalidTemplate, position, &key(&invalid.field), &invalid.error);
         }
+        for (field, template) in integration.templates() {
+            self.template(position, &key(field), template);
+        }
     }
 
     fn template(&mut self, position: &Position, key: &str, template: &Template) {
