@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::client::ApiTime;
+use crate::cli::time::parse_fixed_time;
 use crate::config::yaml::{Fields, read};
 use crate::config::{ConfigError, Position};
 use crate::model::{LabelSet, MatcherMode, Silence, SilenceMatcher, Timestamp};
@@ -78,10 +78,7 @@ impl Case {
     fn decode(fields: &mut Fields<'_>) -> Self {
         let start = fields.value_of("start_timestamp").and_then(|value| {
             let text = value.scalar().map(|scalar| scalar.text.as_str()).unwrap_or_default();
-            let start = ApiTime::parse_rfc3339(text).map(|time| time.at);
-            start
-                .map_err(|_error| value.error("expected a time such as 2026-12-17T03:00:00+01:00"))
-                .ok()
+            parse_fixed_time(text).map_err(|error| value.error(error)).ok()
         });
         let is_expected = fields.value_of("expected_notifications").is_some();
         let notifications = fields.blocks("expected_notifications", Expected::decode);
