@@ -9,6 +9,7 @@ pub use super::duration::{
     DurationError, format_duration, format_go_duration, parse_flag_duration, parse_go_duration,
     parse_positive_duration,
 };
+pub use super::encoding::{EncodingError, decode_text, name_invisible, without_invisible};
 pub use super::endpoint::{Endpoint, EndpointError};
 pub use super::escalation::{EscalateWhen, Escalation};
 pub use super::fingerprint::Fingerprint;
@@ -30,6 +31,7 @@ pub use super::log_entry::{
 pub use super::matcher::{
     MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, parse_selector,
 };
+pub use super::matcher_mistakes::{MatcherMistake, MistakeKind};
 pub use super::matcher_sets::{MatcherSets, SilenceMatcher};
 pub use super::notification::{
     DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
@@ -42,6 +44,7 @@ pub use super::relabel::{
     relabel_builder,
 };
 pub use super::silence::{ACKNOWLEDGEMENT, Silence, SilenceState};
+pub use super::size::parse_size;
 pub use super::statepb::{clusterpb, nflogpb, silencepb};
 pub use super::time::TimeError;
 pub use super::time_interval::{NamedTimeInterval, Range, TimeInterval, TimeRange};

@@ -61,7 +61,3 @@ cfg_if::cfg_if! {
         pub(crate) use internal::*;
     }
 }
-
-pub(crate) use encoding::{EncodingError, decode_text, name_invisible, without_invisible};
-pub(crate) use matcher_mistakes::{MatcherMistake, MistakeKind};
-pub(crate) use size::parse_size;

@@ -30,4 +30,4 @@ pub use inhibit::InhibitRuleConfig;
 pub use integration::*;
 pub(super) use matchers::decode_matchers;
 pub use receiver::{IntegrationConfig, ReceiverConfig};
-pub use route::{Located, RouteConfig};
+pub use route::{Intervals, Located, RouteConfig};

@@ -14,6 +14,7 @@ use smol_str::SmolStr;
 
 use super::definition::{PlanError, RouteDefinition, compile};
 use super::matcher_index::MatcherIndex;
+use crate::config::alertmanager::Intervals;
 use crate::model::{
     Escalation, GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, format_label_set,
 };
@@ -280,8 +281,8 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
         receiver: definition.receiver.clone().ok_or(PlanError::NoDefaultReceiver)?,
         group_by: GroupBy::Labels(Vec::new()),
         group_wait: Duration::from_secs(30),
-        group_interval: Duration::from_mins(5),
-        repeat_interval: Duration::from_hours(4),
+        group_interval: Intervals::DEFAULT.group,
+        repeat_interval: Intervals::DEFAULT.repeat,
         mute_time_intervals: Vec::new(),
         active_time_intervals: Vec::new(),
         labels: Arc::default(),
