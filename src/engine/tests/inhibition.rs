@@ -90,7 +90,7 @@ fn two_sided_alerts_do_not_inhibit_each_other_or_themselves() {
     world.fire(&two_sided);
     assert!(world.inhibitors(&two_sided).is_empty());
     assert_eq!(world.inhibitors(&[("t", "1"), ("e", "f")]).len(), 1);
-    // A source that is no target inhibits it.
+    // A source that is not also a target inhibits it.
     world.fire(&[("s", "1"), ("e", "f")]);
     assert_eq!(world.inhibitors(&two_sided).len(), 1);
     // An empty rule has only two-sided alerts.
@@ -102,7 +102,7 @@ fn two_sided_alerts_do_not_inhibit_each_other_or_themselves() {
 }
 
 #[test]
-fn every_source_counts_and_one_that_ends_hides_no_other() {
+fn every_source_counts_and_resolving_one_keeps_the_others() {
     let mut world = World::new(vec![
         rule(&["s=1"], &["t=1"], &["e"]),
         rule(&["s=~2|3"], &["t!="], &[]),
@@ -112,7 +112,7 @@ fn every_source_counts_and_one_that_ends_hides_no_other() {
     world.fire(&[("s", "1"), ("e", "f"), ("n", "2")]);
     world.fire(&[("s", "3")]);
     let target = [("t", "1"), ("e", "f")];
-    assert_eq!(world.inhibitors(&target).len(), 3, "each once, although two rules name it");
+    assert_eq!(world.inhibitors(&target).len(), 3, "each once, although two rules match it");
     world.put(first, &[("s", "1"), ("e", "f"), ("n", "1")], false);
     assert_eq!(world.inhibitors(&target).len(), 2);
     let set = labels(&[("s", "1"), ("e", "f"), ("n", "2")]);

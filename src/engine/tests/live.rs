@@ -1,4 +1,4 @@
-//! Live state: what people are shown is what then happens.
+//! The live view must predict what the engine then does.
 
 use std::sync::Arc;
 
@@ -16,15 +16,15 @@ fn live(sim: &Sim) -> StatusView {
     sim.engine.live(sim.now)
 }
 
-/// How the first integration of each group of the alert `name` stands.
-fn standings(sim: &Sim, name: &str) -> Vec<NotifyStatus> {
+/// The status of the first integration in each group of the alert `name`.
+fn notify_statuses(sim: &Sim, name: &str) -> Vec<NotifyStatus> {
     let live = live(sim);
     let alert =
         live.alerts.iter().find(|alert| alert.alert.labels.get("name") == Some(name)).unwrap();
     let groups = live.groups_of(alert.id);
     groups
         .filter_map(|(group, member)| {
-            group.statuses(alert, member).next().map(|(_, standing)| standing)
+            group.statuses(alert, member).next().map(|(_, status)| status)
         })
         .collect()
 }
@@ -34,18 +34,18 @@ fn at(seconds: u64) -> Timestamp {
 }
 
 #[test]
-fn says_when_somebody_will_be_notified_and_is_right() {
+fn predicts_the_next_notification() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     sim.fire(&[("name", "a")]);
-    assert_eq!(standings(&sim, "a"), [NotifyStatus::Pending { next: Some(at(30)) }]);
+    assert_eq!(notify_statuses(&sim, "a"), [NotifyStatus::Pending { next: Some(at(30)) }]);
     sim.advance(secs(40));
     sim.fire(&[("name", "b")]);
-    assert_eq!(standings(&sim, "b"), [NotifyStatus::Pending { next: Some(at(330)) }]);
+    assert_eq!(notify_statuses(&sim, "b"), [NotifyStatus::Pending { next: Some(at(330)) }]);
     sim.advance(secs(600));
     let [NotifyStatus::Notified { at: Some(notified_at), next: Some(next) }] =
-        standings(&sim, "a")[..]
+        notify_statuses(&sim, "a")[..]
     else {
-        panic!("{:?}", standings(&sim, "a"));
+        panic!("{:?}", notify_statuses(&sim, "a"));
     };
     assert_eq!(notified_at, at(330));
     sim.take_sent();
@@ -54,15 +54,15 @@ fn says_when_somebody_will_be_notified_and_is_right() {
 }
 
 #[test]
-fn a_receiver_that_fails_is_tried_again_when_it_says() {
+fn predicts_the_next_retry() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     sim.answers.insert("team".to_owned(), Answer::Retry);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(31));
     let [NotifyStatus::Failed { next: Some(next), error: Some(error), .. }] =
-        &standings(&sim, "a")[..]
+        &notify_statuses(&sim, "a")[..]
     else {
-        panic!("{:?}", standings(&sim, "a"));
+        panic!("{:?}", notify_statuses(&sim, "a"));
     };
     assert_eq!(&**error, "503 Service Unavailable");
     let attempts = sim.attempts;
@@ -70,11 +70,11 @@ fn a_receiver_that_fails_is_tried_again_when_it_says() {
     assert_eq!(sim.attempts, attempts + 1);
     sim.answers.clear();
     sim.advance(secs(60));
-    assert!(matches!(standings(&sim, "a")[..], [NotifyStatus::Notified { .. }]));
+    assert!(matches!(notify_statuses(&sim, "a")[..], [NotifyStatus::Notified { .. }]));
 }
 
 #[test]
-fn says_what_holds_an_alert_back() {
+fn shows_what_mutes_an_alert() {
     let rule = InhibitRuleDefinition {
         source_matchers: vec![matcher("name=source")],
         target_matchers: vec![matcher("name=target")],
@@ -95,7 +95,7 @@ fn says_what_holds_an_alert_back() {
     };
     sim.handle(Event::SilenceSet { silence: Box::new(silence), new_id: "1".into() });
     let live = live(&sim);
-    let held: Vec<String> = live
+    let reasons: Vec<String> = live
         .alerts
         .iter()
         .map(|alert| match live.mute_reason(alert) {
@@ -106,13 +106,13 @@ fn says_what_holds_an_alert_back() {
             None => "free".to_owned(),
         })
         .collect();
-    assert_eq!(held, ["free", "by source", "by ana"]);
+    assert_eq!(reasons, ["free", "by source", "by ana"]);
 }
 
 #[test]
-fn a_muted_route_says_until_when() {
+fn shows_until_when_a_route_is_muted() {
     let name: Arc<str> = Arc::from("lunch");
-    // The stories begin at noon.
+    // `START` is at noon.
     let interval = TimeInterval {
         times: Some(vec![TimeRange { start: 12 * 60, end: 13 * 60 + 5 }]),
         ..TimeInterval::default()
@@ -143,19 +143,19 @@ fn fallback(definition: PlanDefinition) -> Sim {
 }
 
 #[test]
-fn while_alertmanagers_notify_nobody_is_pending_here() {
+fn a_covered_alert_is_forwarded_and_not_pending() {
     let mut sim = fallback(plan(vec![root(&["group"])]));
     sim.fire(&[("name", "a")]);
-    assert_eq!(standings(&sim, "a"), [NotifyStatus::Forwarded]);
+    assert_eq!(notify_statuses(&sim, "a"), [NotifyStatus::Forwarded]);
     sim.advance(secs(200));
     assert!(
-        matches!(standings(&sim, "a")[..], [NotifyStatus::Notified { .. }]),
-        "no Alertmanager answered"
+        matches!(notify_statuses(&sim, "a")[..], [NotifyStatus::Notified { .. }]),
+        "no Alertmanager responded"
     );
 }
 
 #[test]
-fn who_was_notified_that_an_alert_fired_before_knows_nothing_of_this_time() {
+fn a_notification_of_an_earlier_episode_shows_as_notified_before() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(60));
@@ -172,9 +172,9 @@ fn who_was_notified_that_an_alert_fired_before_knows_nothing_of_this_time() {
     sim.fire(&[("name", "a")]);
     for _ in 0..2 {
         let [NotifyStatus::NotifiedBefore { at: before, next: Some(next) }] =
-            standings(&sim, "a")[..]
+            notify_statuses(&sim, "a")[..]
         else {
-            panic!("{:?}", standings(&sim, "a"));
+            panic!("{:?}", notify_statuses(&sim, "a"));
         };
         assert_eq!(before, at(30));
         assert!(next > at(4 * 3600), "{next:?}");
@@ -187,28 +187,28 @@ fn who_was_notified_that_an_alert_fired_before_knows_nothing_of_this_time() {
 }
 
 #[test]
-fn a_receiver_that_never_answers_is_failing() {
+fn a_receiver_that_never_responds_is_failing() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     sim.answers.insert("team".to_owned(), Answer::Never);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(31));
     assert_eq!(
-        standings(&sim, "a"),
+        notify_statuses(&sim, "a"),
         [NotifyStatus::Pending { next: Some(sim.now) }],
-        "it is on its way"
+        "the request is in flight"
     );
-    // The next flush is on its way.
+    // The next flush is in flight.
     sim.advance(secs(400));
     let [NotifyStatus::Failed { next: Some(next), error: Some(error), .. }] =
-        &standings(&sim, "a")[..]
+        &notify_statuses(&sim, "a")[..]
     else {
-        panic!("{:?}", standings(&sim, "a"));
+        panic!("{:?}", notify_statuses(&sim, "a"));
     };
     assert_eq!((*next >= sim.now, &**error), (true, "no response in time"));
 }
 
 #[test]
-fn rules_of_ours_hold_nothing_back_while_alertmanagers_notify() {
+fn local_inhibit_rules_mute_nothing_while_alertmanagers_notify() {
     let rule = InhibitRuleDefinition {
         source_matchers: vec![matcher("name=source")],
         target_matchers: vec![matcher("name=target")],
@@ -219,15 +219,15 @@ fn rules_of_ours_hold_nothing_back_while_alertmanagers_notify() {
     sim.engine.set_report_level(ReportLevel::Changes);
     sim.fire(&[("name", "source")]);
     sim.fire(&[("name", "target")]);
-    let is_held =
+    let is_muted =
         |sim: &Sim| live(sim).alerts.iter().any(|alert| live(sim).mute_reason(alert).is_some());
     let is_reported = |sim: &mut Sim| {
         sim.engine.take_reports().iter().any(|(_, report)| matches!(report, Report::Muted { .. }))
     };
     sim.advance(secs(60));
-    assert_eq!((is_held(&sim), is_reported(&mut sim)), (false, false));
+    assert_eq!((is_muted(&sim), is_reported(&mut sim)), (false, false));
     sim.advance(secs(400));
-    assert_eq!((is_held(&sim), is_reported(&mut sim)), (true, true), "no Alertmanager answered");
+    assert_eq!((is_muted(&sim), is_reported(&mut sim)), (true, true), "no Alertmanager responded");
 }
 
 #[test]
@@ -242,9 +242,9 @@ fn an_alert_that_several_alertmanagers_missed_counts_once() {
     assert_eq!(sim.engine.undelivered(sim.now).unnoticed, 1);
 }
 
-/// Whoever asks holds up the engine.
+/// The query blocks the engine while it runs.
 #[test]
-fn to_count_what_nobody_could_hear_takes_no_look_at_all_alerts() {
+fn counting_undelivered_alerts_does_not_scan_the_store() {
     let took = |count: usize| {
         let mut sim = Sim::new(plan(vec![root(&["group"])]));
         sim.handle(Event::Destinations(vec![Destination {
@@ -267,7 +267,7 @@ fn to_count_what_nobody_could_hear_takes_no_look_at_all_alerts() {
 }
 
 #[test]
-fn an_alert_that_is_remembered_has_not_timed_out() {
+fn a_restored_alert_is_shown_until_its_grace_period_ends() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     sim.push(&[("name", "a")], sim.now, sim.now + secs(240));
     sim.advance(secs(60));

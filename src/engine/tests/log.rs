@@ -25,7 +25,7 @@ fn entry(timestamp: Timestamp, expires_at: Timestamp) -> LogEntry {
 }
 
 #[test]
-fn keys_print_as_upstream_joins_them() {
+fn keys_are_formatted_like_alertmanagers() {
     assert_eq!(key("{}:{a=\"b\"}", 2).to_string(), "{}:{a=\"b\"}:team/webhook/2");
 }
 
@@ -34,10 +34,7 @@ fn the_later_entry_wins_and_an_expired_one_is_ignored() {
     let mut nflog = Nflog::default();
     assert!(!nflog.merge(key("g", 0), entry(NOW, NOW - secs(1)), NOW));
     assert!(nflog.merge(key("g", 0), entry(NOW, NOW), NOW));
-    assert!(
-        !nflog.merge(key("g", 0), entry(NOW, NOW + secs(9)), NOW),
-        "an equal one keeps the old"
-    );
+    assert!(!nflog.merge(key("g", 0), entry(NOW, NOW + secs(9)), NOW), "a tie keeps the old entry");
     assert!(!nflog.merge(key("g", 0), entry(NOW - secs(1), NOW + secs(9)), NOW));
     assert!(nflog.merge(key("g", 0), entry(NOW + secs(1), NOW + secs(9)), NOW));
     assert!(nflog.merge(key("g", 1), entry(NOW, NOW + secs(5)), NOW));
@@ -60,15 +57,15 @@ fn an_entry_counts_until_it_is_collected() {
 }
 
 #[test]
-fn hashes_are_those_of_upstream() {
-    // XXH64 of nothing is this number, whoever computes it.
+fn hashes_match_alertmanagers() {
+    // The XXH64 hash of empty input.
     assert_eq!(alert_hash(&labels(&[])), 0xef46_db37_51d8_e999);
     let by_hand = xxhash_rust::xxh64::xxh64(b"a\xffb\xffc\xffd\xff", 0);
     assert_eq!(alert_hash(&labels(&[("c", "d"), ("a", "b")])), by_hand);
 }
 
 #[test]
-fn long_keys_of_what_is_resolved_make_room() {
+fn long_keys_of_resolved_groups_are_evicted() {
     let (mut log, firing) = (Nflog::default(), entry(NOW, Timestamp::MAX));
     let resolved =
         |second| LogEntry { firing: Arc::from([]), ..entry(NOW + secs(second), Timestamp::MAX) };

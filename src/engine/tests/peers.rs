@@ -1,4 +1,4 @@
-//! In a cluster: waiting for the peers before us, and what is notified when alerts change meanwhile.
+//! Waiting for earlier peers in a cluster, and what is notified when alerts change during the wait.
 
 use std::sync::Arc;
 
@@ -6,16 +6,16 @@ use super::sim::{Answer, Sent, Sim, labels, plan, root, secs, sent};
 use crate::engine::{Action, Cluster, DeliveryEvent, Event, alert_hash};
 use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Outcome, Suppression};
 
-/// The second of two, whose group has all alerts: it waits from 30 s to 45 s.
-fn second() -> Sim {
+/// The second of two peers, with one group for all alerts. It waits from 30s to 45s.
+fn second_peer() -> Sim {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     let cluster = Cluster { position: 1, ..Cluster::default() };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     sim
 }
 
-/// The first one has notified that this alert is resolved.
-fn the_first_notified_resolved(sim: &mut Sim, name: &str) {
+/// Merges the first peer's log entry, which shows this alert as resolved.
+fn first_peer_resolved(sim: &mut Sim, name: &str) {
     a_peer_notified(sim, &[], &[name]);
 }
 
@@ -37,7 +37,7 @@ pub(super) fn a_peer_notified(sim: &mut Sim, firing: &[&str], resolved: &[&str])
     sim.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
 }
 
-/// The state of an alert that was notified last: its annotation counts the pushes.
+/// The push number of the last notified state of an alert.
 fn newest_notified(sim: &Sim, name: &str) -> Option<String> {
     let mut alerts = sim.sent.iter().rev().flat_map(|sent| sent.notification.alerts.iter());
     let newest = alerts.find(|alert| alert.labels.get("name") == Some(name))?;
@@ -52,8 +52,8 @@ fn count(sim: &Sim, outcome: Outcome) -> u64 {
 }
 
 #[test]
-fn what_is_resolved_during_the_wait_is_notified_as_resolved() {
-    let mut sim = second();
+fn an_alert_that_resolves_during_the_wait_is_notified_as_resolved() {
+    let mut sim = second_peer();
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
     sim.advance(secs(40));
@@ -63,17 +63,17 @@ fn what_is_resolved_during_the_wait_is_notified_as_resolved() {
     assert_eq!(sim.take_sent(), [sent(45, &["-a", "b"])]);
     sim.advance(secs(600));
     assert_eq!(sim.take_sent(), []);
-    // That `a` fires gave way to its resolve; that `b` fires was known.
+    // The resolve of `a` superseded its firing state. The resolve and `b` were delivered.
     assert_eq!((count(&sim, Outcome::Superseded), count(&sim, Outcome::Delivered)), (1, 2));
 }
 
 #[test]
-fn what_the_first_notified_as_resolved_is_not_notified_as_firing() {
-    let mut sim = second();
+fn an_alert_that_the_first_peer_resolved_is_not_notified_as_firing() {
+    let mut sim = second_peer();
     sim.fire(&[("name", "a")]);
     sim.advance(secs(35));
-    // The first one had the end before us.
-    the_first_notified_resolved(&mut sim, "a");
+    // The first peer received the resolve earlier.
+    first_peer_resolved(&mut sim, "a");
     sim.advance(secs(5));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(600));
@@ -86,8 +86,8 @@ fn what_the_first_notified_as_resolved_is_not_notified_as_firing() {
 }
 
 #[test]
-fn what_fired_and_was_resolved_during_the_wait_is_not_notified() {
-    let mut sim = second();
+fn an_alert_that_fires_and_resolves_before_the_wait_ends_is_not_notified() {
+    let mut sim = second_peer();
     sim.fire(&[("name", "a")]);
     sim.advance(secs(40));
     sim.resolve(&[("name", "a")]);
@@ -98,19 +98,19 @@ fn what_fired_and_was_resolved_during_the_wait_is_not_notified() {
 }
 
 #[test]
-fn what_fires_again_during_the_wait_is_notified_as_firing() {
-    let mut sim = second();
+fn an_alert_that_fires_again_during_the_wait_is_notified_as_firing() {
+    let mut sim = second_peer();
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
     sim.advance(secs(200));
     assert_eq!(sim.take_sent(), [sent(45, &["a", "b"])]);
     sim.resolve(&[("name", "a")]);
-    // The tick at 330 s finds `a` ended; before its wait is over it fires again, and `b` has ended.
+    // The tick at 330s finds `a` resolved. During the wait, `a` fires again and `b` resolves.
     sim.advance(secs(135));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(5));
     sim.resolve(&[("name", "b")]);
-    // What is new in the group waits for the next tick.
+    // A new alert in the group waits for the next tick.
     sim.fire(&[("name", "c")]);
     sim.advance(secs(100));
     assert_eq!(newest_notified(&sim, "a").as_deref(), Some("000004"));
@@ -118,20 +118,20 @@ fn what_fires_again_during_the_wait_is_notified_as_firing() {
     assert_eq!(sim.take_sent(), [sent(345, &["a", "-b"])]);
     sim.advance(secs(400));
     assert_eq!(sim.take_sent(), [sent(645, &["a", "c"])]);
-    // The resolve of `a` gave way to its firing again.
+    // The resolve of `a` was superseded when it fired again.
     assert_eq!((count(&sim, Outcome::Superseded), count(&sim, Outcome::Delivered)), (1, 5));
 }
 
-/// The first one has started since, and knows of `b` only.
+/// The first peer has restarted, and knows only `b`.
 #[test]
-fn what_the_first_does_not_know_is_notified_as_resolved() {
-    let mut sim = second();
+fn an_alert_unknown_to_the_first_peer_is_notified_as_resolved() {
+    let mut sim = second_peer();
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
     sim.advance(secs(60));
     assert_eq!(sim.take_sent(), [sent(45, &["a", "b"])]);
     sim.resolve(&[("name", "b")]);
-    the_first_notified_resolved(&mut sim, "b");
+    first_peer_resolved(&mut sim, "b");
     sim.advance(secs(10));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(600));
@@ -139,7 +139,7 @@ fn what_the_first_does_not_know_is_notified_as_resolved() {
 }
 
 #[test]
-fn an_attempt_after_a_newer_notification_of_a_peer_does_not_repeat_what_is_over() {
+fn a_retry_does_not_page_for_an_alert_that_a_peer_has_resolved() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.answers.insert("team".to_owned(), Answer::Retry);
     sim.fire(&[("name", "a")]);
@@ -153,9 +153,9 @@ fn an_attempt_after_a_newer_notification_of_a_peer_does_not_repeat_what_is_over(
     assert_eq!(count(&sim, Outcome::Suppressed(Suppression::Peer)), 2);
 }
 
-/// The receiver had refused to hear that `a` is resolved, so that the log says that it fires.
+/// The receiver rejected the resolve of `a`, so the log still shows it as firing.
 #[test]
-fn what_was_resolved_before_a_stop_does_not_fire_again_after_a_peer_has_said_so() {
+fn an_alert_resolved_before_a_restart_does_not_fire_after_a_peer_has_resolved_it() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(60));
@@ -174,11 +174,11 @@ fn what_was_resolved_before_a_stop_does_not_fire_again_after_a_peer_has_said_so(
     assert_eq!(sim.take_sent(), []);
 }
 
-/// Only a request without an answer has notified `a` under the old key, and it fires again while the flush that is to
-/// notify its resolve waits for the first one.
+/// Only an unconfirmed request has notified `a` under the old key. The alert fires again while the
+/// flush with its resolve waits for the first peer.
 #[test]
-fn what_fires_again_during_the_wait_is_notified_as_resolved_under_its_old_key_later() {
-    let mut sim = second();
+fn an_alert_that_fires_again_during_the_wait_is_later_resolved_under_its_old_key() {
+    let mut sim = second_peer();
     sim.answers.insert("team".to_owned(), Answer::Lost);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(100));
@@ -195,10 +195,10 @@ fn what_fires_again_during_the_wait_is_notified_as_resolved_under_its_old_key_la
     assert_eq!(of_old.map(Sent::names).collect::<Vec<_>>(), [["-a"]]);
 }
 
-/// The reload comes before the flush in which we would have noticed it.
+/// The reload comes before the flush that would have seen the peer's entry.
 #[test]
-fn what_a_peer_notified_before_a_reload_is_notified_as_resolved_under_its_old_key() {
-    let mut sim = second();
+fn an_alert_that_a_peer_notified_before_a_reload_is_resolved_under_its_old_key() {
+    let mut sim = second_peer();
     sim.fire(&[("name", "a")]);
     sim.advance(secs(35));
     a_peer_notified(&mut sim, &["a"], &[]);
@@ -212,11 +212,11 @@ fn what_a_peer_notified_before_a_reload_is_notified_as_resolved_under_its_old_ke
 
 #[test]
 fn an_old_group_is_closed_by_the_peer_that_notified_more() {
-    let mut sim = second();
+    let mut sim = second_peer();
     a_peer_notified(&mut sim, &["a", "b"], &[]);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(60));
-    assert_eq!(sim.take_sent(), [], "b fired while we were away");
+    assert_eq!(sim.take_sent(), [], "b fired while this peer was down");
     sim.apply(plan(vec![root(&["name"])]));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(1200));
@@ -224,10 +224,10 @@ fn an_old_group_is_closed_by_the_peer_that_notified_more() {
     assert!(sim.engine.delivery().balance().is_balanced());
 }
 
-/// What it had to say has moved to another group while the first one notified it.
+/// The flush's alert moves to another group while the first peer notifies it.
 #[test]
-fn a_reload_while_the_first_has_its_turn_says_nothing_to_the_peers() {
-    let mut sim = second();
+fn a_reload_during_the_wait_gossips_no_entry_for_the_old_group() {
+    let mut sim = second_peer();
     sim.fire(&[("name", "a")]);
     sim.advance(secs(35));
     a_peer_notified(&mut sim, &["a"], &[]);

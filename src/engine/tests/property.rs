@@ -1,5 +1,5 @@
-//! Random lives: pushes, ends, silences, failures, reloads, clock steps of an hour, kills with replay; the same life
-//! twice gives the same, replay gives the same, and the guarantees hold.
+//! Random runs of pushes, resolves, silences, failures, reloads, clock steps and crashes. Runs are
+//! deterministic, replay restores the same state, and the delivery guarantees hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::engine::{
 };
 use crate::model::{Silence, Timestamp};
 
-/// One thing that happens.
+/// One event in a run.
 #[derive(Debug, Clone)]
 enum Step {
     Fire {
@@ -49,11 +49,11 @@ enum Step {
         back: bool,
     },
     Snapshot,
-    /// We die, and are away for a while.
+    /// tocsin crashes and stays down for a while.
     Kill {
         seconds: u64,
     },
-    /// The process stands still.
+    /// The process is suspended.
     Freeze {
         seconds: u64,
     },
@@ -114,38 +114,39 @@ fn definition(variant: u8, muting: bool) -> PlanDefinition {
     definition
 }
 
-/// What the receivers were notified of, and what may be notified twice.
+/// Records what the receivers got, and counts duplicates.
 #[derive(Default)]
-struct Witness {
+struct Observer {
     /// By integration, group and alert: the newest state notified, and whether it was resolved.
     newest: BTreeMap<(String, String, String), (String, bool)>,
     /// By integration and group: the last notification.
     last: BTreeMap<(String, String), (BTreeSet<String>, Timestamp)>,
-    /// Notifications that came twice.
+    /// How many notifications were duplicates.
     duplicates: usize,
     seen: usize,
-    /// What is compared between two lives.
+    /// A transcript for comparing two runs.
     log: Vec<String>,
 }
 
-impl Witness {
-    fn look(&mut self, sim: &Sim) -> Result<(), TestCaseError> {
+impl Observer {
+    fn observe(&mut self, sim: &Sim) -> Result<(), TestCaseError> {
         for sent in &sim.sent[self.seen..] {
             let notification = &sent.notification;
             let to = notification.integration.to_string();
             let group = notification.group_key.to_string();
             for alert in notification.alerts.iter() {
                 let name = alert.labels.get("name").unwrap_or_default().to_owned();
-                let ended = notification.is_resolved(alert);
+                let resolved = notification.is_resolved(alert);
                 let number = alert.annotations.get("number").unwrap_or_default().to_owned();
                 let entry = self
                     .newest
                     .entry((to.clone(), group.clone(), name))
-                    .or_insert_with(|| (number.clone(), ended));
-                prop_assert!(number >= entry.0, "G5: an older state after a newer one: {sent:?}");
-                *entry = (number, ended);
+                    .or_insert_with(|| (number.clone(), resolved));
+                prop_assert!(number >= entry.0, "an older state after a newer one: {sent:?}");
+                *entry = (number, resolved);
             }
-            // An alert that is resolved, fires again and is resolved again is notified as resolved twice, and rightly so.
+            // An alert that fires again is rightly resolved twice, so its start time is compared
+            // too.
             let episodes = notification.alerts.iter().map(|alert| alert.starts_at.to_string());
             let names: BTreeSet<String> = sent
                 .names()
@@ -169,26 +170,26 @@ impl Witness {
     }
 }
 
-struct Life {
+struct Run {
     sim: Sim,
-    witness: Witness,
-    /// How many notifications may have come twice.
+    observer: Observer,
+    /// How many duplicates crashes may have caused.
     allowed: usize,
     silences: u64,
     muting: bool,
     stepped: Duration,
 }
 
-impl Life {
-    fn live(steps: &[Step], muting: bool, clock: bool) -> Result<Self, TestCaseError> {
+impl Run {
+    fn simulate(steps: &[Step], muting: bool, clock: bool) -> Result<Self, TestCaseError> {
         let mut sim = Sim::new(definition(0, muting));
         if steps.len().is_multiple_of(2) {
-            // A silence or two at a time: groups wait.
+            // Match only a silence or two per step, so that flushes have to wait.
             sim.compare_slowly(WorkBudget::counted(15));
         }
-        let mut life = Self {
+        let mut run = Self {
             sim,
-            witness: Witness::default(),
+            observer: Observer::default(),
             allowed: 0,
             silences: 0,
             muting,
@@ -198,12 +199,12 @@ impl Life {
             if matches!(step, Step::Clock { .. }) && !clock {
                 continue;
             }
-            life.step(step)?;
-            life.witness.look(&life.sim)?;
-            let delivery = life.sim.engine.delivery();
+            run.step(step)?;
+            run.observer.observe(&run.sim)?;
+            let delivery = run.sim.engine.delivery();
             prop_assert!(delivery.balance().is_balanced(), "{:?}", delivery.balance());
         }
-        Ok(life)
+        Ok(run)
     }
 
     fn step(&mut self, step: &Step) -> Result<(), TestCaseError> {
@@ -260,7 +261,7 @@ impl Life {
             Step::Snapshot => sim.checkpoint(),
             Step::Freeze { seconds } => sim.freeze(secs(*seconds)),
             Step::Kill { seconds } => {
-                self.same_state()?;
+                self.check_recovery()?;
                 self.allowed += self.sim.in_flight();
                 self.sim.now = self.sim.now + secs(*seconds);
                 self.sim.kill();
@@ -269,21 +270,21 @@ impl Life {
         Ok(())
     }
 
-    /// Recovery from the journal gives the engine that is there.
-    fn same_state(&self) -> Result<(), TestCaseError> {
+    /// Checks that recovery from the journal reproduces the running engine.
+    fn check_recovery(&self) -> Result<(), TestCaseError> {
         let mut recovered: Engine = self.sim.recovered();
-        // Who has left the store is in the journal. A later look would find more.
+        // Removals from the store are journaled. A regular poll would remove more alerts.
         recovered.replay_poll(self.sim.now);
 
         let bytes = self.sim.engine.snapshot().into_bytes();
         prop_assert!(bytes == recovered.snapshot().into_bytes(), "replay differs");
         let restored = Engine::restore(StoreLimits::default(), &bytes[..])
             .map_err(|error| TestCaseError::fail(error.to_string()))?;
-        prop_assert!(bytes == restored.snapshot().into_bytes(), "the snapshot differs from itself");
+        prop_assert!(bytes == restored.snapshot().into_bytes(), "the restored snapshot differs");
         Ok(())
     }
 
-    /// What API v2 lists. Every group has the newest state of each of its alerts.
+    /// What API v2 lists. Also checks that every group has the newest state of its alerts.
     fn listed(&self, now: Timestamp) -> Result<String, TestCaseError> {
         let engine = &self.sim.engine;
         let (delivery, mut lines) = (engine.delivery().view(), Vec::new());
@@ -302,46 +303,46 @@ impl Life {
         Ok(lines.join("\n"))
     }
 
-    /// All receivers are well, all alerts end, and time passes.
+    /// Lets the receivers recover, resolves all alerts, and waits for the notifications.
     fn finish(&mut self) -> Result<(), TestCaseError> {
         self.sim.answers.clear();
         self.sim.latency = Duration::ZERO;
         let cluster = Cluster::default();
         self.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
-        // After a clock that was set back, what ends now must be newer than what was.
+        // After the clock was set back, the next pushes must be newer than all earlier ones.
         self.sim.advance(self.stepped + secs(4000));
         let now = self.sim.now;
         for alert in (0..ALERTS).step_by(2) {
             self.sim.push(&alert_labels(alert), now, now + secs(40_000));
         }
         self.sim.advance(secs(4000));
-        self.witness.look(&self.sim)?;
-        self.last_word()?;
+        self.observer.observe(&self.sim)?;
+        self.check_last_notifications()?;
         for alert in 0..ALERTS {
             self.sim.resolve(&alert_labels(alert));
         }
         self.sim.advance(secs(4000));
-        self.witness.look(&self.sim)
+        self.observer.observe(&self.sim)
     }
 
-    /// At rest everybody's last message says of each alert that fires that it does, unless something mutes it.
-    fn last_word(&self) -> Result<(), TestCaseError> {
+    /// Checks that, at rest, each integration last saw every unmuted firing alert as firing.
+    fn check_last_notifications(&self) -> Result<(), TestCaseError> {
         let groups = self.sim.engine.delivery().dispatcher().groups();
         for group in groups.filter(|group| group.route.is_some() && !self.muting) {
             for member in group.members.iter().filter(|member| !member.orphaned) {
                 for (integration, _) in &group.receiver.integrations {
                     let name = member.alert.labels.get("name").unwrap_or_default().to_owned();
-                    let last = self.witness.newest.get(&(
+                    let last = self.observer.newest.get(&(
                         integration.to_string(),
                         group.key.to_string(),
                         name,
                     ));
                     prop_assert!(
-                        last.is_some_and(|(_, ended)| !ended),
+                        last.is_some_and(|(_, resolved)| !resolved),
                         "{integration} {} {:?}: {last:?} {:#?}",
                         group.key,
                         member.alert.labels,
-                        self.witness.log
+                        self.observer.log
                     );
                 }
             }
@@ -352,26 +353,29 @@ impl Life {
     fn check(&self) -> Result<(), TestCaseError> {
         let delivery = self.sim.engine.delivery();
         let balance = delivery.balance();
-        prop_assert!(balance.is_balanced() && balance.pending == 0, "G2: {balance:?}");
+        prop_assert!(
+            balance.is_balanced() && balance.pending == 0,
+            "unbalanced or pending: {balance:?}"
+        );
         prop_assert!(delivery.dispatcher().groups().next().is_none(), "a group is left");
-        for ((to, group, name), (_, ended)) in &self.witness.newest {
-            prop_assert!(*ended, "G3: {to} {group} was never notified that {name} is resolved");
+        for ((to, group, name), (_, resolved)) in &self.observer.newest {
+            prop_assert!(*resolved, "{to} {group} was never notified that {name} is resolved");
         }
         let allowed = self.allowed + self.sim.ambiguous;
         prop_assert!(
-            self.witness.duplicates <= allowed,
-            "G4: {} duplicates, {} of them may be: {:#?}",
-            self.witness.duplicates,
+            self.observer.duplicates <= allowed,
+            "{} duplicates, at most {} allowed: {:#?}",
+            self.observer.duplicates,
             allowed,
-            self.witness.log
+            self.observer.log
         );
         Ok(())
     }
 }
 
-/// The same lives at every run, so that nobody's change is refused for what it did not do. Other lives, and more:
-/// `PROPTEST_RNG_SEED=2 PROPTEST_CASES=100000 cargo test --release --lib property`.
-pub(super) fn lives() -> ProptestConfig {
+/// Uses a fixed seed, so that an unrelated change cannot fail by chance. For other and more cases,
+/// run `PROPTEST_RNG_SEED=2 PROPTEST_CASES=100000 cargo test --release --lib property`.
+pub(super) fn seeded_config() -> ProptestConfig {
     let default = ProptestConfig::default();
     let rng_seed = match default.rng_seed {
         RngSeed::Random => RngSeed::Fixed(1),
@@ -381,60 +385,61 @@ pub(super) fn lives() -> ProptestConfig {
 }
 
 proptest! {
-    #![proptest_config(lives())]
+    #![proptest_config(seeded_config())]
 
     #[test]
     fn the_guarantees_hold(steps in prop::collection::vec(step(), 1..60)) {
-        let mut life = Life::live(&steps, false, false)?;
-        life.finish()?;
-        life.check()?;
+        let mut run = Run::simulate(&steps, false, false)?;
+        run.finish()?;
+        run.check()?;
     }
 
     #[test]
     fn the_guarantees_hold_while_alerts_are_muted(steps in prop::collection::vec(step(), 1..60)) {
-        let mut life = Life::live(&steps, true, false)?;
-        life.finish()?;
-        life.check()?;
+        let mut run = Run::simulate(&steps, true, false)?;
+        run.finish()?;
+        run.check()?;
     }
 
     #[test]
-    fn the_guarantees_hold_while_the_clock_is_set(steps in prop::collection::vec(step(), 1..60)) {
-        let mut life = Life::live(&steps, false, true)?;
-        life.finish()?;
-        life.check()?;
+    fn the_guarantees_hold_across_clock_steps(steps in prop::collection::vec(step(), 1..60)) {
+        let mut run = Run::simulate(&steps, false, true)?;
+        run.finish()?;
+        run.check()?;
     }
 
     #[test]
-    fn lists_are_the_same_while_their_edition_is(steps in prop::collection::vec(step(), 1..40)) {
-        let (mut life, mut last) = (Life::live(&[], true, true)?, None);
+    fn lists_are_unchanged_while_the_state_version_is(steps in prop::collection::vec(step(), 1..40)) {
+        let (mut run, mut last) = (Run::simulate(&[], true, true)?, None);
         for step in steps.iter().flat_map(|step| [step, &Step::Advance { seconds: 3 }, &Step::Advance { seconds: 7 }]) {
-            life.step(step)?;
-            // Another process has kept nothing.
+            run.step(step)?;
+            // Caches do not survive a restart.
             last.take_if(|_| matches!(step, Step::Kill { .. }));
-            // At the very instant of their end alerts are over, and silences are not.
-            let now = life.sim.now + Duration::from_nanos(1);
-            let (edition, listed) = (life.sim.engine.state_version(now, 0), life.listed(now)?);
-            if let Some((_, before)) = last.filter(|(before, _)| *before == edition) {
+            // At exactly `ends_at`, an alert has resolved but a silence is still active.
+            let now = run.sim.now + Duration::from_nanos(1);
+            let (version, listed) = (run.sim.engine.state_version(now, 0), run.listed(now)?);
+            if let Some((_, before)) = last.filter(|(before, _)| *before == version) {
                 prop_assert_eq!(&before, &listed);
             }
-            last = Some((edition, listed));
+            last = Some((version, listed));
         }
     }
 
     #[test]
-    fn the_same_life_twice_is_the_same(steps in prop::collection::vec(step(), 1..60)) {
-        let first = Life::live(&steps, true, true)?;
-        let second = Life::live(&steps, true, true)?;
-        prop_assert_eq!(&first.witness.log, &second.witness.log);
-        first.same_state()?;
-        second.same_state()?;
+    fn runs_are_deterministic(steps in prop::collection::vec(step(), 1..60)) {
+        let first = Run::simulate(&steps, true, true)?;
+        let second = Run::simulate(&steps, true, true)?;
+        prop_assert_eq!(&first.observer.log, &second.observer.log);
+        first.check_recovery()?;
+        second.check_recovery()?;
         prop_assert!(first.sim.engine.snapshot().into_bytes() == second.sim.engine.snapshot().into_bytes());
     }
 }
 
-/// One in thousands is like this: a reload takes an alert out of a group that is being notified, and it leaves the store.
+/// A rare case: a reload moves an alert out of a group during its flush, and the alert then leaves
+/// the store.
 #[test]
-fn nothing_stays_pending_of_an_alert_that_is_gone() {
+fn nothing_stays_pending_for_a_removed_alert() {
     use Step::{Advance, Answers, Clock, Fire, Kill, Latency, Reload, Resolve, Snapshot};
     let steps = [
         Latency { seconds: 1 },
@@ -452,13 +457,13 @@ fn nothing_stays_pending_of_an_alert_that_is_gone() {
         Snapshot,
         Kill { seconds: 0 },
     ];
-    let mut life = Life::live(&steps, false, true).unwrap();
-    life.finish().and_then(|()| life.check()).unwrap();
+    let mut run = Run::simulate(&steps, false, true).unwrap();
+    run.finish().and_then(|()| run.check()).unwrap();
 }
 
-/// All that the silence leaves of the group is an alert that is only remembered, and that nobody knows of.
+/// The silence leaves only a restored alert in the group, and that alert was never notified.
 #[test]
-fn a_flush_with_nothing_to_say_leaves_the_log_as_it_is() {
+fn an_empty_flush_leaves_the_notification_log_unchanged() {
     use Step::{Advance, Fire, Freeze, Resolve, Silence};
     let steps = [
         Fire { alert: 5, for_seconds: 631 },
@@ -467,13 +472,13 @@ fn a_flush_with_nothing_to_say_leaves_the_log_as_it_is() {
         Resolve { alert: 7 },
         Freeze { seconds: 11 },
     ];
-    let mut life = Life::live(&steps, true, false).unwrap();
-    life.finish().and_then(|()| life.check()).unwrap();
+    let mut run = Run::simulate(&steps, true, false).unwrap();
+    run.finish().and_then(|()| run.check()).unwrap();
 }
 
-/// The store has a later end than the flush, at whose tick the alert was over.
+/// The store has a later `ends_at` than the flush, which saw the alert as resolved at its tick.
 #[test]
-fn a_snapshot_has_the_end_that_a_flush_has_found() {
+fn a_snapshot_keeps_the_end_time_that_a_flush_saw() {
     use Step::{Advance, Cluster, Freeze, Resolve, Snapshot};
     let steps = [
         Cluster { settled: false },
@@ -484,5 +489,5 @@ fn a_snapshot_has_the_end_that_a_flush_has_found() {
         Snapshot,
         Cluster { settled: true },
     ];
-    Life::live(&steps, true, true).and_then(|life| life.same_state()).unwrap();
+    Run::simulate(&steps, true, true).and_then(|run| run.check_recovery()).unwrap();
 }

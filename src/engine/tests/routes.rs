@@ -56,7 +56,7 @@ fn tree() -> RouteTree {
 }
 
 #[test]
-fn finds_the_nodes_depth_first_and_from_left_to_right() {
+fn matches_routes_depth_first_and_in_order() {
     let tree = tree();
     let a = "{}/{owner=\"team-A\"}";
     let role = "{}/{group_by=\"role\"}";
@@ -94,7 +94,7 @@ fn finds_the_nodes_depth_first_and_from_left_to_right() {
         let found: Vec<(String, &str, u64)> = tree
             .matching(&labels(pairs))
             .into_iter()
-            .filter_map(|place| tree.get(place))
+            .filter_map(|index| tree.get(index))
             .map(|route| {
                 let options = &route.options;
                 (route.key.to_string(), &*options.receiver, options.group_wait.as_secs())
@@ -105,7 +105,7 @@ fn finds_the_nodes_depth_first_and_from_left_to_right() {
 }
 
 #[test]
-fn children_inherit_what_they_do_not_say() {
+fn children_inherit_unset_options() {
     let tree = tree();
     let options: Vec<&GroupBy> = tree.iter().map(|route| &route.options.group_by).collect();
     assert_eq!(*options[0], GroupBy::Labels(Vec::new()));
@@ -151,7 +151,7 @@ fn time_intervals_are_not_inherited_and_labels_are_merged() {
 }
 
 #[test]
-fn ids_say_the_place_among_the_siblings() {
+fn ids_contain_the_index_among_siblings() {
     let definitions = [
         root(&[]),
         child(0, &["foo=bar"], None),
@@ -178,7 +178,7 @@ fn ids_say_the_place_among_the_siblings() {
 }
 
 #[test]
-fn group_keys_are_upstreams_to_the_byte() {
+fn group_keys_match_alertmanagers_byte_for_byte() {
     let set = labels(&[("job", "y\t\"\u{1F642}\""), ("alertname", "X")]);
     assert_eq!(
         group_key("{}/{severity=\"critical\"}", &set),
@@ -188,7 +188,7 @@ fn group_keys_are_upstreams_to_the_byte() {
 }
 
 #[test]
-fn an_index_finds_what_trying_all_would() {
+fn the_index_matches_the_same_routes_as_a_linear_scan() {
     let mut definitions = vec![root(&[])];
     for number in 0..2000 {
         let text = match number % 5 {
@@ -214,9 +214,9 @@ fn an_index_finds_what_trying_all_would() {
             ("rank", &(number % 9).to_string()),
         ]);
         let mut expected = Vec::new();
-        for (place, route) in tree.iter().enumerate().skip(1) {
+        for (index, route) in tree.iter().enumerate().skip(1) {
             if route.matchers.matches(&set) {
-                expected.push(place);
+                expected.push(index);
                 if !route.continues {
                     break;
                 }
@@ -230,11 +230,11 @@ fn an_index_finds_what_trying_all_would() {
 }
 
 #[test]
-fn refuses_what_is_no_tree() {
+fn rejects_invalid_trees() {
     let fail = |routes: Vec<RouteDefinition>| Plan::new(plan(routes)).unwrap_err();
     assert_eq!(fail(vec![]).to_string(), "no routes provided");
-    let nobody = RouteDefinition { receiver: None, ..root(&[]) };
-    assert_eq!(fail(vec![nobody]).to_string(), "root route must specify a default receiver");
+    let no_receiver = RouteDefinition { receiver: None, ..root(&[]) };
+    assert_eq!(fail(vec![no_receiver]).to_string(), "root route must specify a default receiver");
     let matching = RouteDefinition { matchers: vec![matcher("a=b")], ..root(&[]) };
     assert_eq!(fail(vec![matching]).to_string(), "root route must not have any matchers");
     let continuing = RouteDefinition { continues: true, ..root(&[]) };

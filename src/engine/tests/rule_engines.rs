@@ -1,4 +1,4 @@
-//! Rule engines that fall silent, and who hears of it.
+//! The `RuleEngineSilent` alert, for rule engines that stop sending.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::model::Alert;
 const ONE: &str = "http://one:9090/graph?g0.expr=up";
 const OTHER: &str = "http://other:9090/graph?g0.expr=up";
 
-/// A push of alerts as Prometheus makes it: those that fire count for four minutes. `-a` is resolved.
+/// Pushes alerts as Prometheus does, valid for four minutes. `-a` is resolved.
 fn push(sim: &mut Sim, url: &str, names: &[&str]) {
     let alert = |name: &&str| {
         let (name, is_resolved) =
@@ -28,7 +28,7 @@ fn push(sim: &mut Sim, url: &str, names: &[&str]) {
     sim.handle(Event::Alerts { alerts, path: None });
 }
 
-/// Repeats the push every minute for so many minutes.
+/// Repeats the push once a minute.
 fn repeat(sim: &mut Sim, url: &str, names: &[&str], minutes: usize) {
     for _ in 0..minutes {
         push(sim, url, names);
@@ -36,7 +36,7 @@ fn repeat(sim: &mut Sim, url: &str, names: &[&str], minutes: usize) {
     }
 }
 
-/// Which rule engines are silent, and how many alerts they left.
+/// The silent rule engines, each with the number of alerts that it left.
 fn silent(sim: &Sim) -> Vec<(String, usize)> {
     sim.engine
         .silent_rule_engines()
@@ -44,7 +44,7 @@ fn silent(sim: &Sim) -> Vec<(String, usize)> {
         .collect()
 }
 
-/// What people were notified of rule engines: when, which, and whether it is heard again.
+/// The `RuleEngineSilent` notifications: time, rule engine, and whether the alert is resolved.
 fn notified(sim: &mut Sim) -> Vec<(u64, String, bool)> {
     let mut notified = Vec::new();
     for sent in sim.sent.drain(..) {
@@ -67,10 +67,11 @@ fn sim() -> Sim {
 }
 
 #[test]
-fn people_hear_that_a_rule_engine_is_silent_and_that_it_is_back() {
+fn a_silent_rule_engine_is_notified_and_resolved_when_it_returns() {
     let mut sim = sim();
     repeat(&mut sim, ONE, &["a", "b", "-c"], 10);
-    // Last heard at 540 s, so that its alerts time out at 780 s; after a start it may hold them back for some time.
+    // The last push was at 540s, so the alerts time out at 780s. tocsin waits longer, because a
+    // restarted rule engine may hold alerts back.
     sim.advance(secs(659));
     assert_eq!(silent(&sim), []);
     sim.advance(secs(1));
@@ -85,11 +86,11 @@ fn people_hear_that_a_rule_engine_is_silent_and_that_it_is_back() {
 }
 
 #[test]
-fn who_has_resolved_its_alerts_or_drops_one_of_them_is_not_silent() {
+fn a_rule_engine_that_resolves_or_drops_an_alert_is_not_silent() {
     let mut sim = sim();
     repeat(&mut sim, ONE, &["a"], 3);
     repeat(&mut sim, ONE, &["-a"], 2);
-    // The rule of `dropped` is removed, and `kept` goes on.
+    // The rule for `dropped` is removed, and `kept` keeps firing.
     repeat(&mut sim, OTHER, &["dropped", "kept"], 3);
     repeat(&mut sim, OTHER, &["kept"], 6);
     repeat(&mut sim, OTHER, &["-kept"], 3);
@@ -98,24 +99,24 @@ fn who_has_resolved_its_alerts_or_drops_one_of_them_is_not_silent() {
 }
 
 #[test]
-fn a_start_with_a_long_for_and_what_another_repeats_are_nothing() {
+fn a_restart_with_a_long_for_or_a_takeover_is_not_silence() {
     let mut sim = sim();
     repeat(&mut sim, ONE, &["a"], 3);
     sim.advance(secs(600));
     repeat(&mut sim, ONE, &["a"], 3);
-    // Another one has the same rules, and takes over.
+    // Another rule engine with the same rules takes over.
     repeat(&mut sim, OTHER, &["a"], 10);
     assert_eq!((silent(&sim), notified(&mut sim)), (vec![], vec![]));
 }
 
-/// A new pod has a new name, and what was over before it started is left with the old one.
+/// A new pod has a new name. Alerts that resolved before it started stay with the old name.
 #[test]
-fn who_is_replaced_by_another_is_not_silent() {
+fn a_replaced_rule_engine_is_not_silent() {
     let mut sim = sim();
     repeat(&mut sim, ONE, &["a", "over"], 3);
     repeat(&mut sim, OTHER, &["a"], 10);
     assert_eq!((silent(&sim), notified(&mut sim)), (vec![], vec![]));
-    // The third comes only when people have been notified.
+    // The third one starts only after the notification.
     sim.advance(secs(900));
     assert_eq!(silent(&sim).len(), 1);
     repeat(&mut sim, "http://third:9090/graph", &["a"], 10);
@@ -124,7 +125,7 @@ fn who_is_replaced_by_another_is_not_silent() {
 }
 
 #[test]
-fn who_sends_an_alert_once_need_not_repeat_it() {
+fn a_client_that_sends_an_alert_once_is_not_silent() {
     let mut sim = sim();
     push(&mut sim, ONE, &["a"]);
     sim.advance(secs(7200));
@@ -132,7 +133,7 @@ fn who_sends_an_alert_once_need_not_repeat_it() {
 }
 
 #[test]
-fn what_is_only_remembered_says_nothing() {
+fn restored_alerts_do_not_make_a_rule_engine_silent() {
     for killed in [true, false] {
         let mut sim = sim();
         repeat(&mut sim, ONE, &["a"], 3);
@@ -148,7 +149,7 @@ fn what_is_only_remembered_says_nothing() {
 }
 
 #[test]
-fn who_was_silent_before_a_restart_is_back_after_it() {
+fn the_silent_alert_resolves_after_a_restart() {
     let mut sim = sim();
     repeat(&mut sim, ONE, &["a"], 3);
     sim.advance(secs(900));
@@ -162,7 +163,7 @@ fn who_was_silent_before_a_restart_is_back_after_it() {
 }
 
 #[test]
-fn a_rule_engine_that_never_comes_back_is_gone_after_a_day() {
+fn a_silent_rule_engine_is_forgotten_after_a_day() {
     let mut sim = sim();
     repeat(&mut sim, ONE, &["a"], 2);
     sim.advance(secs(24 * 3600));
@@ -172,7 +173,7 @@ fn a_rule_engine_that_never_comes_back_is_gone_after_a_day() {
 }
 
 #[test]
-fn who_names_no_host_or_a_password_is_not_watched() {
+fn invalid_generator_urls_and_those_with_passwords_are_not_watched() {
     let mut sim = sim();
     for url in [
         "",

@@ -1,4 +1,4 @@
-//! A shadow: everything is decided, nobody is notified, and nobody believes that somebody was.
+//! Shadow mode makes every decision, but sends no notification and tells no peer that it did.
 
 use super::sim::{Sim, plan, root, secs, sent};
 use crate::engine::report::{Report, RequestStatus};
@@ -24,18 +24,14 @@ fn withheld(sim: &mut Sim) -> Vec<(u64, usize)> {
 }
 
 #[test]
-fn it_decides_as_if_it_had_notified_and_tells_no_peer() {
+fn decides_as_if_it_had_notified_and_gossips_nothing() {
     let mut sim = Sim::new(definition(true));
     sim.engine.set_report_level(ReportLevel::Changes);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(5 * 3600));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(600));
-    assert_eq!(
-        withheld(&mut sim),
-        [(30, 1), (14730, 1), (18030, 1)],
-        "as anybody else, repeats too"
-    );
+    assert_eq!(withheld(&mut sim), [(30, 1), (14730, 1), (18030, 1)], "including repeats");
     assert_eq!((sim.take_sent(), sim.attempts), (vec![], 0));
     assert!(sim.gossip.is_empty(), "{:?}", sim.gossip);
     let balance = sim.engine.delivery().balance();
@@ -44,7 +40,7 @@ fn it_decides_as_if_it_had_notified_and_tells_no_peer() {
 }
 
 #[test]
-fn after_a_start_it_does_not_repeat_itself() {
+fn a_restart_repeats_no_withheld_notification() {
     let mut sim = Sim::new(definition(true));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(60));
@@ -56,7 +52,7 @@ fn after_a_start_it_does_not_repeat_itself() {
 }
 
 #[test]
-fn whoever_notifies_from_now_on_has_notified_nobody_yet() {
+fn withheld_notifications_are_sent_when_shadow_mode_ends() {
     let mut sim = Sim::new(definition(false));
     sim.fire(&[("name", "real")]);
     sim.fire(&[("name", "ended")]);
@@ -71,7 +67,7 @@ fn whoever_notifies_from_now_on_has_notified_nobody_yet() {
     sim.advance(secs(400));
     sim.kill();
     sim.apply(definition(false));
-    // As rule engines do for a quarter of an hour.
+    // Rule engines resend a resolved alert for 15 minutes.
     sim.resolve(&[("name", "ended")]);
     for name in ["real", "shadow"] {
         sim.fire(&[("name", name)]);

@@ -25,7 +25,7 @@ fn after(seconds: i64) -> Timestamp {
     }
 }
 
-/// A silence as somebody else made it.
+/// Merges a silence as if a peer had created it.
 fn merged(silences: &mut Silences, id: &str, starts: i64, ends: i64) {
     let other =
         Silence { id: id.into(), updated_at: after(-9000), ..silence(&["a=b"], starts, ends) };
@@ -55,7 +55,7 @@ fn states_include_both_bounds() {
 }
 
 #[test]
-fn says_what_is_wrong_in_upstreams_words() {
+fn validation_errors_match_alertmanagers() {
     let valid = silence(&["a=b"], 0, 10);
     let with = |matchers: &[(&str, MatchType, &str)]| Silence {
         matcher_sets: vec![
@@ -96,9 +96,9 @@ fn says_what_is_wrong_in_upstreams_words() {
         (with(&[("a", Regex, "x")]), ""),
     ];
     for (silence, expected) in cases {
-        let said = silence.validate(NOW, false).err().unwrap_or_default();
+        let error = silence.validate(NOW, false).err().unwrap_or_default();
         assert_eq!(
-            said.strip_prefix("invalid silence: ").unwrap_or(&said),
+            error.strip_prefix("invalid silence: ").unwrap_or(&error),
             expected,
             "{silence:?}"
         );
@@ -106,14 +106,14 @@ fn says_what_is_wrong_in_upstreams_words() {
     let unicode = with(&[("fo\u{3a3}", Equal, "b")]);
     assert_eq!(unicode.validate(NOW, false), Ok(()));
     assert!(unicode.validate(NOW, true).unwrap_err().contains("invalid label name"));
-    let said = |starts, ends| silence(&["a=b"], starts, ends).validate(NOW, false).unwrap_err();
-    assert_eq!(said(5, 5), "Failed to create silence: start time must be before end time");
-    assert_eq!(said(-5, -1), "Failed to create silence: end time can't be in the past");
+    let error = |starts, ends| silence(&["a=b"], starts, ends).validate(NOW, false).unwrap_err();
+    assert_eq!(error(5, 5), "Failed to create silence: start time must be before end time");
+    assert_eq!(error(-5, -1), "Failed to create silence: end time can't be in the past");
 }
 
 #[test]
-fn changes_in_place_only_what_rewrites_no_history() {
-    // Start and end of the old one, then of the new one; whether the new one takes its place.
+fn updates_in_place_only_if_the_past_is_unchanged() {
+    // The old start and end, the new start and end, and whether the update is in place.
     let cases = [
         ((-3600, -1), (0, 1), false),
         ((3600, 7200), (-60, 3600), false),
@@ -123,19 +123,19 @@ fn changes_in_place_only_what_rewrites_no_history() {
         ((-3600, 7200), (-3600, 0), true),
         ((-3600, 7200), (-3600, 10800), true),
     ];
-    for ((starts, ends), (new_starts, new_ends), run_blocking) in cases {
+    for ((starts, ends), (new_starts, new_ends), in_place) in cases {
         let mut silences = Silences::default();
         merged(&mut silences, "old", starts, ends);
         let new = Silence { id: "old".into(), ..silence(&["a=b"], new_starts, new_ends) };
         let ids = set(&mut silences, new, "new").unwrap();
-        let was_over = ends < 0;
-        let expected: &[&str] = match (run_blocking, was_over) {
+        let was_expired = ends < 0;
+        let expected: &[&str] = match (in_place, was_expired) {
             (true, _) => &["old", "old"],
             (false, true) => &["new", "new"],
             (false, false) => &["new", "old", "new"],
         };
         assert_eq!(ids, expected, "{starts}..{ends} to {new_starts}..{new_ends}");
-        if !run_blocking {
+        if !in_place {
             assert_ne!(silences.get("old").unwrap().state_at(NOW + secs(1)), SilenceState::Active);
             assert!(silences.get("new").unwrap().starts_at >= NOW);
         }
@@ -149,7 +149,7 @@ fn changes_in_place_only_what_rewrites_no_history() {
 }
 
 #[test]
-fn a_missing_start_is_now_and_an_early_one_is_raised() {
+fn a_missing_or_past_start_becomes_now() {
     let mut silences = Silences::default();
     set(&mut silences, Silence { starts_at: Timestamp::ZERO, ..silence(&["a=b"], 0, 10) }, "x")
         .unwrap();
@@ -161,7 +161,7 @@ fn a_missing_start_is_now_and_an_early_one_is_raised() {
 }
 
 #[test]
-fn ends_active_and_pending_ones_now() {
+fn expiring_ends_active_and_pending_silences_now() {
     let mut silences = Silences::default();
     merged(&mut silences, "active", -10, 10);
     merged(&mut silences, "pending", 5, 10);
@@ -182,7 +182,7 @@ fn ends_active_and_pending_ones_now() {
 }
 
 #[test]
-fn the_later_version_wins_wherever_it_comes_from() {
+fn the_later_version_wins_whatever_its_source() {
     let mut silences = Silences::default();
     let version = |updated: i64, ends: i64| Silence {
         id: "x".into(),
@@ -190,12 +190,15 @@ fn the_later_version_wins_wherever_it_comes_from() {
         ..silence(&["a=b"], -10, ends)
     };
     assert!(silences.merge(version(-5, 10), after(100), NOW));
-    assert!(!silences.merge(version(-5, 20), after(100), NOW), "an equal one keeps the old");
+    assert!(!silences.merge(version(-5, 20), after(100), NOW), "a tie keeps the old version");
     assert!(!silences.merge(version(-6, 20), after(100), NOW));
     assert!(silences.merge(version(-4, 20), after(100), NOW));
-    assert!(!silences.merge(version(-3, 30), after(-1), NOW), "one past its retention is ignored");
+    assert!(
+        !silences.merge(version(-3, 30), after(-1), NOW),
+        "a version past its retention is ignored"
+    );
     assert_eq!(silences.get("x").unwrap().ends_at, after(20));
-    // A peer's clock is ahead: a local edit must win all the same.
+    // A local edit must win even if a peer's clock is ahead.
     assert!(silences.merge(version(5000, 40), after(100), NOW));
     let change = silences.expire("x", NOW, secs(60)).unwrap();
     assert_eq!(change.changed.len(), 1);
@@ -207,32 +210,33 @@ fn limits_count_expired_ones_and_bytes() {
     let options = Options { max_silences: 1, ..Options::default() };
     let mut silences = Silences::default();
     merged(&mut silences, "old", -10, -5);
-    let refused = silences.set(silence(&["a=b"], 0, 10), "new".into(), NOW, &options).unwrap_err();
-    assert_eq!(refused.to_string(), "exceeded maximum number of silences: 1 (limit: 1)");
+    let error = silences.set(silence(&["a=b"], 0, 10), "new".into(), NOW, &options).unwrap_err();
+    assert_eq!(error.to_string(), "exceeded maximum number of silences: 1 (limit: 1)");
     let options = Options { max_silence_size_bytes: 100, ..Options::default() };
     let mut large = silence(&["a=b"], 0, 10);
     large.comment = "x".repeat(200);
-    let refused = silences.set(large, "new".into(), NOW, &options).unwrap_err();
-    // id 5, times 3 × 8, creator 4, comment 203, matcher set 10: 246 with 2 × 3 of framing and the expiry.
+    let error = silences.set(large, "new".into(), NOW, &options).unwrap_err();
+    // ID 5, times 3 × 8, creator 4, comment 203, matcher set 10: 246 bytes, with 2 × 3 for framing
+    // and the expiry.
     assert!(
-        refused.to_string().starts_with("silence exceeded maximum size: 2")
-            && refused.to_string().ends_with(" bytes (limit: 100 bytes)"),
-        "{refused}"
+        error.to_string().starts_with("silence exceeded maximum size: 2")
+            && error.to_string().ends_with(" bytes (limit: 100 bytes)"),
+        "{error}"
     );
     assert_eq!(silences.len(), 1, "nothing was changed");
 }
 
 #[test]
-fn sets_are_alternatives_and_matchers_conditions() {
+fn matcher_sets_are_ored_and_matchers_are_anded() {
     let mut silences = Silences::default();
     let mut both = silence(&["a=1", "b=~2.*"], -1, 10);
     both.matcher_sets.push(vec![silence_matcher("c!=3"), silence_matcher("d=4")]);
     set(&mut silences, both, "x").unwrap();
-    let mut asked = 0;
+    let mut queries = 0;
     let mut mutes = |pairs: &[(&str, &str)]| {
         let set = labels(pairs);
-        asked += 1;
-        let muted = silences.muted_by(AlertId(asked), &set, NOW).is_some();
+        queries += 1;
+        let muted = silences.muted_by(AlertId(queries), &set, NOW).is_some();
         assert_eq!(silences.muting(&set, NOW).len(), usize::from(muted));
         muted
     };
@@ -288,7 +292,7 @@ fn lists_active_then_pending_then_expired_ones() {
 }
 
 #[test]
-fn what_is_past_its_retention_leaves_with_its_index() {
+fn gc_removes_a_silence_and_its_index_entry_after_the_retention() {
     let mut silences = Silences::default();
     merged(&mut silences, "x", -10, 10);
     assert_eq!(silences.gc(after(10) + secs(3600) - Duration::from_nanos(1)), 0);

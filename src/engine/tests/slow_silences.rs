@@ -1,4 +1,4 @@
-//! Silences that take long to compare with an alert.
+//! Silences that are expensive to match.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use super::sim::{START, Sim, plan, root, secs, sent, silence_matcher};
 use crate::engine::WorkBudget;
 use crate::model::Silence;
 
-/// Some 40 milliseconds, at 20 nanoseconds a step.
+/// About 40ms, at 20ns per step.
 const LONGEST_STEP: u64 = 2_000_000;
 
-/// 10,000 silences that are cheap to compare, and 21 that are not: one of them holds `c`.
+/// 10,000 cheap silences and 21 expensive ones, one of which matches `c`.
 fn sim() -> Sim {
     let mut definition = plan(vec![root(&["name"])]);
     definition.routes[0].group_wait = Some(secs(0));
@@ -35,7 +35,7 @@ fn sim() -> Sim {
 }
 
 #[test]
-fn a_group_waits_for_them_and_holds_up_nobody() {
+fn a_group_waits_for_expensive_matching_without_blocking_others() {
     let mut sim = sim();
     for name in ["a", "b", "c", "d"] {
         let long = format!("{}-{name}", "abc".repeat(230));
@@ -52,7 +52,7 @@ fn a_group_waits_for_them_and_holds_up_nobody() {
         known = done;
         if steps == 10 {
             sim.fire(&[("name", "plain"), ("team", "db")]);
-            assert_eq!(sim.sent.last().map(|sent| sent.at), Some(sim.now), "it waits for nobody");
+            assert_eq!(sim.sent.last().map(|sent| sent.at), Some(sim.now), "it is not delayed");
         }
     }
     assert!(steps > 40, "{steps}");
@@ -67,7 +67,7 @@ fn a_group_waits_for_them_and_holds_up_nobody() {
 }
 
 #[test]
-fn what_waits_at_a_crash_is_notified_after_it() {
+fn a_group_that_waits_during_a_crash_is_notified_after_the_restart() {
     let mut sim = sim();
     let long = "abc".repeat(230);
     sim.fire(&[("name", "a"), ("team", "db"), ("v", &long)]);
@@ -77,7 +77,7 @@ fn what_waits_at_a_crash_is_notified_after_it() {
     assert_eq!(sim.take_sent(), [sent(0, &["a"])]);
 }
 
-/// Letters without a pattern, of which an expression can remember much.
+/// Pseudo-random letters, which keep many states of a regex alive.
 fn letters(count: usize) -> String {
     let mut state = 1_u32;
     let mut next = || {

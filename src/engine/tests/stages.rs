@@ -1,4 +1,4 @@
-//! The pipeline from end to end: what its stages let through.
+//! The notification pipeline from end to end: what its stages let through.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,7 @@ fn a_silenced_alert_leaves_the_notification_and_comes_back() {
 }
 
 #[test]
-fn a_silence_holds_what_was_due_before_it_ended() {
+fn a_silence_mutes_a_late_flush_that_was_due_before_it_ended() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     set_silence(&mut sim, &["name=a"], 35);
     sim.now = sim.now + secs(1);
@@ -78,7 +78,7 @@ fn a_stage_that_empties_the_list_ends_the_flush_with_success() {
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(300));
     assert_eq!(sim.take_sent(), []);
-    assert!(sim.engine.delivery().dispatcher().is_empty(), "the end was dropped with its alert");
+    assert!(sim.engine.delivery().dispatcher().is_empty(), "the resolve was dropped");
     assert!(sim.notices.is_empty());
     let balance = sim.engine.delivery().balance();
     assert!(balance.is_balanced() && balance.pending == 0);
@@ -86,7 +86,7 @@ fn a_stage_that_empties_the_list_ends_the_flush_with_success() {
 }
 
 #[test]
-fn what_was_notified_and_then_silenced_is_notified_as_resolved_only_if_wanted() {
+fn the_resolve_of_a_silenced_alert_is_sent_only_with_resolve_when_muted() {
     for (wanted, expected) in [(false, vec![]), (true, vec![sent(330, &["-a"])])] {
         let mut definition = plan(vec![root(&[])]);
         definition.options.resolve_when_muted = wanted;
@@ -146,7 +146,7 @@ fn interval(name: &str, hours: (u16, u16)) -> NamedTimeInterval {
 
 #[test]
 fn time_intervals_mute_and_mark_the_group() {
-    // The story begins at noon.
+    // `START` is at noon.
     let names =
         |names: &[&str]| names.iter().map(|name| Arc::from(*name)).collect::<Vec<Arc<str>>>();
     let cases = [
@@ -186,7 +186,7 @@ fn time_intervals_mute_and_mark_the_group() {
 }
 
 #[test]
-fn an_unsettled_cluster_holds_everything_back_until_it_settles() {
+fn an_unsettled_cluster_delays_notifications_until_it_settles() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     let cluster = |settled| {
         Event::Delivery(DeliveryEvent::ClusterChanged(Cluster { settled, ..Cluster::default() }))
@@ -210,7 +210,7 @@ fn an_unsettled_cluster_fails_the_flush_at_its_deadline() {
     assert_eq!(sim.engine.delivery().balance().pending, 1);
 }
 
-/// A peer's entry: it has just notified the `index`th integration that alerts of these names fire.
+/// A peer's log entry: it has just notified integration `index` that these alerts are firing.
 fn notified_by_a_peer(
     sim: &Sim,
     group_key: &str,
@@ -234,10 +234,10 @@ fn notified_by_a_peer(
     (LogKey { group_key: Arc::from(group_key), integration }, entry)
 }
 
-/// The first notifies firing in time. The resolve, which comes while we still wait, is the first's to notify at the next
-/// tick; ours only if it does not.
+/// The first peer notifies the alert in time. The resolve arrives during the wait, so the first
+/// peer sends it at the next tick. The second sends it only if the first does not.
 #[test]
-fn a_resolve_during_the_wait_for_peers_is_theirs_to_notify_first() {
+fn a_resolve_during_the_peer_wait_is_left_to_the_first_peer() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     let cluster = Cluster { position: 1, ..Cluster::default() };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
@@ -255,8 +255,8 @@ fn a_resolve_during_the_wait_for_peers_is_theirs_to_notify_first() {
     assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
-/// Of two integrations the first peer has notified one. The other is notified of how things are at the end of the wait, and the
-/// one hears of what ended meanwhile after the next.
+/// The first peer has notified one of two integrations. The other gets the state at the end of the
+/// wait. The notified one gets the resolve after the next wait.
 #[test]
 fn a_resolve_during_the_wait_for_peers_reaches_each_integration_once() {
     let mut definition = plan(vec![root(&[])]);
@@ -301,12 +301,12 @@ fn the_second_peer_waits_and_notifies_only_what_the_first_did_not() {
     }));
     assert_eq!(sim.gossip, [Action::GossipEntry(key, entry)]);
     sim.advance(secs(20));
-    assert_eq!(sim.take_sent(), [sent(45, &["b"])], "after the peer timeout of 15 s");
+    assert_eq!(sim.take_sent(), [sent(45, &["b"])], "after the peer timeout of 15s");
     assert_eq!(sim.engine.delivery().balance().count(Outcome::Suppressed(Suppression::Peer)), 1);
 }
 
 #[test]
-fn a_failing_integration_leaves_the_other_its_log_entry() {
+fn a_failing_integration_does_not_repeat_a_successful_one() {
     let good = RouteDefinition {
         receiver: Some(Arc::from("good")),
         continues: true,
@@ -333,12 +333,12 @@ fn a_failing_integration_leaves_the_other_its_log_entry() {
     assert!(of("bad").requests > 10 && of("bad").requests_failed == of("bad").requests);
     sim.answers.clear();
     sim.advance(secs(300));
-    assert_eq!(sim.take_sent().len(), 1, "only the bad one is notified again");
+    assert_eq!(sim.take_sent().len(), 1, "only the failed receiver is retried");
     assert!(sim.notices.iter().any(|notice| matches!(notice, Notice::NotifyRecovered { .. })));
 }
 
 #[test]
-fn two_integrations_of_one_receiver_are_notified_on_their_own() {
+fn two_integrations_of_one_receiver_are_notified_independently() {
     let mut definition = plan(vec![root(&[])]);
     definition.receivers = vec![receiver("team", &[true, false])];
     let mut sim = Sim::new(definition);
@@ -348,18 +348,14 @@ fn two_integrations_of_one_receiver_are_notified_on_their_own() {
     assert_eq!(sim.take_sent(), [sent(30, &["a", "b"]), sent(30, &["a", "b"])]);
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(300));
-    assert_eq!(
-        sim.take_sent(),
-        [sent(330, &["-a", "b"])],
-        "the second does not want to hear of ends"
-    );
+    assert_eq!(sim.take_sent(), [sent(330, &["-a", "b"])], "the second has send_resolved: false");
     sim.resolve(&[("name", "b")]);
     sim.advance(secs(300));
     assert_eq!(sim.take_sent(), [sent(630, &["-b"])]);
     let balance = sim.engine.delivery().balance();
     assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
     assert_eq!(balance.count(Outcome::Suppressed(Suppression::SendResolved)), 2);
-    // The log says for both that all has ended: if it fires again, it is a first notification.
+    // Both log entries show everything as resolved, so the next notification is a first one.
     sim.fire(&[("name", "a")]);
     sim.advance(secs(40));
     assert_eq!(sim.sent.len(), 2);
@@ -373,7 +369,7 @@ fn a_request_beyond_the_deadline_is_cancelled_and_its_success_still_counts() {
     sim.answers.insert("team".to_owned(), Answer::Never);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(50));
-    // Sent at 30, given up at 45, sent again at the tick that waited.
+    // Sent at 30s, abandoned at 45s, and sent again by the delayed tick.
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(45, &["a"])]);
     let id = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index: 0 };
     let counts = sim.engine.delivery().counts().integrations.get(&id).cloned().unwrap_or_default();
@@ -406,15 +402,17 @@ fn silences_and_log_entries_leave_after_their_retention() {
     assert_eq!(sim.engine.delivery().nflog().len(), 1, "a second before it expires");
     assert_eq!(sim.engine.delivery().silences().len(), 1);
     sim.advance(secs(70));
-    assert_eq!(sim.engine.delivery().silences().len(), 1, "100 s and the retention are not over");
+    assert_eq!(sim.engine.delivery().silences().len(), 1, "still within the retention");
     sim.advance(secs(2));
     assert_eq!(sim.engine.delivery().silences().len(), 0);
 }
 
-/// A connection that broke after the request, or an integration's own `timeout`: the receiver may show an incident.
+/// The connection broke after the request, or the integration's own `timeout` expired. The receiver
+/// may show an incident.
 #[test]
-fn what_a_lost_connection_may_have_delivered_is_notified_as_resolved() {
-    // A kill leaves the attempt of that moment unconfirmed too, so that with one even a refusal is followed by a resolved.
+fn an_unconfirmed_notification_is_followed_by_its_resolve() {
+    // A crash also leaves the current attempt unconfirmed, and then even a rejected notification is
+    // followed by a resolve. That case is left out.
     for (answer, kill, ends) in
         [(Answer::Lost, false, 1), (Answer::Lost, true, 1), (Answer::Retry, false, 0)]
     {
@@ -422,7 +420,7 @@ fn what_a_lost_connection_may_have_delivered_is_notified_as_resolved() {
         sim.answers.insert("team".to_owned(), answer);
         sim.fire(&[("name", "a")]);
         sim.advance(secs(320));
-        // The last attempts reach nobody, the alert ends, and the flush is given up.
+        // The last attempts fail, the alert resolves, and the flush is abandoned.
         sim.answers.insert("team".to_owned(), Answer::Retry);
         sim.resolve(&[("name", "a")]);
         sim.take_sent();
@@ -439,7 +437,7 @@ fn what_a_lost_connection_may_have_delivered_is_notified_as_resolved() {
 }
 
 #[test]
-fn an_acknowledged_alert_is_not_repeated_and_all_else_is_notified() {
+fn an_acknowledgement_stops_repeats_but_not_other_notifications() {
     const HOUR: u64 = 3600;
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.fire(&[("name", "a")]);
@@ -451,7 +449,7 @@ fn an_acknowledged_alert_is_not_repeated_and_all_else_is_notified() {
     assert!(
         sim.handle(Event::SilenceSet { silence, new_id: "id".into() }).silence.unwrap().is_ok()
     );
-    // Longer than the notification log keeps what is not repeated.
+    // Longer than the notification log keeps an entry without repeats.
     sim.advance(secs(13 * HOUR));
     assert_eq!(sim.take_sent(), []);
     let status = sim.engine.delivery().status(&labels(&[("name", "a")]), sim.now);
@@ -467,9 +465,9 @@ fn an_acknowledged_alert_is_not_repeated_and_all_else_is_notified() {
     sim.advance(secs(300));
     let names =
         |sim: &mut Sim| sim.take_sent().into_iter().map(|(_, names)| names).collect::<Vec<_>>();
-    assert_eq!(names(&mut sim), [["a", "b"]], "it fires since later");
+    assert_eq!(names(&mut sim), [["a", "b"]], "b started after the acknowledgement");
     sim.advance(secs(5 * HOUR));
-    assert_eq!(names(&mut sim), [["a", "b"]], "nobody works on b");
+    assert_eq!(names(&mut sim), [["a", "b"]], "b is not acknowledged");
     sim.resolve(&[("name", "b")]);
     sim.advance(secs(300));
     assert_eq!(names(&mut sim), [["a", "-b"]]);
@@ -480,11 +478,11 @@ fn an_acknowledged_alert_is_not_repeated_and_all_else_is_notified() {
     assert_eq!(names(&mut sim), [["-a"]]);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(5 * HOUR));
-    assert_eq!(names(&mut sim), [["a"], ["a"]], "it fires anew");
+    assert_eq!(names(&mut sim), [["a"], ["a"]], "a new episode is not acknowledged");
 }
 
 #[test]
-fn the_end_of_a_silence_is_no_reason_to_notify_what_is_acknowledged() {
+fn the_end_of_a_silence_does_not_notify_an_acknowledged_alert() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(60));

@@ -1,3 +1,5 @@
+//! The alert store, the forwarding ledger and their journal records.
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,7 +54,7 @@ fn count(engine: &Engine, outcome: Outcome) -> u64 {
 }
 
 #[test]
-fn a_repeat_costs_under_ten_bytes_and_a_changed_annotation_costs_itself() {
+fn a_resend_costs_under_ten_bytes_and_a_changed_annotation_only_its_size() {
     let mut engine = Engine::new(StoreLimits::default());
     let many =
         |ends: i64| (0..100).map(|n| alert(&format!("alert{n}"), 0, ends)).collect::<Vec<_>>();
@@ -72,7 +74,7 @@ fn a_repeat_costs_under_ten_bytes_and_a_changed_annotation_costs_itself() {
 }
 
 #[test]
-fn many_new_alerts_are_recorded_in_less_than_their_texts() {
+fn a_record_of_many_new_alerts_is_compressed() {
     let (mut engine, mut recovered) =
         (Engine::new(StoreLimits::default()), Engine::new(StoreLimits::default()));
     let many = (0..100).map(|n| alert(&format!("alert{n}"), 0, 240)).collect();
@@ -93,11 +95,11 @@ fn after_a_million_states_a_snapshot_is_due_once() {
 
     engine.sequence = Sequence(2_000_000);
     drop(engine.begin_snapshot());
-    assert!(!engine.take_snapshot_request(), "one that the journal has asked for counts");
+    assert!(!engine.take_snapshot_request(), "a snapshot for the journal counts too");
 }
 
 #[test]
-fn refuses_unknown_alerts_beyond_the_limit() {
+fn rejects_new_alerts_beyond_the_limit() {
     let mut engine = Engine::new(StoreLimits { max_alerts: 2, ..StoreLimits::default() });
     let handled = engine
         .handle(at(0), alerts(vec![alert("a", 0, 240), alert("b", 0, 240), alert("c", 0, 240)]));
@@ -139,13 +141,13 @@ fn a_firing_alert_evicts_pending_resolves_only_when_nothing_else_is_left() {
 }
 
 #[test]
-fn a_resolved_alert_leaves_once_everybody_has_acknowledged_it() {
+fn a_resolved_alert_is_removed_once_every_destination_has_accepted_it() {
     let mut engine = Engine::new(StoreLimits::default());
     engine.handle(at(0), active(&["am"]));
     engine.handle(at(0), alerts(vec![alert("a", 0, 240)]));
     let ended = engine.handle(at(100), alerts(vec![alert("a", 0, 100)])).accepted;
     engine.poll(at(100 + 3600));
-    assert_eq!(engine.alerts().len(), 1, "its end is pending");
+    assert_eq!(engine.alerts().len(), 1, "its resolve is pending");
     engine.handle(at(3800), outcome("am", &ended[0], Outcome::Delivered));
     engine.poll(at(3900));
     assert_eq!(engine.alerts().len(), 0);
@@ -154,7 +156,7 @@ fn a_resolved_alert_leaves_once_everybody_has_acknowledged_it() {
 }
 
 #[test]
-fn a_damaged_record_costs_only_what_it_first_named() {
+fn a_damaged_record_loses_only_the_alerts_that_it_introduced() {
     let mut engine = Engine::new(StoreLimits::default());
     let records: Vec<Vec<u8>> = [
         (0, alert("a", 0, 240)),
@@ -170,8 +172,8 @@ fn a_damaged_record_costs_only_what_it_first_named() {
     let replayed: Vec<_> = records
         .iter()
         .enumerate()
-        .filter(|(place, _)| *place != 1)
-        .map(|(_, record)| recovered.replay(record).expect("it is intact"))
+        .filter(|(position, _)| *position != 1)
+        .map(|(_, record)| recovered.replay(record).expect("the data is intact"))
         .collect();
     assert_eq!(replayed.iter().map(|replayed| replayed.skipped).collect::<Vec<_>>(), [0, 0, 1, 0]);
     for name in ["a", "c"] {
@@ -185,20 +187,20 @@ fn a_damaged_record_costs_only_what_it_first_named() {
     assert_eq!(recovered.alerts().len(), 3);
 }
 
-/// What a rule engine, two Alertmanagers and service discovery can do.
+/// What a rule engine, the Alertmanagers and service discovery can do.
 #[derive(Debug, Clone)]
-enum Deed {
+enum Step {
     Push { alert: u8, starts: i64, lasts: i64, annotation: u8, timeout: bool },
     Outcome { destination: u8, nth: usize, outcome: u8 },
     Active { which: u8 },
     Rejected { destination: u8, nth: usize },
-    Owed { destination: u8 },
+    Backlog { destination: u8 },
     Poll,
 }
 
-fn deeds() -> impl Strategy<Value = Vec<(i64, Deed)>> {
+fn inputs() -> impl Strategy<Value = Vec<(i64, Step)>> {
     let push = (0..6_u8, -200..10_i64, -60..400_i64, 0..4_u8, any::<bool>()).prop_map(
-        |(alert, starts, lasts, annotation, timeout)| Deed::Push {
+        |(alert, starts, lasts, annotation, timeout)| Step::Push {
             alert,
             starts,
             lasts,
@@ -207,43 +209,43 @@ fn deeds() -> impl Strategy<Value = Vec<(i64, Deed)>> {
         },
     );
     let outcomes = (0..3_u8, 0..100_usize, 0..16_u8)
-        .prop_map(|(destination, nth, outcome)| Deed::Outcome { destination, nth, outcome });
-    let deed = prop_oneof![
+        .prop_map(|(destination, nth, outcome)| Step::Outcome { destination, nth, outcome });
+    let input = prop_oneof![
         6 => push,
         4 => outcomes,
-        1 => (0..8_u8).prop_map(|which| Deed::Active { which }),
-        1 => (0..3_u8, 0..100_usize).prop_map(|(destination, nth)| Deed::Rejected { destination, nth }),
-        1 => (0..3_u8).prop_map(|destination| Deed::Owed { destination }),
-        1 => Just(Deed::Poll),
+        1 => (0..8_u8).prop_map(|which| Step::Active { which }),
+        1 => (0..3_u8, 0..100_usize).prop_map(|(destination, nth)| Step::Rejected { destination, nth }),
+        1 => (0..3_u8).prop_map(|destination| Step::Backlog { destination }),
+        1 => Just(Step::Poll),
     ];
-    prop::collection::vec((prop_oneof![0..90_i64, 0..90_000_i64], deed), 1..80)
+    prop::collection::vec((prop_oneof![0..90_i64, 0..90_000_i64], input), 1..80)
 }
 
 const NAMES: [&str; 3] = ["one", "two", "three"];
 
-fn event(deed: &Deed, now: i64, outcomes: &[crate::model::Accepted]) -> Option<Event> {
-    match *deed {
-        Deed::Push { alert: number, starts, lasts, annotation, timeout } => {
+fn event(input: &Step, now: i64, outcomes: &[crate::model::Accepted]) -> Option<Event> {
+    match *input {
+        Step::Push { alert: number, starts, lasts, annotation, timeout } => {
             let mut state = alert(&format!("alert{number}"), now + starts, now + starts.max(lasts));
             state.annotations =
                 (0..annotation).map(|n| (format!("a{n}"), format!("{now}"))).collect();
             state.timeout = timeout;
             Some(alerts(vec![state]))
         }
-        Deed::Outcome { destination: which, nth, outcome: index } => {
+        Step::Outcome { destination: which, nth, outcome: index } => {
             let accepted =
                 outcomes.get(outcomes.len().checked_sub(nth % outcomes.len().max(1) + 1)?)?;
             Some(outcome(NAMES[usize::from(which)], accepted, Outcome::from_index(index)?))
         }
-        Deed::Active { which } => {
-            let named = NAMES.iter().enumerate().filter(|(place, _)| which & 1 << place != 0);
+        Step::Active { which } => {
+            let named = NAMES.iter().enumerate().filter(|(position, _)| which & 1 << position != 0);
             let mut active: Vec<_> = named.map(|(_, name)| destination(name)).collect();
             if active.is_empty() {
                 active.push(Destination { url: Arc::from(""), ..destination("") });
             }
             Some(Event::Destinations(active))
         }
-        Deed::Rejected { destination: which, nth } => {
+        Step::Rejected { destination: which, nth } => {
             let id = outcomes.get(nth % outcomes.len().max(1))?.id;
             let reason = format!("no {nth}");
             Some(Event::Rejected {
@@ -252,28 +254,29 @@ fn event(deed: &Deed, now: i64, outcomes: &[crate::model::Accepted]) -> Option<E
                 reason,
             })
         }
-        Deed::Owed { .. } | Deed::Poll => None,
+        Step::Backlog { .. } | Step::Poll => None,
     }
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
-    /// A snapshot at any point and the records since give the very state; the balance holds after every step.
+    /// A snapshot at any point plus the later records restores the exact state. The balance holds
+    /// after every step.
     #[test]
-    fn replay_gives_the_same_state(deeds in deeds(), cut in 0..80_usize) {
+    fn replay_gives_the_same_state(inputs in inputs(), cut in 0..80_usize) {
         let mut engine = Engine::new(StoreLimits::default());
         let (mut snapshot, mut records) = (engine.snapshot().into_bytes(), Vec::new());
         let (mut now, mut outcomes) = (0, Vec::new());
-        for (step, (pause, deed)) in deeds.iter().enumerate() {
+        for (step, (pause, input)) in inputs.iter().enumerate() {
             now += pause;
             if step == cut {
                 engine.record_requests();
                 (snapshot, records) = (engine.snapshot().into_bytes(), Vec::new());
             }
-            if let Deed::Owed { destination: which } = deed {
+            if let Step::Backlog { destination: which } = input {
                 engine.backlog(at(now), &destination(NAMES[usize::from(*which)]), at(0), pause % 2 == 0, 3);
-            } else if let Some(event) = event(deed, now, &outcomes) {
+            } else if let Some(event) = event(input, now, &outcomes) {
                 let handled = engine.handle(at(now), event);
                 records.extend(handled.record);
                 outcomes.extend(handled.accepted);
@@ -287,9 +290,9 @@ proptest! {
         }
         engine.poll(at(now));
         records.extend(engine.record_requests());
-        let mut recovered = Engine::restore(StoreLimits::default(), &snapshot[..]).expect("it is intact");
+        let mut recovered = Engine::restore(StoreLimits::default(), &snapshot[..]).expect("the data is intact");
         for record in &records {
-            let replayed = recovered.replay(record).expect("it is intact");
+            let replayed = recovered.replay(record).expect("the data is intact");
             prop_assert_eq!(replayed.skipped, 0);
         }
         recovered.poll(at(now));
@@ -297,23 +300,23 @@ proptest! {
         prop_assert_eq!(recovered.ledger().balance(), engine.ledger().balance());
     }
 
-    /// Any bytes are read or refused, and a state that is read can go on.
+    /// Arbitrary bytes are decoded or rejected, and a decoded state remains usable.
     #[test]
-    fn decoding_is_total(bytes in prop::collection::vec(any::<u8>(), 0..200), flip in any::<prop::sample::Index>()) {
-        let _refused = record::decode(&bytes);
-        let _refused = Engine::restore(StoreLimits::default(), &bytes[..]);
+    fn decoding_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..200), flip in any::<prop::sample::Index>()) {
+        let _result = record::decode(&bytes);
+        let _result = Engine::restore(StoreLimits::default(), &bytes[..]);
         let mut engine = Engine::new(StoreLimits::default());
         engine.handle(at(0), active(&["one"]));
         let mut record = engine.handle(at(0), alerts(vec![alert("a", 0, 9), alert("b", 0, 9)])).record.unwrap_or_default();
         let mut snapshot = engine.snapshot().into_bytes();
         if let Some(byte) = bytes.first() {
-            let place = flip.index(record.len());
-            record[place] ^= byte;
-            let place = flip.index(snapshot.len());
-            snapshot[place] ^= byte;
+            let position = flip.index(record.len());
+            record[position] ^= byte;
+            let position = flip.index(snapshot.len());
+            snapshot[position] ^= byte;
         }
         if let Ok(mut damaged) = Engine::restore(StoreLimits::default(), &snapshot[..]) {
-            let _refused = damaged.replay(&record);
+            let _result = damaged.replay(&record);
             damaged.handle(at(60), alerts(vec![alert("a", 0, 300)]));
             prop_assert!(damaged.ledger().balances().all(|(_, balance)| balance.is_balanced()));
         }
@@ -321,7 +324,7 @@ proptest! {
 }
 
 #[test]
-fn sweeps_are_not_late_however_long_the_pause() {
+fn sweeps_catch_up_after_a_long_pause() {
     let mut engine = Engine::new(StoreLimits {
         resolved_retention: Duration::from_secs(900),
         ..StoreLimits::default()
@@ -332,12 +335,12 @@ fn sweeps_are_not_late_however_long_the_pause() {
     let again =
         engine.handle(at(86_400), alerts(vec![alert("a", 86_400, 86_640)])).accepted.remove(0);
     assert_eq!((again.change, again.sequence), (Some(Change::Firing), Sequence(2)));
-    assert_ne!(again.id.0, 1, "the old one had left");
+    assert_ne!(again.id.0, 1, "the old alert was removed");
 }
 
-/// It fired again before it would have left, and would leave now.
+/// The alert fired again within the old retention, but after the new one would have removed it.
 #[test]
-fn a_shorter_retention_removes_nothing_that_fires() {
+fn a_shorter_retention_removes_no_firing_alert() {
     let limits = |seconds| StoreLimits {
         resolved_retention: Duration::from_secs(seconds),
         ..StoreLimits::default()
@@ -356,7 +359,7 @@ fn a_shorter_retention_removes_nothing_that_fires() {
 }
 
 #[test]
-fn an_alertname_has_its_limit_and_what_has_ended_makes_room() {
+fn the_limit_per_alertname_counts_only_firing_alerts() {
     let limits = StoreLimits { per_alertname: 2, ..StoreLimits::default() };
     let mut engine = Engine::new(limits.clone());
     let at = |seconds| Timestamp::from_unix(1_000_000 + seconds, 0);
@@ -380,7 +383,7 @@ fn an_alertname_has_its_limit_and_what_has_ended_makes_room() {
         alert("3", "B", 500),
     ];
     assert_eq!(push(&mut engine, 1, three), (3, 1, 0));
-    // A known one always passes; a restart does not change what counts.
+    // A known alert always passes, and a restart does not change the count.
     assert_eq!(push(&mut engine, 2, vec![alert("2", "A", 600)]), (1, 0, 0));
     let mut engine = Engine::restore(limits, &engine.snapshot().into_bytes()[..]).unwrap();
     assert_eq!(push(&mut engine, 99, vec![alert("3", "A", 500)]), (0, 1, 0));

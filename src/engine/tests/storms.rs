@@ -1,4 +1,4 @@
-//! More notifications than may be on their way at once.
+//! More notifications than may be in flight at once.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, sent};
 use crate::engine::{Cluster, DeliveryEvent, Event, RouteDefinition};
 use crate::model::Outcome;
 
-/// Four at once. `z` goes to a receiver of its own.
+/// Allows four concurrent requests. `z` is routed to its own receiver.
 fn storm(names: &[&str]) -> Sim {
     let other = RouteDefinition {
         matchers: vec![matcher("name=z")],
@@ -25,7 +25,7 @@ fn storm(names: &[&str]) -> Sim {
 }
 
 #[test]
-fn requests_that_hang_leave_room_to_the_next_receiver() {
+fn hanging_requests_leave_capacity_for_another_receiver() {
     let mut sim = storm(&[]);
     sim.answers.insert("team".to_owned(), Answer::Never);
     ["a", "b", "c", "d"].iter().for_each(|name| sim.fire(&[("name", name)]));
@@ -37,13 +37,13 @@ fn requests_that_hang_leave_room_to_the_next_receiver() {
 }
 
 #[test]
-fn what_waits_is_notified_as_it_is_then_and_has_all_its_time() {
+fn a_queued_notification_uses_current_state_and_gets_a_full_timeout() {
     let mut sim = storm(&["a", "b", "c", "d"]);
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(30, &["b"])]);
     sim.advance(secs(60));
     sim.resolve(&[("name", "c")]);
     sim.checkpoint();
-    // The first two are answered at 230.
+    // The first two get their responses at 230s.
     sim.advance(secs(150));
     let [last] = &sim.sent[..] else { panic!("{:?}", sim.take_sent()) };
     assert_eq!(last.names(), ["d"]);
@@ -57,7 +57,7 @@ fn what_waits_is_notified_as_it_is_then_and_has_all_its_time() {
 }
 
 #[test]
-fn who_has_waited_longest_follows_as_soon_as_a_request_ends() {
+fn the_oldest_queued_notification_starts_when_a_request_ends() {
     let mut sim = storm(&[]);
     sim.latency = secs(12);
     for name in ["a", "b", "c", "d", "e", "f"] {
@@ -70,7 +70,7 @@ fn who_has_waited_longest_follows_as_soon_as_a_request_ends() {
 }
 
 #[test]
-fn who_is_queued_for_longer_than_a_flush_keeps_the_place_and_is_notified_of_what_has_come_since() {
+fn a_notification_queued_past_its_flush_keeps_its_position_and_includes_new_alerts() {
     let mut sim = storm(&["a", "b", "c", "d", "e"]);
     sim.advance(secs(230));
     sim.fire(&[("name", "f")]);
@@ -87,7 +87,7 @@ fn who_is_queued_for_longer_than_a_flush_keeps_the_place_and_is_notified_of_what
 }
 
 #[test]
-fn each_member_of_a_cluster_has_another_order() {
+fn each_peer_uses_a_different_order() {
     let orders = [0, 1, 2].map(|position| {
         let mut sim = storm(&[]);
         sim.latency = secs(10);
@@ -104,7 +104,7 @@ fn each_member_of_a_cluster_has_another_order() {
 }
 
 #[test]
-fn an_alert_that_has_taken_the_place_of_another_has_its_turn() {
+fn a_queued_group_is_notified_after_its_alert_was_replaced() {
     let mut sim = storm(&["a", "b", "c"]);
     sim.fire(&[("name", "c"), ("disk", "2")]);
     sim.resolve(&[("name", "c")]);
@@ -113,16 +113,16 @@ fn an_alert_that_has_taken_the_place_of_another_has_its_turn() {
 }
 
 #[test]
-fn before_a_stop_nobody_has_a_turn() {
+fn queued_notifications_do_not_start_during_shutdown() {
     let mut sim = storm(&["a", "b", "c"]);
     sim.handle(Event::Delivery(DeliveryEvent::Stopping));
     sim.advance(secs(250));
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(30, &["b"])]);
 }
 
-/// A receiver that fails for as long as the alert fires.
+/// The receiver fails for as long as the alert fires.
 #[test]
-fn an_incident_that_nobody_could_be_notified_of_is_unnoticed() {
+fn an_alert_that_was_never_delivered_counts_as_unnoticed() {
     let mut sim = storm(&[]);
     sim.latency = secs(0);
     sim.answers.insert("team".to_owned(), Answer::Retry);

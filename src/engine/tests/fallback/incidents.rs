@@ -147,7 +147,8 @@ fn a_wait_for_peers_starts_over_when_the_fallback_starts() {
     let mut world = World::new(&["cluster", "cluster"]);
     world.cluster();
     world.sites.iter_mut().for_each(|site| site.fire("a"));
-    // The second peer's wait runs from 5:30 to 5:45. It finds the Alertmanager down at 5:40, the first at 5:50.
+    // The second peer's wait runs from 5:30 to 5:45. It finds the Alertmanager down at 5:40, the
+    // first at 5:50.
     world.run(3 * MINUTE + 40);
     world.sites[1].links[0].is_up = false;
     world.run(3 * MINUTE + 50);
@@ -176,11 +177,11 @@ fn the_live_view_tells_stranded_alerts_from_covered_ones() {
     site.run(3 * MINUTE);
     let live = site.sim.engine.live(site.sim.now);
     let group = &live.groups[0];
-    let standings = live.members(group).flat_map(|(alert, member)| group.statuses(alert, member));
+    let statuses = live.members(group).flat_map(|(alert, member)| group.statuses(alert, member));
     let reminder =
         NotifyStatus::Notified { at: Some(START + secs(120)), next: Some(START + secs(720)) };
     assert_eq!(
-        standings.map(|(_, standing)| standing).collect::<Vec<_>>(),
+        statuses.map(|(_, status)| status).collect::<Vec<_>>(),
         [reminder, NotifyStatus::Forwarded]
     );
 }

@@ -1,5 +1,5 @@
-//! The fallback in virtual time, with default timers: groups wait 30s and flush every 5m, the rule engine
-//! resends every minute with a validity of 4m, and `--delivery.fallback-after` is 2m.
+//! The fallback in virtual time, with default timers: groups wait 30s and flush every 5m, the rule
+//! engine resends every minute with a validity of 4m, and `--delivery.fallback-after` is 2m.
 
 mod coverage;
 mod escalation;

@@ -1,5 +1,5 @@
-//! Outages from start to end: what the Alertmanager sends, and what tocsin sends. Unless a test says
-//! otherwise, the outage starts at 10:00.
+//! Outages from start to end: what the Alertmanager sends, and what tocsin sends. Unless a test
+//! says otherwise, the outage starts at 10:00.
 
 use super::*;
 use crate::engine::SilenceError;

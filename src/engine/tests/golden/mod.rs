@@ -1,8 +1,10 @@
 //! Golden bytes of the journal format: one file per version, one `name hex` line per sample.
 //!
-//! The current version must encode byte for byte, and every version must decode. See `docs/dev/storage.md`.
+//! The current version must encode byte for byte, and every version must decode. See
+//! `docs/dev/storage.md`.
 
-/// A named sample of each variant. The `match` stops compiling when the enum gains a variant that has no sample.
+/// A named sample of each variant. The `match` stops compiling when the enum gains a variant that
+/// has no sample.
 macro_rules! variants {
     ($type:ident: $($variant:ident $(($($value:expr),*))? $({$($field:ident: $named:expr),*})?),+ $(,)?) => {{
         let _ = |value: &$type| match value { $($type::$variant { .. })|+ => () };
@@ -94,17 +96,17 @@ fn the_current_version_encodes_byte_for_byte() {
 }
 
 #[test]
-fn records_of_every_version_decode_to_the_same_facts() {
-    let facts = |bytes: &[u8]| -> Result<Vec<_>, _> {
+fn records_of_every_version_decode_to_the_same_values() {
+    let decode_all = |bytes: &[u8]| -> Result<Vec<_>, _> {
         record::parts(bytes)?.into_iter().map(record::decode).collect()
     };
     let current = current();
     for version in FIRST..=VERSION {
         for (name, bytes) in under(&golden(version), "record/") {
-            let decoded =
-                facts(bytes).unwrap_or_else(|error| panic!("version {version}: {name} {error}"));
+            let decoded = decode_all(bytes)
+                .unwrap_or_else(|error| panic!("version {version}: {name} {error}"));
             if let Some(bytes) = current.get(name) {
-                assert_eq!(Ok(decoded), facts(bytes), "version {version}: {name}");
+                assert_eq!(Ok(decoded), decode_all(bytes), "version {version}: {name}");
             }
         }
     }

@@ -28,13 +28,14 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
     ];
     samples.extend(outcomes());
-    for (name, fact) in delivery_facts() {
-        samples.push((format!("delivery/{name}"), record::delivery(at(10), &fact)));
+    for (name, sample_record) in delivery_records() {
+        samples.push((format!("delivery/{name}"), record::delivery(at(10), &sample_record)));
     }
     samples.into_iter().map(|(name, bytes)| (format!("record/{name}"), bytes)).collect()
 }
 
-/// These matches stop compiling when there is a new record kind or entry. Add a sample for it above.
+/// These matches stop compiling when there is a new record kind or entry. Add a sample for it
+/// above.
 #[test]
 fn every_record_kind_and_entry_has_a_sample() {
     let mut seen = [false; 9];
@@ -106,9 +107,9 @@ fn outcomes() -> Vec<(String, Vec<u8>)> {
     all.into_iter().map(sample).collect()
 }
 
-fn delivery_facts() -> Vec<(String, DeliveryRecord)> {
+fn delivery_records() -> Vec<(String, DeliveryRecord)> {
     let (key, entry) = values::log_entries().remove(0).1;
-    let facts = variants!(DeliveryRecord:
+    let variants = variants!(DeliveryRecord:
         Plan(values::plan().encode()),
         Silences(vec![(silence(), at(9000))]),
         Delivered(DeliveryId(11), true, key, entry),
@@ -116,7 +117,10 @@ fn delivery_facts() -> Vec<(String, DeliveryRecord)> {
         Polled,
         Waits(12, at(13)),
     );
-    let mut all: Vec<_> = facts.into_iter().map(|(name, fact)| (name.to_owned(), fact)).collect();
+    let mut all: Vec<_> = variants
+        .into_iter()
+        .map(|(name, sample_record)| (name.to_owned(), sample_record))
+        .collect();
     all.push((
         "Plan/escalations".to_owned(),
         DeliveryRecord::Plan(values::escalation_plan().encode()),

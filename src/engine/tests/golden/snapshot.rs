@@ -1,4 +1,5 @@
-//! An engine whose snapshot contains every section, and every enum variant that a snapshot can contain.
+//! An engine whose snapshot contains every section, and every enum variant that a snapshot can
+//! contain.
 
 use std::sync::Arc;
 
@@ -30,7 +31,8 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     sections(&engine())
 }
 
-/// The engine's snapshot, split so that a failure names the section. Sorting by name keeps the order.
+/// The engine's snapshot, split so that a failure names the section. Sorting by name keeps the
+/// order.
 pub(super) fn sections(engine: &Engine) -> Vec<(String, Vec<u8>)> {
     let bytes = engine.snapshot().into_bytes();
     let (header, mut rest) = bytes.split_at(HEADER);
@@ -104,7 +106,8 @@ pub(super) fn engine() -> Engine {
     engine
 }
 
-/// Alerts with each durable ledger flag, and a rejected one. The flags are private, so events set them.
+/// Alerts with each durable ledger flag, and a rejected one. The flags are private, so events set
+/// them.
 fn forwarding() -> Engine {
     let mut engine = Engine::new(StoreLimits::default());
     engine.handle(at(10), Event::Destinations(vec![destination()]));

@@ -117,8 +117,8 @@ fn matchers(op: &str) -> Vec<MatcherDefinition> {
 }
 
 fn routes() -> Vec<RouteDefinition> {
-    let route = |(place, (_, group_by)): (usize, (&str, GroupBy))| {
-        let is_child = place > 0;
+    let route = |(position, (_, group_by)): (usize, (&str, GroupBy))| {
+        let is_child = position > 0;
         let interval = |name: &str| Vec::from_iter(is_child.then(|| name.into()));
         RouteDefinition {
             parent: 0,

@@ -1,11 +1,11 @@
-//! A plain Alertmanager, as small as it can be: what it keeps over a restart is its notification log.
+//! A minimal Alertmanager. Only its notification log survives a restart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::sim::{Answer, secs};
-use super::notifier::{Absence, Message, Notifier, name};
+use super::notifier::{Downtime, Message, Notifier, name};
 use crate::engine::dispatch::nflog::NotifiedAlerts;
 use crate::engine::dispatch::pipeline::dedup::{Candidate, needs_update};
 use crate::engine::{Nflog, Plan, PlanDefinition, alert_hash};
@@ -34,23 +34,23 @@ struct Flush {
 struct Run {
     integration: IntegrationId,
     send_resolved: bool,
-    /// When it does something next; `None` when it is done.
+    /// When the next attempt is due, or `None` when the run has finished.
     due: Option<Timestamp>,
-    was_asked: bool,
+    was_attempted: bool,
     failed: bool,
 }
 
 pub(super) struct Alertmanager {
     now: Timestamp,
     plan: Arc<Plan>,
-    /// How many members of the cluster come before it.
+    /// Its position in the cluster.
     position: u32,
     alerts: BTreeMap<String, Arc<Alert>>,
     groups: BTreeMap<GroupName, Group>,
     log: Nflog,
-    /// The log as it is on the disk, and since when.
+    /// When the log was last saved to disk, and its entries at that time.
     saved: (Timestamp, Vec<(LogKey, LogEntry)>),
-    people: BTreeMap<String, Answer>,
+    responses: BTreeMap<String, Answer>,
     messages: Vec<Message>,
     gossip: Vec<(LogKey, LogEntry)>,
 }
@@ -65,7 +65,7 @@ impl Alertmanager {
             groups: BTreeMap::new(),
             log: Nflog::default(),
             saved: (now, Vec::new()),
-            people: BTreeMap::new(),
+            responses: BTreeMap::new(),
             messages: Vec::new(),
             gossip: Vec::new(),
         }
@@ -77,12 +77,12 @@ impl Alertmanager {
     }
 
     fn put(&mut self, alert: &Arc<Alert>) {
-        for place in self.plan.routes.matching(&alert.labels) {
-            let route = self.plan.routes.get(place).unwrap();
+        for index in self.plan.routes.matching(&alert.labels) {
+            let route = self.plan.routes.get(index).unwrap();
             let labels = route.options.group_labels(&alert.labels);
             let wait = route.options.group_wait;
             let group =
-                self.groups.entry((place, format_label_set(&labels))).or_insert_with(|| Group {
+                self.groups.entry((index, format_label_set(&labels))).or_insert_with(|| Group {
                     key: crate::engine::group_key(&route.key, &labels).into(),
                     alerts: BTreeMap::new(),
                     next_flush: if alert.starts_at + wait < self.now {
@@ -96,8 +96,8 @@ impl Alertmanager {
         }
     }
 
-    /// Does what is due at its time.
-    fn fire(&mut self) {
+    /// Runs the ticks and attempts that are due.
+    fn run_due(&mut self) {
         let names: Vec<GroupName> = self.groups.keys().cloned().collect();
         for name in names {
             let Some(mut group) = self.groups.remove(&name) else { continue };
@@ -105,19 +105,19 @@ impl Alertmanager {
                 self.tick(&name, &mut group);
             }
             if let Some(mut flush) = group.flush.take() {
-                for place in 0..flush.runs.len() {
-                    self.run(&group.key, &mut flush, place);
+                for index in 0..flush.runs.len() {
+                    self.run(&group.key, &mut flush, index);
                 }
                 if flush.runs.iter().any(|run| run.due.is_some()) {
                     group.flush = Some(flush);
                 } else if flush.runs.iter().all(|run| !run.failed) {
-                    let is_over = |alert: &Arc<Alert>| alert.is_resolved_at(flush.at);
-                    for alert in flush.alerts.iter().filter(|alert| is_over(alert)) {
+                    let is_resolved = |alert: &Arc<Alert>| alert.is_resolved_at(flush.at);
+                    for alert in flush.alerts.iter().filter(|alert| is_resolved(alert)) {
                         let key = self::name(alert);
                         if group
                             .alerts
                             .get(&key)
-                            .is_some_and(|now| now.updated_at == alert.updated_at)
+                            .is_some_and(|stored| stored.updated_at == alert.updated_at)
                         {
                             group.alerts.remove(&key);
                         }
@@ -138,7 +138,7 @@ impl Alertmanager {
             integration: integration.clone(),
             send_resolved: *send_resolved,
             due: Some(self.now + wait),
-            was_asked: false,
+            was_attempted: false,
             failed: false,
         };
         group.next_flush = self.now + options.group_interval;
@@ -150,8 +150,8 @@ impl Alertmanager {
         });
     }
 
-    fn run(&mut self, key: &Arc<str>, flush: &mut Flush, place: usize) {
-        let run = &mut flush.runs[place];
+    fn run(&mut self, key: &Arc<str>, flush: &mut Flush, index: usize) {
+        let run = &mut flush.runs[index];
         if run.due.is_none_or(|due| due > self.now) {
             return;
         }
@@ -171,31 +171,32 @@ impl Alertmanager {
             repeat_interval: Some(Duration::from_hours(100)),
         };
         let entry = self.log.get(key, &run.integration);
-        let is_new =
-            run.was_asked || needs_update(entry, candidate, flush.at) != NotificationReason::None;
+        let is_new = run.was_attempted
+            || needs_update(entry, candidate, flush.at) != NotificationReason::None;
         if !is_new {
             run.due = None;
             return;
         }
         let wants_it = run.send_resolved || !firing.is_empty();
         let receiver = &*run.integration.receiver;
-        let answer = self.people.get(receiver).copied().filter(|_| wants_it).unwrap_or(Answer::Ok);
+        let answer =
+            self.responses.get(receiver).copied().filter(|_| wants_it).unwrap_or(Answer::Ok);
         if wants_it && !matches!(answer, Answer::Refuse | Answer::Retry) {
             let fires = firing.iter().map(|alert| (name(alert), true));
-            let over =
+            let resolves =
                 resolved.iter().map(|alert| (name(alert), false)).filter(|_| run.send_resolved);
             self.messages.push(Message {
                 at: self.now,
                 as_of: flush.at,
                 to: run.integration.to_string(),
                 group: key.to_string(),
-                alerts: fires.chain(over).collect(),
-                is_answered: answer == Answer::Ok,
+                alerts: fires.chain(resolves).collect(),
+                is_confirmed: answer == Answer::Ok,
                 is_fallback: false,
                 is_reminder: false,
             });
         }
-        run.was_asked = true;
+        run.was_attempted = true;
         match answer {
             Answer::Retry | Answer::Lost => {
                 run.due = Some((self.now + secs(10)).min(flush.deadline))
@@ -237,7 +238,7 @@ impl Notifier for Alertmanager {
     fn advance(&mut self, to: Timestamp) {
         while let Some(due) = self.next_due().filter(|due| *due <= to) {
             self.now = self.now.max(due);
-            self.fire();
+            self.run_due();
         }
         self.now = to;
         if to.since(self.saved.0) >= secs(900) {
@@ -265,19 +266,19 @@ impl Notifier for Alertmanager {
         alerts.iter().for_each(|alert| self.put(alert));
     }
 
-    fn answers(&mut self, receiver: &str, answer: Answer) {
-        self.people.insert(receiver.to_owned(), answer);
+    fn set_response(&mut self, receiver: &str, answer: Answer) {
+        self.responses.insert(receiver.to_owned(), answer);
     }
 
-    fn leaves(&mut self, how: Absence) {
-        if how == Absence::Stop {
+    fn go_down(&mut self, how: Downtime) {
+        if how == Downtime::Stop {
             self.save();
         }
     }
 
-    fn returns(&mut self, how: Absence, now: Timestamp) {
+    fn come_up(&mut self, how: Downtime, now: Timestamp) {
         self.now = now;
-        if how != Absence::Frozen {
+        if how != Downtime::Frozen {
             self.alerts.clear();
             self.groups.clear();
             self.log = Nflog::default();
@@ -291,7 +292,7 @@ impl Notifier for Alertmanager {
         self.log.sorted().into_iter().map(|(key, entry)| (key, entry.clone())).collect()
     }
 
-    fn hears(&mut self, key: LogKey, entry: LogEntry) {
+    fn merge_entry(&mut self, key: LogKey, entry: LogEntry) {
         self.log.merge(key, entry, self.now);
     }
 

@@ -10,7 +10,7 @@ use crate::model::Timestamp;
 
 /// A misleading notification, or a wrong state at rest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Fault {
+pub(super) enum Violation {
     /// A firing alert was notified as resolved.
     FalseResolve,
     /// A resolved alert was notified as firing.
@@ -41,16 +41,16 @@ pub(super) struct FinalState {
 }
 
 impl FinalState {
-    pub(super) fn faults(&self) -> impl Iterator<Item = Fault> {
-        let errors = self.errors.iter().map(|_| Fault::WrongFinalState);
-        errors.chain(self.exempted.iter().copied().map(Fault::Exempted))
+    pub(super) fn violations(&self) -> impl Iterator<Item = Violation> {
+        let errors = self.errors.iter().map(|_| Violation::WrongFinalState);
+        errors.chain(self.exempted.iter().copied().map(Violation::Exempted))
     }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TradeOff {
-    RememberedAsFiring,
-    UnansweredOverAStop,
+    RestoredAsFiring,
+    UnconfirmedAcrossRestart,
     FiringUntilItsEnd,
     FallbackReminder,
 }
@@ -75,62 +75,65 @@ fn beliefs(messages: &[Message], mut visit: impl FnMut(&Message, &Beliefs)) -> B
     beliefs
 }
 
-/// Classifies an alert state in `message` that is new to the receiver. `before` holds all earlier messages.
+/// Classifies an alert state in `message` that is new to the receiver. `before` holds all earlier
+/// messages.
 fn classify(
     world: &World,
     before: &[Message],
     message: &Message,
     state: &(String, bool),
-) -> Option<Fault> {
-    let (place, fires) = (NAMES.iter().position(|name| *name == state.0).unwrap(), state.1);
+) -> Option<Violation> {
+    let (index, fires) = (NAMES.iter().position(|name| *name == state.0).unwrap(), state.1);
     let ends = world.history.iter().skip(1).map(|(at, _)| *at).chain([Timestamp::MAX]);
-    let was_so = world.history.iter().zip(ends).any(|((from, states), to)| {
-        states[place] == fires && *from <= message.at && to > message.as_of - secs(LAG)
+    let was_true = world.history.iter().zip(ends).any(|((from, states), to)| {
+        states[index] == fires && *from <= message.at && to > message.as_of - secs(LAG)
     });
     // An alert that was not resent within its validity has timed out, with or without tocsin.
-    let is_valid =
-        world.said[place].iter().any(|at| *at < message.as_of && *at + secs(240) > message.as_of);
-    if was_so || !(fires || is_valid) {
+    let is_valid = world.fired_at[index]
+        .iter()
+        .any(|at| *at < message.as_of && *at + secs(240) > message.as_of);
+    if was_true || !(fires || is_valid) {
         return None;
     }
-    let fired = world.said[place].iter().rfind(|at| **at <= message.at).copied().unwrap_or(START);
-    let mut absences = world.absences.iter().filter(|(_, to)| *to <= message.at);
+    let fired =
+        world.fired_at[index].iter().rfind(|at| **at <= message.at).copied().unwrap_or(START);
+    let mut downtimes = world.downtimes.iter().filter(|(_, to)| *to <= message.at);
     let before = before.iter().filter(|other| {
         other.to == message.to && other.alerts.iter().any(|(name, _)| *name == state.0)
     });
     let is_sent_again = |(from, to): &(Timestamp, Timestamp)| {
         message.as_of <= *to + secs(LAG)
             && before.clone().any(|other| {
-                !other.is_answered && other.at <= *from && other.alerts.contains(state)
+                !other.is_confirmed && other.at <= *from && other.alerts.contains(state)
             })
     };
-    let is_remembered =
+    let is_restored =
         |(_, to): &(Timestamp, Timestamp)| fired < *to && message.as_of <= *to + secs(900);
     // A peer has notified the resolve since, so the notification log has it.
     let is_logged = world.shown().is_none()
-        && !world.was_cluster_away()
+        && !world.was_cluster_down()
         && before
             .clone()
-            .any(|other| other.is_answered && other.at > fired && !other.alerts.contains(state));
-    Some(if !(fires && is_logged) && absences.clone().any(is_sent_again) {
-        Fault::TradeOff(TradeOff::UnansweredOverAStop)
-    } else if fires && !is_logged && absences.any(is_remembered) {
-        Fault::TradeOff(TradeOff::RememberedAsFiring)
+            .any(|other| other.is_confirmed && other.at > fired && !other.alerts.contains(state));
+    Some(if !(fires && is_logged) && downtimes.clone().any(is_sent_again) {
+        Violation::TradeOff(TradeOff::UnconfirmedAcrossRestart)
+    } else if fires && !is_logged && downtimes.any(is_restored) {
+        Violation::TradeOff(TradeOff::RestoredAsFiring)
     } else if fires
         && is_valid
-        && world.out_of_reach.iter().any(|at| (fired..=message.at).contains(at))
+        && world.unreachable_at.iter().any(|at| (fired..=message.at).contains(at))
     {
-        Fault::TradeOff(TradeOff::FiringUntilItsEnd)
+        Violation::TradeOff(TradeOff::FiringUntilItsEnd)
     } else if fires {
-        Fault::FalsePage
+        Violation::FalsePage
     } else {
-        Fault::FalseResolve
+        Violation::FalseResolve
     })
 }
 
-/// Returns the faults in the notifications of a run.
-pub(super) fn check_messages(world: &World) -> Vec<Fault> {
-    let (mut faults, mut heard) = (Vec::new(), 0);
+/// Returns the violations in the notifications of a run.
+pub(super) fn check_messages(world: &World) -> Vec<Violation> {
+    let (mut violations, mut seen) = (Vec::new(), 0);
     let mut unconfirmed = BTreeSet::new();
     beliefs(&world.messages, |message, beliefs| {
         let mut changed = false;
@@ -140,55 +143,58 @@ pub(super) fn check_messages(world: &World) -> Vec<Fault> {
                 continue;
             }
             changed = true;
-            faults.extend(classify(world, &world.messages[..heard], message, state));
+            violations.extend(classify(world, &world.messages[..seen], message, state));
         }
-        heard += 1;
+        seen += 1;
         let incident = (message.to.clone(), message.group.clone());
         let was_confirmed = !unconfirmed.remove(&incident);
         if !changed && was_confirmed && !message.to.ends_with("/1") {
-            let reminder = Fault::TradeOff(TradeOff::FallbackReminder);
-            faults.push(if message.is_reminder { reminder } else { Fault::Repeat });
+            let reminder = Violation::TradeOff(TradeOff::FallbackReminder);
+            violations.push(if message.is_reminder { reminder } else { Violation::Repeat });
         }
-        if !message.is_answered {
+        if !message.is_confirmed {
             unconfirmed.insert(incident);
         }
     });
-    faults
+    violations
 }
 
-/// Adds what is wrong at rest to `state`. Every integration that a firing alert is routed to must know of it, and none may
-/// believe that a resolved alert fires, in any group.
+/// Adds what is wrong at rest to `state`. Every integration that a firing alert is routed to must
+/// know of it, and none may believe that a resolved alert fires, in any group.
 pub(super) fn check_final_state(world: &World, state: &mut FinalState) {
     let of_all = beliefs(&world.messages, |_, _| {});
     // Without a response, the sender cannot know that a resolve has arrived.
-    let mut answered = world.messages.clone();
-    for message in answered.iter_mut().filter(|message| !message.is_answered) {
+    let mut confirmed = world.messages.clone();
+    for message in confirmed.iter_mut().filter(|message| !message.is_confirmed) {
         message.alerts.retain(|(_, fires)| *fires);
     }
-    let for_sure = beliefs(&answered, |_, _| {});
+    let for_sure = beliefs(&confirmed, |_, _| {});
     let mut errors = Vec::from_iter(
-        world.has_taken_timeout().then(|| "the Alertmanager was sent a time-out".to_owned()),
+        world
+            .has_accepted_timeout()
+            .then(|| "the Alertmanager was sent a timed-out alert".to_owned()),
     );
     if let Some(shown) = world.shown() {
         let fires =
-            (0..ALERTS).filter(|place| world.fires()[*place]).map(|place| NAMES[place].to_owned());
+            (0..ALERTS).filter(|index| world.fires()[*index]).map(|index| NAMES[index].to_owned());
         let fires: Vec<String> = fires.collect();
         if shown != fires {
-            errors.push(format!("the Alertmanager takes {shown:?} for firing, and {fires:?} do"));
+            errors.push(format!("the Alertmanager shows {shown:?}, but {fires:?} are firing"));
         }
     }
-    for (place, name) in NAMES.into_iter().enumerate() {
-        if world.fires()[place] {
-            let unaware = world.routed(place).into_iter().filter(|(to, group)| {
+    for (index, name) in NAMES.into_iter().enumerate() {
+        if world.fires()[index] {
+            let unaware = world.routed(index).into_iter().filter(|(to, group)| {
                 of_all.get(&(to.clone(), group.clone(), name.to_owned())) != Some(&true)
             });
             errors.extend(
                 unaware.map(|(to, group)| format!("{name} fires, and {to} does not know: {group}")),
             );
         } else {
-            // Alerts that a reload moved out of a group are resolved there only once all of them have resolved.
-            let routed = world.routed(place);
-            let goes_on = |to: &String, group: &String| {
+            // Alerts that a reload moved out of a group are resolved there only once all of them
+            // have resolved.
+            let routed = world.routed(index);
+            let is_old_group_firing = |to: &String, group: &String| {
                 !routed.contains(&(to.clone(), group.clone()))
                     && (0..ALERTS).any(|other| {
                         let known =
@@ -196,32 +202,36 @@ pub(super) fn check_final_state(world: &World, state: &mut FinalState) {
                         known == Some(&true) && world.fires()[other]
                     })
             };
-            // An Alertmanager may receive a resolve and never notify it: it restarts first, or its log has closed the
-            // incident with an earlier resolve.
+            // An Alertmanager may receive a resolve and never notify it: it restarts first, or its
+            // log has closed the incident with an earlier resolve.
             let is_lost = |to: &str, group: &str| {
-                let says = |message: &&Message| {
+                let has_firing = |message: &&Message| {
                     message.to == to
                         && message.group == group
                         && message.alerts.contains(&(name.to_owned(), true))
                 };
-                world.has_taken_end(name)
-                    && world.messages.iter().rfind(says).is_some_and(|message| !message.is_fallback)
+                world.has_accepted_end(name)
+                    && world
+                        .messages
+                        .iter()
+                        .rfind(has_firing)
+                        .is_some_and(|message| !message.is_fallback)
             };
-            // Peers that were all down at once miss each other's notifications. The group's next message then omits the
-            // alert, and no log shows that its resolve is missing.
+            // Peers that were all down at once miss each other's notifications. The group's next
+            // message then omits the alert, and no log shows that its resolve is missing.
             let is_left_out = |to: &str, group: &str| {
                 let last = world
                     .messages
                     .iter()
                     .rfind(|message| message.to == to && message.group == group);
-                world.was_cluster_away()
+                world.was_cluster_down()
                     && last.is_some_and(|last| last.alerts.iter().all(|(other, _)| other != name))
             };
-            let believers = of_all
+            let stale = of_all
                 .iter()
                 .filter(|((to, _, of), fires)| of == name && **fires && !to.ends_with("/1"));
-            for ((to, group, _), _) in believers {
-                if goes_on(to, group) {
+            for ((to, group, _), _) in stale {
+                if is_old_group_firing(to, group) {
                     state.exempted.push(Exemption::OldGroupStillFiring);
                 } else if is_lost(to, group) {
                     state.exempted.push(Exemption::ResolveLostByAlertmanager);
@@ -246,7 +256,7 @@ pub(super) fn timeline(world: &World) -> String {
             .collect();
         (message.at, format!("        {} {} {}", message.to, message.group, alerts.join(" ")))
     };
-    let mut lines = world.diary.clone();
+    let mut lines = world.step_log.clone();
     lines.extend(world.messages.iter().map(line));
     lines.sort_by_key(|(at, _)| *at);
     lines.iter().map(|(at, what)| format!("{:>6} {what}\n", at.since(START).as_secs())).collect()

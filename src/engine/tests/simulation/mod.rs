@@ -1,7 +1,8 @@
-//! Simulates random failures and checks that the last message is true: once everything has recovered, what each
-//! receiver and the Alertmanager last received matches the rule engines.
+//! Simulates random failures and checks that the last message is true: once everything has
+//! recovered, what each receiver and the Alertmanager last received matches the rule engines.
 //!
-//! Each scenario runs twice: with tocsin, and in a baseline that has only rule engines and Alertmanagers.
+//! Each scenario runs twice: with tocsin, and in a baseline that has only rule engines and
+//! Alertmanagers.
 
 mod alertmanager;
 mod checker;
@@ -19,10 +20,10 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 
-use self::checker::{Fault, FinalState, TradeOff, check_final_state, check_messages, timeline};
-use self::notifier::Absence;
+use self::checker::{FinalState, TradeOff, Violation, check_final_state, check_messages, timeline};
+use self::notifier::Downtime;
 use self::world::World;
-use super::property::lives;
+use super::property::seeded_config;
 use super::sim::{Answer, matcher, plan, receiver, root, secs};
 use crate::engine::{PlanDefinition, RouteDefinition};
 
@@ -35,7 +36,8 @@ struct Setting {
     rule_engines: usize,
     /// The number of tocsins or, in the baseline, Alertmanagers. More than one form a cluster.
     notifiers: u32,
-    /// The tocsins forward to an Alertmanager. In the baseline, the rule engines send to it directly.
+    /// The tocsins forward to an Alertmanager. In the baseline, the rule engines send to it
+    /// directly.
     before_alertmanager: bool,
     /// The rule engines also send to the Alertmanager directly.
     beside: bool,
@@ -63,28 +65,28 @@ enum Step {
     },
     Notifier {
         which: usize,
-        how: Absence,
+        how: Downtime,
         seconds: u64,
     },
     /// The machine that runs the rule engines and notifiers is suspended.
-    Everybody {
+    SuspendAll {
         seconds: u64,
     },
     Receiver {
         which: usize,
         answer: Answer,
     },
-    /// The clocks are set back. A clock that jumps ahead is [`Absence::Frozen`].
+    /// The clocks are set back. A clock that jumps ahead is [`Downtime::Frozen`].
     ClockBack {
         seconds: u64,
     },
     /// The upstream Alertmanager is down.
     Alertmanager {
-        how: Absence,
+        how: Downtime,
         seconds: u64,
     },
     /// Sets how the upstream Alertmanager responds.
-    Takes(Answer),
+    UpstreamResponse(Answer),
     Reload(u8),
 }
 
@@ -92,7 +94,8 @@ enum Step {
 type Scenario = Vec<(u64, Step)>;
 
 fn scenario() -> impl Strategy<Value = Scenario> {
-    let absence = || prop_oneof![Just(Absence::Stop), Just(Absence::Kill), Just(Absence::Frozen)];
+    let downtime =
+        || prop_oneof![Just(Downtime::Stop), Just(Downtime::Kill), Just(Downtime::Frozen)];
     // Ten seconds or less is not a clock gap.
     let length = || prop_oneof![12_u64..60, 60_u64..900, 900_u64..2400];
     let answer = || {
@@ -108,14 +111,14 @@ fn scenario() -> impl Strategy<Value = Scenario> {
         6 => (0..ALERTS).prop_map(Step::Fires),
         5 => (0..ALERTS).prop_map(Step::Resolves),
         1 => (0..2_usize, 60_u64..1200).prop_map(|(which, seconds)| Step::RuleEngine { which, seconds }),
-        3 => (0..2_usize, absence(), length())
+        3 => (0..2_usize, downtime(), length())
             .prop_map(|(which, how, seconds)| Step::Notifier { which, how, seconds }),
-        1 => length().prop_map(|seconds| Step::Everybody { seconds }),
+        1 => length().prop_map(|seconds| Step::SuspendAll { seconds }),
         1 => (2_u64..400).prop_map(|seconds| Step::ClockBack { seconds }),
         // Never killed: what a kill loses is lost with or without tocsin.
-        1 => (prop_oneof![Just(Absence::Stop), Just(Absence::Frozen)], length())
+        1 => (prop_oneof![Just(Downtime::Stop), Just(Downtime::Frozen)], length())
             .prop_map(|(how, seconds)| Step::Alertmanager { how, seconds }),
-        1 => answer().prop_map(Step::Takes),
+        1 => answer().prop_map(Step::UpstreamResponse),
         2 => (0..2_usize, answer()).prop_map(|(which, answer)| Step::Receiver { which, answer }),
         1 => (0..4_u8).prop_map(Step::Reload),
     ];
@@ -148,15 +151,15 @@ fn run(scenario: &Scenario, setting: Setting, tocsin: bool) -> (World, FinalStat
     world.heal();
     world.advance(secs(35 * 60));
     check_final_state(&world, &mut state);
-    (0..ALERTS).for_each(|place| world.step(&Step::Resolves(place)));
+    (0..ALERTS).for_each(|index| world.step(&Step::Resolves(index)));
     world.advance(secs(25 * 60));
     check_final_state(&world, &mut state);
     (world, state)
 }
 
-/// The faults of all runs.
+/// The violations of all runs.
 #[derive(Default)]
-struct Total(BTreeMap<Fault, Count>);
+struct Total(BTreeMap<Violation, Count>);
 
 #[derive(Default)]
 struct Count {
@@ -170,13 +173,13 @@ struct Count {
 
 impl Total {
     fn add(&mut self, ours: &(World, FinalState), baseline: &(World, FinalState)) {
-        let faults = [ours, baseline].map(|(world, state)| {
-            Vec::from_iter(check_messages(world).into_iter().chain(state.faults()))
+        let violations = [ours, baseline].map(|(world, state)| {
+            Vec::from_iter(check_messages(world).into_iter().chain(state.violations()))
         });
-        for fault in faults.iter().flatten().collect::<BTreeSet<_>>() {
+        for violation in violations.iter().flatten().collect::<BTreeSet<_>>() {
             let [in_ours, in_baseline] =
-                faults.each_ref().map(|all| all.iter().filter(|one| *one == fault).count());
-            let count = self.0.entry(*fault).or_default();
+                violations.each_ref().map(|all| all.iter().filter(|one| *one == violation).count());
+            let count = self.0.entry(*violation).or_default();
             count.ours += in_ours;
             count.baseline += in_baseline;
             count.variance += in_ours.abs_diff(in_baseline).pow(2);
@@ -186,22 +189,23 @@ impl Total {
         }
     }
 
-    /// One line for each kind of fault that occurred.
+    /// One line for each kind of violation that occurred.
     fn table(&self) -> String {
-        let mut lines = vec!["tocsin baseline fault".to_owned()];
-        for (fault, Count { ours, baseline, .. }) in &self.0 {
-            lines.push(format!("{ours:>6} {baseline:>8} {fault:?}"));
+        let mut lines = vec!["tocsin baseline violation".to_owned()];
+        for (violation, Count { ours, baseline, .. }) in &self.0 {
+            lines.push(format!("{ours:>6} {baseline:>8} {violation:?}"));
         }
         lines.join("\n")
     }
 
-    /// Single runs differ by chance, because groups flush at different times. Allows three standard deviations.
+    /// Single runs differ by chance, because groups flush at different times. Allows three standard
+    /// deviations.
     fn assert_no_worse_than_baseline(&self) {
-        for (fault, Count { ours, baseline, variance, worse }) in &self.0 {
+        for (violation, Count { ours, baseline, variance, worse }) in &self.0 {
             let is_chance = ours.saturating_sub(*baseline).pow(2) <= 9 * variance;
             assert!(
-                is_chance || matches!(fault, Fault::TradeOff(_) | Fault::Exempted(_)),
-                "{fault:?}, for example\n{}",
+                is_chance || matches!(violation, Violation::TradeOff(_) | Violation::Exempted(_)),
+                "{violation:?}, for example\n{}",
                 worse.as_deref().unwrap_or_default()
             );
         }
@@ -212,14 +216,15 @@ fn timelines(ours: &World, baseline: &World) -> String {
     format!("--- tocsin\n{}--- baseline\n{}", timeline(ours), timeline(baseline))
 }
 
-/// Runs random scenarios and counts their faults. Panics if tocsin causes a wrong final state.
+/// Runs random scenarios and counts their violations. Panics if tocsin causes a wrong final state.
 fn simulate(setting: Setting, config: ProptestConfig) -> Total {
     let total = RefCell::new(Total::default());
     let result = TestRunner::new(config).run(&scenario(), |scenario| {
         let ours = run(&scenario, setting, true);
         let baseline = run(&scenario, setting, false);
         let (errors, baseline_errors) = (&ours.1.errors, &baseline.1.errors);
-        // An upstream Alertmanager makes mistakes of its own, and not always about the same alert in both runs.
+        // An upstream Alertmanager makes mistakes of its own, and not always about the same alert
+        // in both runs.
         let is_ours = |error: &&String| {
             !setting.before_alertmanager
                 || (errors.len() > baseline_errors.len() && !baseline_errors.contains(error))
@@ -239,18 +244,19 @@ fn simulate(setting: Setting, config: ProptestConfig) -> Total {
     total.into_inner()
 }
 
-/// The same scenarios every time, whatever the environment says.
+/// The same scenarios every time, regardless of environment variables.
 fn fixed_seed(cases: u32) -> ProptestConfig {
-    ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..lives() }
+    ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..seeded_config() }
 }
 
-/// Defines two tests for each setting. The default one compares the exact fault counts of `$runs` runs with a
-/// snapshot. The long one compares them with the baseline, over as many runs as `PROPTEST_CASES` says.
+/// Defines two tests for each setting. The default one compares the exact violation counts of
+/// `$runs` runs with a snapshot. The long one compares them with the baseline, over as many runs as
+/// `PROPTEST_CASES` sets.
 macro_rules! simulations {
     ($($name:ident($runs:literal): $setting:expr,)*) => {
         $(#[test]
         fn $name() {
-            insta::assert_snapshot!(stringify!($name), simulate($setting, fixed_seed($runs)).table(), "fault counts");
+            insta::assert_snapshot!(stringify!($name), simulate($setting, fixed_seed($runs)).table(), "violation counts");
         })*
 
         mod long_runs {
@@ -259,7 +265,7 @@ macro_rules! simulations {
             $(#[test]
             #[ignore = "long"]
             fn $name() {
-                let total = simulate($setting, lives());
+                let total = simulate($setting, seeded_config());
                 println!("{}\n{}", stringify!($name), total.table());
                 total.assert_no_worse_than_baseline();
             })*
@@ -281,9 +287,11 @@ simulations! {
 /// Regressions that only one in thousands of random scenarios finds.
 #[test]
 fn rare_scenarios() {
-    use Step::{Alertmanager, Everybody, Fires, Notifier, Receiver, Reload, Resolves, Takes};
-    let stop = |seconds| Notifier { which: 0, how: Absence::Stop, seconds };
-    let outage = |seconds| Alertmanager { how: Absence::Stop, seconds };
+    use Step::{
+        Alertmanager, Fires, Notifier, Receiver, Reload, Resolves, SuspendAll, UpstreamResponse,
+    };
+    let stop = |seconds| Notifier { which: 0, how: Downtime::Stop, seconds };
+    let outage = |seconds| Alertmanager { how: Downtime::Stop, seconds };
     let (fallback, pair) = (Setting { fallback: true, ..SIDECAR }, |one| Setting {
         rule_engines: 2,
         notifiers: 2,
@@ -291,10 +299,11 @@ fn rare_scenarios() {
     });
     let is_true =
         |setting, scenario: Scenario| assert_eq!(run(&scenario, setting, true).1.errors, [""; 0]);
-    // A request is ready when tocsin is suspended, and the Alertmanager is back when tocsin resumes.
+    // A request is ready when tocsin is suspended, and the Alertmanager is back when tocsin
+    // resumes.
     let (hangs, frozen) = (
-        Alertmanager { how: Absence::Frozen, seconds: 1149 },
-        Notifier { which: 1, how: Absence::Frozen, seconds: 894 },
+        Alertmanager { how: Downtime::Frozen, seconds: 1149 },
+        Notifier { which: 1, how: Downtime::Frozen, seconds: 894 },
     );
     is_true(pair(fallback), vec![(786, Fires(0)), (881, hangs), (703, frozen), (1452, Fires(0))]);
     // Setting the clock back does not make a resolved alert fire again.
@@ -307,16 +316,16 @@ fn rare_scenarios() {
     assert_eq!(check_messages(&run(&scenario, pair(ALONE), true).0), []);
     // A restarted tocsin does not repeat its peer's fallback notification.
     let scenario = vec![(295, Fires(3)), (36, stop(462)), (65, outage(735)), (823, Fires(3))];
-    let reminder = Fault::TradeOff(TradeOff::FallbackReminder);
+    let reminder = Violation::TradeOff(TradeOff::FallbackReminder);
     assert_eq!(check_messages(&run(&scenario, pair(fallback), true).0), [reminder]);
     // A peer sends a fallback notification while this tocsin is down.
     is_true(
         pair(fallback),
         vec![
-            (4, Takes(Answer::Retry)),
+            (4, UpstreamResponse(Answer::Retry)),
             (0, Fires(1)),
             (1, stop(155)),
-            (155, Everybody { seconds: 900 }),
+            (155, SuspendAll { seconds: 900 }),
             (238, Resolves(1)),
         ],
     );
@@ -335,7 +344,8 @@ fn rare_scenarios() {
             (314, Resolves(3)),
         ],
     );
-    // tocsin notifies a restored alert as firing after the Alertmanager has notified it as resolved.
+    // tocsin notifies a restored alert as firing after the Alertmanager has notified it as
+    // resolved.
     is_true(
         fallback,
         vec![

@@ -6,14 +6,14 @@ use super::super::sim::{Answer, Sent, Sim};
 use crate::engine::{Action, Cluster, DeliveryEvent, Event, PlanDefinition};
 use crate::model::{Alert, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp};
 
-/// How somebody is away.
+/// How a process is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Absence {
-    /// It stops in order, and starts again.
+pub(super) enum Downtime {
+    /// A graceful shutdown, then a restart.
     Stop,
-    /// It dies, and what was not on the disk yet is lost.
+    /// A crash, which loses what was not yet on disk.
     Kill,
-    /// The process stands still, its machine sleeps, or its clock was set ahead.
+    /// The process or its machine is suspended, or its clock is set ahead.
     Frozen,
 }
 
@@ -21,14 +21,14 @@ pub(super) enum Absence {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Message {
     pub(super) at: Timestamp,
-    /// The tick of the group, whose state it says.
+    /// The tick of the flush, whose state the notification shows.
     pub(super) as_of: Timestamp,
     pub(super) to: String,
     pub(super) group: String,
-    /// Each with whether it fires.
+    /// The name of each alert, and whether it is firing.
     pub(super) alerts: Vec<(String, bool)>,
-    pub(super) is_answered: bool,
-    /// Whether it is from a tocsin in the place of the Alertmanager.
+    pub(super) is_confirmed: bool,
+    /// Whether it is a fallback notification from tocsin.
     pub(super) is_fallback: bool,
     /// Whether it is the fallback's reminder. `repeat_interval` is longer than any run.
     pub(super) is_reminder: bool,
@@ -38,25 +38,26 @@ pub(super) trait Notifier {
     fn next_due(&self) -> Option<Timestamp>;
     fn advance(&mut self, to: Timestamp);
     fn push(&mut self, alerts: Vec<Alert>);
-    fn leaves(&mut self, how: Absence);
-    fn returns(&mut self, how: Absence, now: Timestamp);
-    /// Its clock, and that of the rule engines. The baseline ignores this.
-    fn clock_goes_back(&mut self, _by: Duration) {}
+    fn go_down(&mut self, how: Downtime);
+    fn come_up(&mut self, how: Downtime, now: Timestamp);
+    /// Sets back its clock and that of the rule engines. The baseline ignores this.
+    fn rewind_clock(&mut self, _by: Duration) {}
 
-    // Where it notifies people: its configuration, how they answer, and what they got since the last call.
+    // For notifiers with receivers: apply a config, script a receiver's response, and take the
+    // notifications since the last call.
     fn apply(&mut self, _definition: PlanDefinition) {}
-    fn answers(&mut self, _receiver: &str, _answer: Answer) {}
+    fn set_response(&mut self, _receiver: &str, _answer: Answer) {}
     fn messages(&mut self) -> Vec<Message> {
         Vec::new()
     }
 
-    // In a cluster: it has heard what its peers know; its notification log; what a peer says of its own; what the peers
-    // are to hear.
-    fn settles(&mut self) {}
+    // For peers: mark the cluster as settled, read the notification log, merge a peer's entry, and
+    // take the entries to gossip.
+    fn settle(&mut self) {}
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
         Vec::new()
     }
-    fn hears(&mut self, _key: LogKey, _entry: LogEntry) {}
+    fn merge_entry(&mut self, _key: LogKey, _entry: LogEntry) {}
     fn gossip(&mut self) -> Vec<(LogKey, LogEntry)> {
         Vec::new()
     }
@@ -81,7 +82,7 @@ impl Notifier for Sim {
         self.handle(Event::Alerts { alerts, path: None });
     }
 
-    fn clock_goes_back(&mut self, by: Duration) {
+    fn rewind_clock(&mut self, by: Duration) {
         self.set_clock_back(by);
     }
 
@@ -91,30 +92,30 @@ impl Notifier for Sim {
         }
     }
 
-    fn answers(&mut self, receiver: &str, answer: Answer) {
+    fn set_response(&mut self, receiver: &str, answer: Answer) {
         self.answers.insert(receiver.to_owned(), answer);
     }
 
-    fn leaves(&mut self, how: Absence) {
-        if how == Absence::Stop {
+    fn go_down(&mut self, how: Downtime) {
+        if how == Downtime::Stop {
             self.checkpoint();
         }
     }
 
-    fn returns(&mut self, how: Absence, now: Timestamp) {
+    fn come_up(&mut self, how: Downtime, now: Timestamp) {
         let now = now - self.slow;
-        if how == Absence::Frozen {
+        if how == Downtime::Frozen {
             self.freeze(now.since(self.now));
             return;
         }
-        if how == Absence::Kill {
+        if how == Downtime::Kill {
             self.lose_tail();
         }
         self.now = now;
         self.kill();
     }
 
-    fn settles(&mut self) {
+    fn settle(&mut self) {
         let cluster = Cluster { settled: true, ..self.cluster };
         self.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     }
@@ -124,7 +125,7 @@ impl Notifier for Sim {
         log.into_iter().map(|(key, entry)| (key, entry.clone())).collect()
     }
 
-    fn hears(&mut self, key: LogKey, entry: LogEntry) {
+    fn merge_entry(&mut self, key: LogKey, entry: LogEntry) {
         self.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
     }
 
@@ -145,7 +146,7 @@ impl Notifier for Sim {
             alerts: (sent.notification.alerts.iter())
                 .map(|alert| (name(alert), !sent.notification.is_resolved(alert)))
                 .collect(),
-            is_answered: sent.is_answered,
+            is_confirmed: sent.is_answered,
             is_fallback: sent.notification.fallback,
             is_reminder: sent.notification.fallback
                 && sent.notification.reason == NotificationReason::RepeatIntervalElapsed,

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
 use super::super::sim::{START, Sim, secs};
-use super::notifier::{Absence, Notifier};
+use super::notifier::{Downtime, Notifier};
 use crate::config::ConfigHash;
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{Event, probe_interval};
@@ -33,7 +33,7 @@ impl Time {
         Self { runtime, origin }
     }
 
-    /// Runs all tasks until then.
+    /// Runs all tasks up to `until`.
     pub(super) fn pass(&self, until: Timestamp) {
         let until = self.origin + until.since(START);
         self.runtime.block_on(async { sleep_until(until).await });
@@ -41,12 +41,12 @@ impl Time {
 }
 
 /// Whether a process is running. Not a `watch` channel, which wakes its waiters in random order.
-struct Pulse {
+struct RunningFlag {
     is_running: Mutex<bool>,
     changed: Notify,
 }
 
-impl Pulse {
+impl RunningFlag {
     fn set(&self, is_running: bool) {
         *self.is_running.lock().unwrap() = is_running;
         self.changed.notify_waiters();
@@ -58,7 +58,7 @@ impl Pulse {
 pub(super) struct Process {
     sim: Arc<Mutex<Sim>>,
     origin: Instant,
-    pulse: Arc<Pulse>,
+    flag: Arc<RunningFlag>,
 }
 
 impl Process {
@@ -68,8 +68,8 @@ impl Process {
 
     /// Waits while the process is suspended, and forever once it has exited.
     pub(super) async fn runs(&self) {
-        while !*self.pulse.is_running.lock().unwrap() {
-            self.pulse.changed.notified().await;
+        while !*self.flag.is_running.lock().unwrap() {
+            self.flag.changed.notified().await;
         }
     }
 
@@ -158,7 +158,7 @@ pub(super) fn set_config(number: u8) -> SetConfig {
 pub(super) struct Daemon {
     sim: Arc<Mutex<Sim>>,
     time: Arc<Time>,
-    forwarder: Option<(Manager, JoinHandle<()>, Arc<Pulse>)>,
+    forwarder: Option<(Manager, JoinHandle<()>, Arc<RunningFlag>)>,
 }
 
 impl Daemon {
@@ -180,11 +180,11 @@ impl Daemon {
             return;
         }
         let _in_virtual_time = self.time.runtime.enter();
-        let pulse = Arc::new(Pulse { is_running: Mutex::new(true), changed: Notify::new() });
+        let flag = Arc::new(RunningFlag { is_running: Mutex::new(true), changed: Notify::new() });
         let process = Process {
             sim: Arc::clone(&self.sim),
             origin: self.time.origin,
-            pulse: Arc::clone(&pulse),
+            flag: Arc::clone(&flag),
         };
         let (mut sets, mut targets) = (Vec::new(), TargetSets::new());
         for (config, client, addresses) in entries(&process) {
@@ -211,7 +211,7 @@ impl Daemon {
         sender.try_send(targets).unwrap();
         let running = manager.clone();
         let task = tokio::spawn(async move { running.run(receiver).await });
-        self.forwarder = Some((manager, task, pulse));
+        self.forwarder = Some((manager, task, flag));
     }
 
     pub(super) fn advance(&self, to: Timestamp) {
@@ -225,17 +225,17 @@ impl Daemon {
         }
     }
 
-    pub(super) fn leaves(&mut self, how: Absence) {
-        self.sim().leaves(how);
-        self.forwarder.iter().for_each(|(.., pulse)| pulse.set(false));
-        if let Some((_, task, _)) = self.forwarder.take_if(|_| how != Absence::Frozen) {
+    pub(super) fn go_down(&mut self, how: Downtime) {
+        self.sim().go_down(how);
+        self.forwarder.iter().for_each(|(.., flag)| flag.set(false));
+        if let Some((_, task, _)) = self.forwarder.take_if(|_| how != Downtime::Frozen) {
             task.abort();
         }
     }
 
     /// Recovers or resumes the engine. [`Self::start`] follows.
-    pub(super) fn returns(&self, how: Absence, now: Timestamp) {
-        self.sim().returns(how, now);
-        self.forwarder.iter().for_each(|(.., pulse)| pulse.set(true));
+    pub(super) fn come_up(&self, how: Downtime, now: Timestamp) {
+        self.sim().come_up(how, now);
+        self.forwarder.iter().for_each(|(.., flag)| flag.set(true));
     }
 }

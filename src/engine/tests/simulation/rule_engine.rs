@@ -8,23 +8,23 @@ use super::super::sim::{labels, secs};
 use super::{ALERTS, NAMES};
 use crate::model::{Alert, Timestamp};
 
-/// A Prometheus server: two groups of rules.
+/// A Prometheus server with two rule groups.
 #[derive(Default)]
 pub(super) struct RuleEngine {
-    pub(super) away_until: Option<Timestamp>,
-    /// Since when each alert fires.
+    pub(super) down_until: Option<Timestamp>,
+    /// The start time of each firing alert.
     active: BTreeMap<usize, Timestamp>,
-    /// Since when it did, and until when.
+    /// The start and end time of each resolved alert.
     resolved: BTreeMap<usize, (Timestamp, Timestamp)>,
 }
 
 impl RuleEngine {
-    /// One that remembers nothing, and says nothing until then.
+    /// A restarted rule engine, which has no state and sends nothing before `until`.
     pub(super) fn starting(until: Timestamp) -> Self {
-        Self { away_until: Some(until), ..Self::default() }
+        Self { down_until: Some(until), ..Self::default() }
     }
 
-    /// What it says of the alerts of one group of rules.
+    /// Returns the alerts to send for one rule group.
     pub(super) fn evaluate(
         &mut self,
         group: usize,
@@ -32,38 +32,38 @@ impl RuleEngine {
         validity: Duration,
         now: Timestamp,
     ) -> Vec<Alert> {
-        let mut said = Vec::new();
-        for place in (0..ALERTS).filter(|place| place % 2 == group) {
-            if fires[place] {
-                self.resolved.remove(&place);
-                let since = *self.active.entry(place).or_insert(now);
-                said.push(alert(place, since, now + validity, now));
-            } else if let Some(since) = self.active.remove(&place) {
-                self.resolved.insert(place, (since, now));
+        let mut batch = Vec::new();
+        for index in (0..ALERTS).filter(|index| index % 2 == group) {
+            if fires[index] {
+                self.resolved.remove(&index);
+                let since = *self.active.entry(index).or_insert(now);
+                batch.push(alert(index, since, now + validity, now));
+            } else if let Some(since) = self.active.remove(&index) {
+                self.resolved.insert(index, (since, now));
             }
-            if let Some((since, until)) = self.resolved.get(&place).copied() {
-                said.push(alert(place, since, until, now));
+            if let Some((since, until)) = self.resolved.get(&index).copied() {
+                batch.push(alert(index, since, until, now));
                 if now.since(until) >= secs(900) {
-                    self.resolved.remove(&place);
+                    self.resolved.remove(&index);
                 }
             }
         }
-        said
+        batch
     }
 }
 
 pub(super) fn alert(
-    place: usize,
+    index: usize,
     starts_at: Timestamp,
     ends_at: Timestamp,
     now: Timestamp,
 ) -> Alert {
-    let team = if place.is_multiple_of(3) { "db" } else { "web" };
+    let team = if index.is_multiple_of(3) { "db" } else { "web" };
     Alert {
         labels: labels(&[
-            ("name", NAMES[place]),
+            ("name", NAMES[index]),
             ("team", team),
-            ("host", if place < 3 { "1" } else { "2" }),
+            ("host", if index < 3 { "1" } else { "2" }),
         ]),
         annotations: labels(if ends_at > now { &[("fires", "yes")] } else { &[] }),
         starts_at,

@@ -9,67 +9,67 @@ use tokio::time::sleep;
 use super::super::sim::{Answer, START, Sim, secs};
 use super::alertmanager::Alertmanager;
 use super::definition;
-use super::notifier::{Absence, Message, Notifier, name};
+use super::notifier::{Downtime, Message, Notifier, name};
 use super::process::{Daemon, Process, Time, set_config};
 use crate::engine::{Cluster, Event, Options, PlanDefinition};
 use crate::forward::{self, BoxFuture, Post, PostError, PostRequest};
 use crate::model::{Alert, LabelSet, LogEntry, LogKey, MatcherMode, Timestamp, decode_alerts};
 
-/// The Alertmanager behind the tocsins, as it looks from the network.
-pub(super) struct Behind {
+/// The upstream Alertmanager, as seen from the network.
+pub(super) struct Upstream {
     pub(super) alertmanager: Alertmanager,
     started_at: Timestamp,
-    pub(super) away: Option<(Absence, Timestamp)>,
+    pub(super) down: Option<(Downtime, Timestamp)>,
     pub(super) answer: Answer,
     /// Whether each alert fires, by the last state that it accepted from any sender.
-    pub(super) taken: BTreeMap<String, bool>,
-    /// How many alerts it took that had timed out on the way.
+    pub(super) accepted: BTreeMap<String, bool>,
+    /// How many of the accepted alerts had timed out before they arrived.
     pub(super) timeouts: usize,
     /// The processes to which a connection is open.
     connected: BTreeSet<usize>,
 }
 
-impl Behind {
+impl Upstream {
     pub(super) fn new(alertmanager: Alertmanager) -> Self {
         let connected = BTreeSet::new();
-        let taken = BTreeMap::new();
+        let accepted = BTreeMap::new();
         Self {
             alertmanager,
             started_at: START,
-            away: None,
+            down: None,
             answer: Answer::Ok,
-            taken,
+            accepted,
             timeouts: 0,
             connected,
         }
     }
 
-    pub(super) fn leaves(&mut self, how: Absence, until: Timestamp) {
-        if self.away.is_none() {
-            self.alertmanager.leaves(how);
-            self.away = Some((how, until));
+    pub(super) fn go_down(&mut self, how: Downtime, until: Timestamp) {
+        if self.down.is_none() {
+            self.alertmanager.go_down(how);
+            self.down = Some((how, until));
         }
     }
 
-    /// Whether it was away, and is back.
-    pub(super) fn returns(&mut self, now: Timestamp) -> bool {
-        let Some((how, _)) = self.away.take_if(|(_, until)| *until <= now) else { return false };
-        self.alertmanager.returns(how, now);
-        if how != Absence::Frozen {
+    /// Brings it back if its downtime has ended, and returns true if so.
+    pub(super) fn come_up(&mut self, now: Timestamp) -> bool {
+        let Some((how, _)) = self.down.take_if(|(_, until)| *until <= now) else { return false };
+        self.alertmanager.come_up(how, now);
+        if how != Downtime::Frozen {
             self.connected.clear();
             self.started_at = now;
         }
         true
     }
 
-    /// Whether it answers a question.
-    pub(super) fn answers(&self) -> bool {
-        self.away.is_none() && self.answer == Answer::Ok
+    /// Whether it responds to requests with success.
+    pub(super) fn is_responding(&self) -> bool {
+        self.down.is_none() && self.answer == Answer::Ok
     }
 
-    /// It is pushed alerts. The status of its answer, if there is one.
+    /// Pushes alerts. Returns the status of the response, if there is one.
     pub(super) fn push(&mut self, now: Timestamp, alerts: Vec<Alert>) -> Option<u16> {
-        if self.away.is_some() || self.answer == Answer::Never {
+        if self.down.is_some() || self.answer == Answer::Never {
             return None;
         }
         if matches!(self.answer, Answer::Retry | Answer::Refuse) {
@@ -80,7 +80,7 @@ impl Behind {
             .iter()
             .filter(|alert| alert.is_resolved_at(now) && !alert.annotations.is_empty())
             .count();
-        self.taken.extend(alerts.iter().map(|alert| (name(alert), !alert.is_resolved_at(now))));
+        self.accepted.extend(alerts.iter().map(|alert| (name(alert), !alert.is_resolved_at(now))));
         self.alertmanager.push(alerts);
         (self.answer == Answer::Ok).then_some(200)
     }
@@ -91,7 +91,7 @@ impl Behind {
 struct Client {
     number: usize,
     process: Process,
-    behind: Arc<Mutex<Behind>>,
+    upstream: Arc<Mutex<Upstream>>,
 }
 
 impl Post for Client {
@@ -99,10 +99,10 @@ impl Post for Client {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
-            let (status, is_there) = {
-                let mut behind = this.behind.lock().unwrap();
-                let is_there = behind.away.is_none_or(|(how, _)| how == Absence::Frozen);
-                if !request.may_connect && !behind.connected.contains(&this.number) {
+            let (status, is_reachable) = {
+                let mut upstream = this.upstream.lock().unwrap();
+                let is_reachable = upstream.down.is_none_or(|(how, _)| how == Downtime::Frozen);
+                if !request.may_connect && !upstream.connected.contains(&this.number) {
                     return Err(PostError::NoConnection);
                 }
                 let now = this.process.now();
@@ -111,7 +111,7 @@ impl Post for Client {
                         .validate(now, secs(300), MatcherMode::Utf8Strict)
                         .expect("tocsin sends valid alerts")
                 });
-                (behind.push(now, alerts.collect()), is_there)
+                (upstream.push(now, alerts.collect()), is_reachable)
             };
             if let Some(status) = status {
                 return Ok(forward::PostResponse {
@@ -120,12 +120,12 @@ impl Post for Client {
                     ..Default::default()
                 });
             }
-            if is_there {
+            if is_reachable {
                 sleep(request.timeout).await;
                 this.process.runs().await;
             }
-            this.behind.lock().unwrap().connected.remove(&this.number);
-            Err(PostError::Failed("no answer".to_owned()))
+            this.upstream.lock().unwrap().connected.remove(&this.number);
+            Err(PostError::Failed("no response".to_owned()))
         })
     }
 
@@ -138,12 +138,12 @@ impl Post for Client {
         Box::pin(async move {
             this.process.runs().await;
             let (is_silent, started_at) = {
-                let mut behind = this.behind.lock().unwrap();
-                if behind.away.is_some_and(|(how, _)| how != Absence::Frozen) {
+                let mut upstream = this.upstream.lock().unwrap();
+                if upstream.down.is_some_and(|(how, _)| how != Downtime::Frozen) {
                     return Err("connection refused".to_owned());
                 }
-                behind.connected.insert(this.number);
-                (behind.away.is_some() || behind.answer == Answer::Never, behind.started_at)
+                upstream.connected.insert(this.number);
+                (upstream.down.is_some() || upstream.answer == Answer::Never, upstream.started_at)
             };
             if is_silent {
                 sleep(timeout.min(secs(3))).await;
@@ -159,8 +159,8 @@ impl Post for Client {
         _url: Arc<str>,
         _timeout: Duration,
     ) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
-        let behind = self.behind.lock().unwrap();
-        let firing = behind.alertmanager.active().filter(|_| behind.answers());
+        let upstream = self.upstream.lock().unwrap();
+        let firing = upstream.alertmanager.active().filter(|_| upstream.is_responding());
         let firing = firing.map(|alert| (alert.labels.clone(), alert.updated_at)).collect();
         Box::pin(std::future::ready(firing))
     }
@@ -168,7 +168,7 @@ impl Post for Client {
 
 pub(super) struct Sidecar {
     daemon: Daemon,
-    behind: Arc<Mutex<Behind>>,
+    upstream: Arc<Mutex<Upstream>>,
     number: usize,
     fallback_after: Option<Duration>,
 }
@@ -176,7 +176,7 @@ pub(super) struct Sidecar {
 impl Sidecar {
     pub(super) fn new(
         time: &Arc<Time>,
-        behind: &Arc<Mutex<Behind>>,
+        upstream: &Arc<Mutex<Upstream>>,
         cluster: Cluster,
         fallback: bool,
     ) -> Self {
@@ -188,12 +188,12 @@ impl Sidecar {
         };
         let mut sim = Sim::new(PlanDefinition { options, ..definition(0) });
         sim.cluster = cluster;
-        Notifier::settles(&mut sim);
+        Notifier::settle(&mut sim);
         if !fallback {
             sim.handle(Event::PlanRemoved);
         }
         let (daemon, number) = (Daemon::new(time, sim), cluster.position as usize);
-        let mut sidecar = Self { daemon, behind: Arc::clone(behind), number, fallback_after };
+        let mut sidecar = Self { daemon, upstream: Arc::clone(upstream), number, fallback_after };
         sidecar.start();
         sidecar
     }
@@ -203,7 +203,7 @@ impl Sidecar {
             let client = Client {
                 number: self.number,
                 process: process.clone(),
-                behind: Arc::clone(&self.behind),
+                upstream: Arc::clone(&self.upstream),
             };
             vec![(set_config(1), Arc::new(client) as Arc<dyn Post>, vec!["am:9093".to_owned()])]
         });
@@ -223,32 +223,32 @@ impl Notifier for Sidecar {
         self.daemon.push(alerts);
     }
 
-    fn leaves(&mut self, how: Absence) {
-        self.daemon.leaves(how);
-        if how != Absence::Frozen {
-            self.behind.lock().unwrap().connected.remove(&self.number);
+    fn go_down(&mut self, how: Downtime) {
+        self.daemon.go_down(how);
+        if how != Downtime::Frozen {
+            self.upstream.lock().unwrap().connected.remove(&self.number);
         }
     }
 
-    fn returns(&mut self, how: Absence, now: Timestamp) {
-        self.daemon.returns(how, now);
+    fn come_up(&mut self, how: Downtime, now: Timestamp) {
+        self.daemon.come_up(how, now);
         self.start();
     }
 
-    fn answers(&mut self, receiver: &str, answer: Answer) {
-        Notifier::answers(&mut *self.daemon.sim(), receiver, answer);
+    fn set_response(&mut self, receiver: &str, answer: Answer) {
+        Notifier::set_response(&mut *self.daemon.sim(), receiver, answer);
     }
 
-    fn settles(&mut self) {
-        self.daemon.sim().settles();
+    fn settle(&mut self) {
+        self.daemon.sim().settle();
     }
 
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
         self.daemon.sim().log()
     }
 
-    fn hears(&mut self, key: LogKey, entry: LogEntry) {
-        self.daemon.sim().hears(key, entry);
+    fn merge_entry(&mut self, key: LogKey, entry: LogEntry) {
+        self.daemon.sim().merge_entry(key, entry);
     }
 
     fn gossip(&mut self) -> Vec<(LogKey, LogEntry)> {

@@ -6,20 +6,21 @@ use std::time::Duration;
 
 use super::super::sim::{Answer, START, Sim, secs};
 use super::alertmanager::Alertmanager;
-use super::notifier::{Absence, Message, Notifier, name};
+use super::notifier::{Downtime, Message, Notifier, name};
 use super::process::Time;
 use super::rule_engine::{RuleEngine, alert};
-use super::sidecar::{Behind, Sidecar};
+use super::sidecar::{Sidecar, Upstream};
 use super::{ALERTS, Setting, Step, definition};
 use crate::engine::{Cluster, Plan, group_key};
 use crate::model::{LogEntry, LogKey, NotifiedBy, Timestamp};
 
-/// Somebody who notifies, and where he is.
-struct Seat {
+/// A notifier and its downtime.
+struct Node {
     notifier: Box<dyn Notifier>,
-    away: Option<(Absence, Timestamp)>,
-    /// When he last stood still. What waited in the socket then is not taken.
-    woke_at: Option<Timestamp>,
+    down: Option<(Downtime, Timestamp)>,
+    /// When it last resumed from a suspension. It drops a push at that instant, as if the push had
+    /// waited in the socket.
+    resumed_at: Option<Timestamp>,
 }
 
 pub(super) struct World {
@@ -30,46 +31,47 @@ pub(super) struct World {
     rule_engines: Vec<RuleEngine>,
     /// The configuration that is in force.
     variant: u8,
-    /// Tocsins or, in their place, Alertmanagers.
-    notifiers: Vec<Seat>,
-    /// The Alertmanager behind them, and the time in which they talk to it.
-    behind: Option<(Arc<Mutex<Behind>>, Arc<Time>)>,
+    /// The tocsins or, in the baseline, Alertmanagers.
+    notifiers: Vec<Node>,
+    /// The upstream Alertmanager, and the virtual time of the forwarders.
+    upstream: Option<(Arc<Mutex<Upstream>>, Arc<Time>)>,
     setting: Setting,
-    /// When somebody who notifies was sent that each alert fires.
-    pub(super) said: [Vec<Timestamp>; ALERTS],
-    /// Whether the last that anybody heard of each alert is that it fires.
+    /// For each alert, the times at which a notifier received it as firing.
+    pub(super) fired_at: [Vec<Timestamp>; ALERTS],
+    /// Whether each alert was firing in the last push that any notifier received.
     left_firing: BTreeMap<String, bool>,
-    /// From when until when somebody who notifies was away.
-    pub(super) absences: Vec<(Timestamp, Timestamp)>,
-    /// When the Alertmanager behind did not answer.
-    pub(super) out_of_reach: Vec<Timestamp>,
+    /// The start and end of each downtime of a notifier.
+    pub(super) downtimes: Vec<(Timestamp, Timestamp)>,
+    /// The times at which the upstream Alertmanager was unreachable.
+    pub(super) unreachable_at: Vec<Timestamp>,
     pub(super) messages: Vec<Message>,
-    pub(super) diary: Vec<(Timestamp, String)>,
+    pub(super) step_log: Vec<(Timestamp, String)>,
 }
 
 impl World {
     /// The world with tocsin, or the baseline without.
     pub(super) fn new(setting: Setting, tocsin: bool) -> Self {
         let alertmanager = |position| Alertmanager::new(START, definition(0), position);
-        let behind = setting
+        let upstream = setting
             .before_alertmanager
-            .then(|| (Arc::new(Mutex::new(Behind::new(alertmanager(0)))), Arc::new(Time::new())));
+            .then(|| (Arc::new(Mutex::new(Upstream::new(alertmanager(0)))), Arc::new(Time::new())));
         let notifier = |position: u32| -> Option<Box<dyn Notifier>> {
             let cluster = Cluster { position, settled: setting.notifiers == 1 };
-            match &behind {
-                Some((behind, time)) => tocsin
-                    .then(|| Box::new(Sidecar::new(time, behind, cluster, setting.fallback)) as _),
+            match &upstream {
+                Some((upstream, time)) => tocsin.then(|| {
+                    Box::new(Sidecar::new(time, upstream, cluster, setting.fallback)) as _
+                }),
                 None if !tocsin => Some(Box::new(alertmanager(position))),
                 None => {
                     let mut sim = Sim::new(definition(0));
                     sim.cluster = cluster;
-                    Notifier::settles(&mut sim);
+                    Notifier::settle(&mut sim);
                     Some(Box::new(sim))
                 }
             }
         };
-        let seat = |notifier| Seat { notifier, away: None, woke_at: None };
-        let notifiers = (0..setting.notifiers).filter_map(notifier).map(seat).collect();
+        let node = |notifier| Node { notifier, down: None, resumed_at: None };
+        let notifiers = (0..setting.notifiers).filter_map(notifier).map(node).collect();
         Self {
             now: START,
             fires: [false; ALERTS],
@@ -77,32 +79,32 @@ impl World {
             rule_engines: (0..setting.rule_engines).map(|_| RuleEngine::default()).collect(),
             variant: 0,
             notifiers,
-            behind,
+            upstream,
             setting,
-            said: Default::default(),
+            fired_at: Default::default(),
             left_firing: BTreeMap::new(),
-            absences: Vec::new(),
-            out_of_reach: Vec::new(),
+            downtimes: Vec::new(),
+            unreachable_at: Vec::new(),
             messages: Vec::new(),
-            diary: Vec::new(),
+            step_log: Vec::new(),
         }
     }
 
-    fn behind(&self) -> Option<MutexGuard<'_, Behind>> {
-        self.behind.as_ref().map(|(behind, _)| behind.lock().unwrap())
+    fn upstream(&self) -> Option<MutexGuard<'_, Upstream>> {
+        self.upstream.as_ref().map(|(upstream, _)| upstream.lock().unwrap())
     }
 
-    /// Lets time pass, second by second where something happens.
+    /// Advances the clock from one evaluation or recovery to the next.
     pub(super) fn advance(&mut self, length: Duration) {
         let end = self.now + length;
         while self.now < end {
-            let back = self.notifiers.iter().filter_map(|seat| seat.away.map(|(_, until)| until));
-            let back =
-                back.chain(self.behind().and_then(|behind| behind.away).map(|(_, until)| until));
+            let back = self.notifiers.iter().filter_map(|node| node.down.map(|(_, until)| until));
+            let back = back
+                .chain(self.upstream().and_then(|upstream| upstream.down).map(|(_, until)| until));
             let next = back.chain([self.next_evaluation(), end]).min().unwrap_or(end).min(end);
             self.run(next);
             self.now = next;
-            self.come_back();
+            self.recover();
             self.evaluate();
         }
     }
@@ -121,73 +123,74 @@ impl World {
     }
 
     fn evaluate(&mut self) {
-        if self.behind().is_some_and(|behind| !behind.answers()) {
-            self.out_of_reach.push(self.now);
+        if self.upstream().is_some_and(|upstream| !upstream.is_responding()) {
+            self.unreachable_at.push(self.now);
         }
         let second = self.now.since(START).as_secs() % 60;
         for (engine, group, _) in self.offsets().filter(|(_, _, offset)| *offset == second) {
             let rule_engine = &mut self.rule_engines[engine];
-            if rule_engine.away_until.is_some_and(|until| until > self.now) {
+            if rule_engine.down_until.is_some_and(|until| until > self.now) {
                 continue;
             }
-            let said = rule_engine.evaluate(group, &self.fires, secs(240), self.now);
-            if said.is_empty() {
+            let batch = rule_engine.evaluate(group, &self.fires, secs(240), self.now);
+            if batch.is_empty() {
                 continue;
             }
-            // Every member of a cluster hears every rule engine.
+            // Each peer receives from every rule engine, except in a pair of forwarding sidecars.
             let is_pair =
-                self.behind.is_some() && self.rule_engines.len() > 1 && !self.setting.fallback;
-            let mut is_heard = false;
-            for (place, seat) in self.notifiers.iter_mut().enumerate() {
-                let is_there = seat.away.is_none() && seat.woke_at != Some(self.now);
-                if is_there && (!is_pair || place == engine) {
-                    seat.notifier.push(said.clone());
-                    self.messages.extend(seat.notifier.messages());
-                    is_heard = true;
+                self.upstream.is_some() && self.rule_engines.len() > 1 && !self.setting.fallback;
+            let mut is_received = false;
+            for (index, node) in self.notifiers.iter_mut().enumerate() {
+                let is_reachable = node.down.is_none() && node.resumed_at != Some(self.now);
+                if is_reachable && (!is_pair || index == engine) {
+                    node.notifier.push(batch.clone());
+                    self.messages.extend(node.notifier.messages());
+                    is_received = true;
                 }
             }
             if (self.setting.beside || self.notifiers.is_empty())
-                && let Some(mut behind) = self.behind()
+                && let Some(mut upstream) = self.upstream()
             {
-                behind.push(self.now, said.clone());
-                is_heard = true;
+                upstream.push(self.now, batch.clone());
+                is_received = true;
             }
-            if is_heard {
+            if is_received {
                 self.left_firing.extend(
-                    said.iter().map(|alert| (name(alert), !alert.is_resolved_at(self.now))),
+                    batch.iter().map(|alert| (name(alert), !alert.is_resolved_at(self.now))),
                 );
             }
-            for place in
-                (0..ALERTS).filter(|place| is_heard && place % 2 == group && self.fires[*place])
+            for index in
+                (0..ALERTS).filter(|index| is_received && index % 2 == group && self.fires[*index])
             {
-                self.said[place].push(self.now);
+                self.fired_at[index].push(self.now);
             }
         }
     }
 
-    /// Everybody does what is due, in the order of time, and the members of a cluster hear of it.
+    /// Runs all timers up to `to` in order, and gossips after each.
     fn run(&mut self, to: Timestamp) {
         loop {
-            let present = self.notifiers.iter().filter(|seat| seat.away.is_none());
-            let due = present.filter_map(|seat| seat.notifier.next_due());
-            let behind = self.behind().filter(|behind| behind.away.is_none());
-            let due = due.chain(behind.and_then(|behind| behind.alertmanager.next_due())).min();
+            let present = self.notifiers.iter().filter(|node| node.down.is_none());
+            let due = present.filter_map(|node| node.notifier.next_due());
+            let upstream = self.upstream().filter(|upstream| upstream.down.is_none());
+            let due =
+                due.chain(upstream.and_then(|upstream| upstream.alertmanager.next_due())).min();
             let at = due.map_or(to, |due| due.min(to)).max(self.now);
             self.now = at;
             let known = self.messages.len();
-            if let Some((behind, time)) = &self.behind {
+            if let Some((upstream, time)) = &self.upstream {
                 time.pass(at);
-                let mut behind = behind.lock().unwrap();
-                if behind.away.is_none() {
-                    behind.alertmanager.advance(at);
-                    self.messages.extend(behind.alertmanager.messages());
+                let mut upstream = upstream.lock().unwrap();
+                if upstream.down.is_none() {
+                    upstream.alertmanager.advance(at);
+                    self.messages.extend(upstream.alertmanager.messages());
                 }
             }
-            for place in 0..self.notifiers.len() {
-                let seat = &mut self.notifiers[place];
-                if seat.away.is_none() {
-                    seat.notifier.advance(at);
-                    self.messages.extend(seat.notifier.messages());
+            for index in 0..self.notifiers.len() {
+                let node = &mut self.notifiers[index];
+                if node.down.is_none() {
+                    node.notifier.advance(at);
+                    self.messages.extend(node.notifier.messages());
                     self.gossip();
                 }
             }
@@ -199,116 +202,121 @@ impl World {
     }
 
     fn gossip(&mut self) {
-        for place in 0..self.notifiers.len() {
-            let said = self.notifiers[place].notifier.gossip();
+        for index in 0..self.notifiers.len() {
+            let batch = self.notifiers[index].notifier.gossip();
             for (other, peer) in self.notifiers.iter_mut().enumerate() {
-                if other != place && peer.away.is_none() {
-                    hear(&mut *peer.notifier, said.iter().cloned());
+                if other != index && peer.down.is_none() {
+                    merge_entries(&mut *peer.notifier, batch.iter().cloned());
                 }
             }
         }
     }
 
-    fn come_back(&mut self) {
-        let is_back = self.behind().is_some_and(|mut behind| behind.returns(self.now));
+    fn recover(&mut self) {
+        let is_back = self.upstream().is_some_and(|mut upstream| upstream.come_up(self.now));
         if is_back && self.setting.fallback {
             self.heal_receivers();
         }
-        for place in 0..self.notifiers.len() {
-            let seat = &mut self.notifiers[place];
-            let Some((how, _)) = seat.away.take_if(|(_, until)| *until <= self.now) else {
+        for index in 0..self.notifiers.len() {
+            let node = &mut self.notifiers[index];
+            let Some((how, _)) = node.down.take_if(|(_, until)| *until <= self.now) else {
                 continue;
             };
-            seat.woke_at = (how == Absence::Frozen).then_some(self.now);
-            seat.notifier.returns(how, self.now);
-            for other in (0..self.notifiers.len()).filter(|other| *other != place) {
-                if self.notifiers[other].away.is_none() {
-                    for (from, to) in [(other, place), (place, other)] {
+            node.resumed_at = (how == Downtime::Frozen).then_some(self.now);
+            node.notifier.come_up(how, self.now);
+            for other in (0..self.notifiers.len()).filter(|other| *other != index) {
+                if self.notifiers[other].down.is_none() {
+                    for (from, to) in [(other, index), (index, other)] {
                         let log = self.notifiers[from].notifier.log();
-                        hear(&mut *self.notifiers[to].notifier, log);
+                        merge_entries(&mut *self.notifiers[to].notifier, log);
                     }
                 }
             }
-            self.notifiers[place].notifier.apply(definition(self.variant));
-            self.notifiers[place].notifier.settles();
+            self.notifiers[index].notifier.apply(definition(self.variant));
+            self.notifiers[index].notifier.settle();
         }
     }
 
     pub(super) fn step(&mut self, step: &Step) {
-        self.diary.push((self.now, format!("{step:?}")));
+        self.step_log.push((self.now, format!("{step:?}")));
         match step {
-            // An Alertmanager leaves incidents open after a reload, and when a receiver does not answer.
+            // An Alertmanager leaves incidents open after a reload, and when a receiver does not
+            // respond.
             Step::Reload(_) | Step::Receiver { answer: Answer::Lost | Answer::Never, .. }
-                if self.behind.is_some() => {}
-            // It says nothing of what was refused for as long as it fired, though we may have notified it before.
+                if self.upstream.is_some() => {}
+            // An Alertmanager sends no resolve if its receiver rejected the alert throughout, even
+            // if tocsin has notified the alert before.
             Step::Receiver { answer, .. }
                 if *answer != Answer::Ok
                     && self.setting.fallback
-                    && self.behind().is_some_and(|behind| behind.away.is_none()) => {}
-            Step::Fires(place) => self.set(*place, true),
-            Step::Resolves(place) => self.set(*place, false),
+                    && self.upstream().is_some_and(|upstream| upstream.down.is_none()) => {}
+            Step::Fires(index) => self.set(*index, true),
+            Step::Resolves(index) => self.set(*index, false),
             Step::RuleEngine { which, seconds } => {
-                let place = which % self.rule_engines.len();
-                self.rule_engines[place] = RuleEngine::starting(self.now + secs(*seconds));
+                let index = which % self.rule_engines.len();
+                self.rule_engines[index] = RuleEngine::starting(self.now + secs(*seconds));
             }
             Step::Notifier { which, how, seconds } => {
-                // Rule engines say for a quarter of an hour that something is resolved, here each to its own tocsin. An
-                // Alertmanager that starts anew may have had a resolve for a `group_interval` without notifying it.
-                let is_alone = self.behind.is_some() && !self.setting.beside;
+                // Rule engines resend a resolve for 15 minutes, here each to its own tocsin. A
+                // restarting Alertmanager may have held a resolve for one `group_interval` without
+                // notifying it.
+                let is_alone = self.upstream.is_some() && !self.setting.beside;
                 let seconds = if is_alone { (*seconds).min(540) } else { *seconds };
-                self.leaves(which % self.notifiers.len().max(1), *how, self.now + secs(seconds));
+                self.go_down(which % self.notifiers.len().max(1), *how, self.now + secs(seconds));
             }
-            Step::Everybody { seconds } => {
+            Step::SuspendAll { seconds } => {
                 let until = self.now + secs(*seconds);
                 (0..self.notifiers.len())
-                    .for_each(|place| self.leaves(place, Absence::Frozen, until));
+                    .for_each(|index| self.go_down(index, Downtime::Frozen, until));
                 for engine in &mut self.rule_engines {
-                    engine.away_until = engine.away_until.max(Some(until));
+                    engine.down_until = engine.down_until.max(Some(until));
                 }
             }
-            Step::ClockBack { .. } if self.notifiers.iter().any(|seat| seat.away.is_some()) => {}
+            Step::ClockBack { .. } if self.notifiers.iter().any(|node| node.down.is_some()) => {}
             Step::ClockBack { seconds } => {
                 self.run(self.now);
                 self.notifiers
                     .iter_mut()
-                    .for_each(|seat| seat.notifier.clock_goes_back(secs(*seconds)));
+                    .for_each(|node| node.notifier.rewind_clock(secs(*seconds)));
             }
             Step::Alertmanager { how, seconds } => {
-                if let Some(mut behind) = self.behind() {
-                    behind.leaves(*how, self.now + secs(*seconds));
+                if let Some(mut upstream) = self.upstream() {
+                    upstream.go_down(*how, self.now + secs(*seconds));
                 }
             }
-            Step::Takes(answer) => {
-                if let Some(mut behind) = self.behind() {
-                    behind.answer = *answer;
+            Step::UpstreamResponse(answer) => {
+                if let Some(mut upstream) = self.upstream() {
+                    upstream.answer = *answer;
                 }
             }
             Step::Receiver { which, answer } => {
                 let receiver = ["team", "db"][which % 2];
-                self.notifiers.iter_mut().for_each(|seat| seat.notifier.answers(receiver, *answer));
-                if let Some(mut behind) = self.behind() {
-                    behind.alertmanager.answers(receiver, *answer);
+                self.notifiers
+                    .iter_mut()
+                    .for_each(|node| node.notifier.set_response(receiver, *answer));
+                if let Some(mut upstream) = self.upstream() {
+                    upstream.alertmanager.set_response(receiver, *answer);
                 }
             }
             Step::Reload(variant) => {
                 self.variant = *variant;
-                for seat in self.notifiers.iter_mut().filter(|seat| seat.away.is_none()) {
-                    seat.notifier.apply(definition(*variant));
+                for node in self.notifiers.iter_mut().filter(|node| node.down.is_none()) {
+                    node.notifier.apply(definition(*variant));
                 }
             }
         }
     }
 
-    fn leaves(&mut self, place: usize, how: Absence, until: Timestamp) {
-        if let Some(Seat { notifier, away: away @ None, .. }) = self.notifiers.get_mut(place) {
-            self.absences.push((self.now, until));
-            notifier.leaves(how);
-            *away = Some((how, until));
+    fn go_down(&mut self, index: usize, how: Downtime, until: Timestamp) {
+        if let Some(Node { notifier, down: down @ None, .. }) = self.notifiers.get_mut(index) {
+            self.downtimes.push((self.now, until));
+            notifier.go_down(how);
+            *down = Some((how, until));
         }
     }
 
-    fn set(&mut self, place: usize, fires: bool) {
-        self.fires[place] = fires;
+    fn set(&mut self, index: usize, fires: bool) {
+        self.fires[index] = fires;
         self.history.push((self.now, self.fires));
     }
 
@@ -318,30 +326,30 @@ impl World {
         }
     }
 
-    /// Everybody is well.
+    /// Ends every failure.
     pub(super) fn heal(&mut self) {
         self.heal_receivers();
-        self.step(&Step::Takes(Answer::Ok));
-        if let Some(mut behind) = self.behind()
-            && let Some((_, until)) = &mut behind.away
+        self.step(&Step::UpstreamResponse(Answer::Ok));
+        if let Some(mut upstream) = self.upstream()
+            && let Some((_, until)) = &mut upstream.down
         {
             *until = self.now + secs(1);
         }
-        for Seat { away, .. } in &mut self.notifiers {
-            if let Some((_, until)) = away {
+        for Node { down, .. } in &mut self.notifiers {
+            if let Some((_, until)) = down {
                 *until = self.now + secs(1);
             }
         }
-        self.absences.iter_mut().for_each(|(_, until)| *until = (*until).min(self.now + secs(1)));
-        self.rule_engines.iter_mut().for_each(|engine| engine.away_until = None);
+        self.downtimes.iter_mut().for_each(|(_, until)| *until = (*until).min(self.now + secs(1)));
+        self.rule_engines.iter_mut().for_each(|engine| engine.down_until = None);
     }
 
-    /// Which integrations are to know of an alert, and in which group.
-    pub(super) fn routed(&self, place: usize) -> Vec<(String, String)> {
+    /// The integrations that an alert is routed to, each with its group key.
+    pub(super) fn routed(&self, index: usize) -> Vec<(String, String)> {
         let plan = Plan::new(definition(self.variant)).unwrap();
-        let labels = alert(place, START, START, START).labels;
+        let labels = alert(index, START, START, START).labels;
         let routes =
-            plan.routes.matching(&labels).into_iter().map(|place| plan.routes.get(place).unwrap());
+            plan.routes.matching(&labels).into_iter().map(|index| plan.routes.get(index).unwrap());
         let mut routed = Vec::new();
         for route in routes {
             let group = group_key(&route.key, &route.options.group_labels(&labels));
@@ -355,27 +363,29 @@ impl World {
         routed
     }
 
-    /// The alerts that the Alertmanager behind takes for firing.
+    /// The alerts that the upstream Alertmanager shows as firing.
     pub(super) fn shown(&self) -> Option<Vec<String>> {
-        self.behind().map(|behind| behind.alertmanager.active().map(|alert| name(alert)).collect())
+        self.upstream()
+            .map(|upstream| upstream.alertmanager.active().map(|alert| name(alert)).collect())
     }
 
-    /// Whether the Alertmanager behind has all that there is to know of an alert's end: the resolve, or, where nobody
-    /// has heard one, when it times out.
-    pub(super) fn has_taken_end(&self, name: &str) -> bool {
-        // In the baseline it counts as a fault.
+    /// Whether the upstream Alertmanager has all there is to know about an alert's end: the resolve
+    /// or, if no notifier received one, the timeout.
+    pub(super) fn has_accepted_end(&self, name: &str) -> bool {
+        // In the baseline, a timeout counts as a violation.
         let times_out = !self.notifiers.is_empty() && self.left_firing.get(name) == Some(&true);
-        self.behind().is_some_and(|behind| times_out || behind.taken.get(name) == Some(&false))
+        self.upstream()
+            .is_some_and(|upstream| times_out || upstream.accepted.get(name) == Some(&false))
     }
 
-    /// Whether the Alertmanager behind was sent an alert that had timed out.
-    pub(super) fn has_taken_timeout(&self) -> bool {
-        self.behind().is_some_and(|behind| behind.timeouts > 0)
+    /// Whether the upstream Alertmanager was sent an alert that had timed out.
+    pub(super) fn has_accepted_timeout(&self) -> bool {
+        self.upstream().is_some_and(|upstream| upstream.timeouts > 0)
     }
 
-    /// Whether one member has left while the other one was away.
-    pub(super) fn was_cluster_away(&self) -> bool {
-        self.absences.windows(2).any(|pair| pair[1].0 < pair[0].1 && pair[0] != pair[1])
+    /// Whether one peer went down while the other was down.
+    pub(super) fn was_cluster_down(&self) -> bool {
+        self.downtimes.windows(2).any(|pair| pair[1].0 < pair[0].1 && pair[0] != pair[1])
     }
 
     pub(super) fn fires(&self) -> &[bool; ALERTS] {
@@ -383,12 +393,12 @@ impl World {
     }
 }
 
-/// Hands entries of a peer's notification log to a notifier.
-pub(super) fn hear(
+/// Merges entries of a peer's notification log into a notifier's.
+pub(super) fn merge_entries(
     notifier: &mut dyn Notifier,
     entries: impl IntoIterator<Item = (LogKey, LogEntry)>,
 ) {
     for (key, entry) in entries {
-        notifier.hears(key, LogEntry { by: NotifiedBy::Peer, ..entry });
+        notifier.merge_entry(key, LogEntry { by: NotifiedBy::Peer, ..entry });
     }
 }

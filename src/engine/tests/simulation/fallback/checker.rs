@@ -1,8 +1,8 @@
-//! Checks the facts of a run against the guarantees of the fallback.
+//! Checks the observations of a run against the guarantees of the fallback.
 //!
-//! - While tocsin runs and its receivers work, a stranded, unmuted alert is in an open fallback incident
-//!   within `group_wait` plus `group_interval` plus the peer wait. Time counts from the alert's first push
-//!   after a startup.
+//! - While tocsin runs and its receivers work, a stranded, unmuted alert is in an open fallback
+//!   incident within `group_wait` plus `group_interval` plus the peer wait. Time counts from the
+//!   alert's first push after a startup.
 //! - tocsin notifies an alert as firing only if it was stranded.
 //! - No two senders share an incident, so none can resolve another's.
 //! - tocsin resolves all of its incidents.
@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use super::coverage::Coverage;
 use super::{
-    ALERTS, Deployment, Fact, GROUP_INTERVAL, GROUP_WAIT, Message, NAMES, PEER_TIMEOUT, Sidecars,
-    index_of,
+    ALERTS, Deployment, GROUP_INTERVAL, GROUP_WAIT, Message, NAMES, Observation, PEER_TIMEOUT,
+    Sidecars, index_of,
 };
 use crate::engine::tests::sim::{START, secs};
 use crate::model::Timestamp;
@@ -36,10 +36,10 @@ struct Incident {
 pub(super) struct Pager<'a>(BTreeMap<IncidentKey<'a>, Incident>);
 
 impl<'a> Pager<'a> {
-    pub(super) fn after(facts: &'a [(Timestamp, Fact)]) -> Self {
+    pub(super) fn after(observations: &'a [(Timestamp, Observation)]) -> Self {
         let mut pager = Self::default();
-        for (_, fact) in facts {
-            if let Fact::Notified { sidecar, message } = fact {
+        for (_, observation) in observations {
+            if let Observation::Notified { sidecar, message } = observation {
                 pager.receive(*sidecar, message);
             }
         }
@@ -102,10 +102,10 @@ struct Checker<'a> {
     exercised: Exercised,
 }
 
-/// Returns the first violation in `facts`, which are in the order of time.
+/// Returns the first violation in `observations`, which are in the order of time.
 pub(super) fn check(
     deployment: Deployment,
-    facts: &[(Timestamp, Fact)],
+    observations: &[(Timestamp, Observation)],
 ) -> Result<Exercised, String> {
     let sidecar = |_| Sidecar {
         coverage: Coverage::new(deployment),
@@ -123,14 +123,14 @@ pub(super) fn check(
         exercised: Exercised::default(),
     };
     let mut second = START;
-    for (at, fact) in facts {
+    for (at, observation) in observations {
         while second < *at {
             checker.observe(second)?;
             second = second + secs(1);
         }
         checker.observe(*at)?;
         checker
-            .apply(*at, fact)
+            .apply(*at, observation)
             .map_err(|violation| format!("at {:?}: {violation}", at.since(START)))?;
         checker.observe(*at)?;
     }
@@ -141,21 +141,23 @@ pub(super) fn check(
 }
 
 impl<'a> Checker<'a> {
-    fn apply(&mut self, now: Timestamp, fact: &'a Fact) -> Result<(), String> {
-        match fact {
-            Fact::Started(sidecar) => self.sidecars[*sidecar].coverage.start(now),
-            Fact::Stopped(sidecar) => self.sidecars[*sidecar].coverage.stop(now),
-            Fact::Pushed { sidecar, pushes } => {
+    fn apply(&mut self, now: Timestamp, observation: &'a Observation) -> Result<(), String> {
+        match observation {
+            Observation::Started(sidecar) => self.sidecars[*sidecar].coverage.start(now),
+            Observation::Stopped(sidecar) => self.sidecars[*sidecar].coverage.stop(now),
+            Observation::Pushed { sidecar, pushes } => {
                 pushes.iter().for_each(|push| self.sidecars[*sidecar].coverage.push(*push, now));
             }
-            Fact::Accepted { sidecar, alertmanager, pushes } => {
+            Observation::Accepted { sidecar, alertmanager, pushes } => {
                 self.sidecars[*sidecar].coverage.accept(*alertmanager, pushes, now);
             }
-            Fact::ReceiversWork(work) => self.receivers_work = *work,
-            Fact::Silenced { alert, until } => {
+            Observation::ReceiversWork(work) => self.receivers_work = *work,
+            Observation::Silenced { alert, until } => {
                 self.silenced_until[*alert] = self.silenced_until[*alert].max(*until);
             }
-            Fact::Notified { sidecar, message } => return self.notified(now, *sidecar, message),
+            Observation::Notified { sidecar, message } => {
+                return self.notified(now, *sidecar, message);
+            }
         }
         Ok(())
     }
@@ -192,14 +194,15 @@ impl<'a> Checker<'a> {
                     return Err(format!("sidecar {index} notifies {name}, which was not stranded"));
                 }
                 sidecar.has_notified[alert] = true;
-            } else if message.is_answered {
+            } else if message.is_confirmed {
                 sidecar.resolved_at.insert((key, alert), message.as_of);
             }
         }
         Ok(())
     }
 
-    /// Notes which alerts are stranded at `now`, and fails if one has waited too long for an incident.
+    /// Notes which alerts are stranded at `now`, and fails if one has waited too long for an
+    /// incident.
     fn observe(&mut self, now: Timestamp) -> Result<(), String> {
         for (index, sidecar) in self.sidecars.iter_mut().enumerate() {
             let is_second_peer = self.deployment.sidecars == Sidecars::Cluster && index == 1;
@@ -240,12 +243,13 @@ mod tests {
     use super::super::{Push, SINGLE};
     use super::*;
 
-    /// Checks these notifications of `a`, which is pushed at startup and never accepted: it is stranded at 20s.
+    /// Checks these notifications of `a`, which is pushed at startup and never accepted: it is
+    /// stranded at 20s.
     fn violation(notifications: &[(u64, Option<usize>, bool)]) -> Option<String> {
         let push = Push { alert: 0, is_firing: true, ends_at: START + secs(100) };
-        let mut facts = vec![
-            (START, Fact::Started(0)),
-            (START, Fact::Pushed { sidecar: 0, pushes: vec![push] }),
+        let mut observations = vec![
+            (START, Observation::Started(0)),
+            (START, Observation::Pushed { sidecar: 0, pushes: vec![push] }),
         ];
         for (seconds, sidecar, is_firing) in notifications {
             let at = START + secs(*seconds);
@@ -255,13 +259,13 @@ mod tests {
                 to: "team".to_owned(),
                 group: "key".to_owned(),
                 alerts: vec![("a".to_owned(), *is_firing)],
-                is_answered: true,
+                is_confirmed: true,
                 is_fallback: sidecar.is_some(),
                 is_reminder: false,
             };
-            facts.push((at, Fact::Notified { sidecar: *sidecar, message }));
+            observations.push((at, Observation::Notified { sidecar: *sidecar, message }));
         }
-        check(SINGLE, &facts).err()
+        check(SINGLE, &observations).err()
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Works out which alerts are stranded at one sidecar, from its pushes and the responses that it got.
+//! Works out which alerts are stranded at one sidecar, from its pushes and the responses that it
+//! got.
 
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ const RESTORED_FOR: Duration = Duration::from_mins(15);
 #[derive(Default)]
 struct Pushes {
     latest: Option<Push>,
-    /// The pushes after the last one that any Alertmanager accepted, each with the uptime at its arrival.
+    /// The pushes after the last one that any Alertmanager accepted, each with the uptime at its
+    /// arrival.
     unaccepted: Vec<(Push, Duration)>,
     /// What each Alertmanager accepted last.
     accepted: [Option<Push>; 2],

@@ -1,7 +1,9 @@
-//! Simulates outages with `--delivery.local=fallback`, and checks what a pager would show while they last.
+//! Simulates outages with `--delivery.local=fallback`, and checks what a pager would show while
+//! they last.
 //!
-//! The real engine and forwarder run against a simulated network. The checker sees only the [`Fact`]s of
-//! a run, never the engine's state. Timers are short, so that a run of a few minutes holds several outages.
+//! The real engine and forwarder run against a simulated network. The checker sees only the
+//! [`Observation`]s of a run, never the engine's state. Timers are short, so that a run of a few
+//! minutes holds several outages.
 
 mod checker;
 mod coverage;
@@ -18,7 +20,7 @@ use self::checker::{Exercised, check};
 use self::network::Condition;
 use self::world::World;
 use super::super::sim::{Answer, START};
-use super::notifier::{Absence, Message};
+use super::notifier::{Downtime, Message};
 use super::{ALERTS, NAMES, fixed_seed};
 use crate::model::{Alert, Timestamp};
 
@@ -32,7 +34,8 @@ const TRIGGER: usize = 5;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Sidecars {
     One,
-    /// Each has its own rule engine and fallback name. Their alerts share the Alertmanager's groups.
+    /// Each has its own rule engine and fallback name. Their alerts share the Alertmanager's
+    /// groups.
     TwoSites,
     /// Two peers that receive the same alerts.
     Cluster,
@@ -93,7 +96,7 @@ enum Step {
     },
     SidecarDown {
         sidecar: usize,
-        how: Absence,
+        how: Downtime,
         seconds: u64,
     },
     AlertmanagerDown {
@@ -127,7 +130,8 @@ enum Step {
 /// Steps, each with the pause before it in seconds.
 type Scenario = Vec<(u64, Step)>;
 
-/// The state of an alert in one push. Resends of a resolve are equal, resends of a firing alert are not.
+/// The state of an alert in one push. Resends of a resolve are equal, resends of a firing alert are
+/// not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Push {
     alert: usize,
@@ -148,7 +152,7 @@ fn index_of(name: &str) -> usize {
 
 /// Something that can be observed from outside tocsin.
 #[derive(Debug, Clone)]
-enum Fact {
+enum Observation {
     Started(usize),
     Stopped(usize),
     Pushed {
@@ -190,7 +194,7 @@ fn scenario() -> impl Strategy<Value = Scenario> {
     use Condition::{Cut, LosesResponses, Slow, Unavailable};
     let some = || prop::option::weighted(0.4, 0..2_usize);
     let outage = || 1_u64..100;
-    let absence = prop::sample::select(vec![Absence::Stop, Absence::Kill, Absence::Frozen]);
+    let downtime = prop::sample::select(vec![Downtime::Stop, Downtime::Kill, Downtime::Frozen]);
     let condition = prop::sample::select(vec![Cut, Cut, Unavailable, LosesResponses, Slow]);
     let answer =
         prop::sample::select(vec![Answer::Retry, Answer::Refuse, Answer::Lost, Answer::Never]);
@@ -198,7 +202,7 @@ fn scenario() -> impl Strategy<Value = Scenario> {
         8 => (0..ALERTS).prop_map(Step::Fire),
         4 => (0..ALERTS).prop_map(Step::Resolve),
         1 => (0..2_usize, 1_u64..60).prop_map(|(group, seconds)| Step::RuleEngineDown { group, seconds }),
-        3 => (0..2_usize, absence, prop_oneof![1_u64..5, 5_u64..60])
+        3 => (0..2_usize, downtime, prop_oneof![1_u64..5, 5_u64..60])
             .prop_map(|(sidecar, how, seconds)| Step::SidecarDown { sidecar, how, seconds }),
         2 => (some(), outage())
             .prop_map(|(alertmanager, seconds)| Step::AlertmanagerDown { alertmanager, seconds }),
@@ -223,11 +227,12 @@ fn run(deployment: Deployment, scenario: &Scenario) -> Result<Exercised, String>
         world.step(step);
         lines.push((world.now, step));
     }
-    let facts = world.finish();
-    check(deployment, &facts).map_err(|violation| {
+    let observations = world.finish();
+    check(deployment, &observations).map_err(|violation| {
         let steps = lines.iter().map(|(at, step)| (*at, format!("{step:?}")));
-        let mut lines: Vec<_> =
-            steps.chain(facts.iter().map(|(at, fact)| (*at, describe(fact)))).collect();
+        let mut lines: Vec<_> = steps
+            .chain(observations.iter().map(|(at, observation)| (*at, describe(observation))))
+            .collect();
         lines.sort_by_key(|(at, _)| *at);
         let lines =
             lines.iter().map(|(at, line)| format!("{:>8.3} {line}", at.since(START).as_secs_f64()));
@@ -235,17 +240,19 @@ fn run(deployment: Deployment, scenario: &Scenario) -> Result<Exercised, String>
     })
 }
 
-fn describe(fact: &Fact) -> String {
+fn describe(observation: &Observation) -> String {
     let signed = |name: &str, is_firing| format!("{}{name}", if is_firing { '+' } else { '-' });
     let list = |pushes: &[Push]| -> String {
         pushes.iter().map(|push| signed(NAMES[push.alert], push.is_firing)).collect()
     };
-    match fact {
-        Fact::Pushed { sidecar, pushes } => format!("    pushed to {sidecar}: {}", list(pushes)),
-        Fact::Accepted { sidecar, alertmanager, pushes } => {
+    match observation {
+        Observation::Pushed { sidecar, pushes } => {
+            format!("    pushed to {sidecar}: {}", list(pushes))
+        }
+        Observation::Accepted { sidecar, alertmanager, pushes } => {
             format!("    accepted from {sidecar} by {alertmanager}: {}", list(pushes))
         }
-        Fact::Notified { sidecar, message } => {
+        Observation::Notified { sidecar, message } => {
             let alerts: String =
                 message.alerts.iter().map(|(name, fires)| signed(name, *fires)).collect();
             format!("        notified by {sidecar:?}: {} {} {alerts}", message.to, message.group)
@@ -270,8 +277,8 @@ fn simulate(runs: u32) {
     assert!(total.stranded > 0 && total.timed_out > 0, "the scenarios test nothing: {total:?}");
 }
 
-/// After a failed request, the forwarder sends an empty list to find out whether the alerts are at fault.
-/// These requests are irregular and can be less than a second apart.
+/// After a failed request, the forwarder sends an empty list to find out whether the alerts are at
+/// fault. These requests are irregular and can be less than a second apart.
 #[test]
 fn every_accepted_request_keeps_an_alertmanager_up() {
     for cut_at in 6..16 {

@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::super::alertmanager::Alertmanager;
-use super::super::notifier::{Absence, Notifier};
+use super::super::notifier::{Downtime, Notifier};
 use super::super::process::Process;
-use super::{ALERTS, Fact, Push};
+use super::{ALERTS, Observation, Push};
 use crate::engine::tests::sim::{START, secs};
 use crate::forward::{BoxFuture, Post, PostError, PostRequest, PostResponse};
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, decode_alerts};
@@ -49,22 +49,23 @@ pub(super) struct Network {
     pub(super) upstreams: Vec<Upstream>,
     /// For each alert, the status that a request with it gets, and until when.
     pub(super) rejections: [Option<(u16, Timestamp)>; ALERTS],
-    pub(super) facts: Vec<(Timestamp, Fact)>,
+    pub(super) observations: Vec<(Timestamp, Observation)>,
 }
 
 impl Network {
     pub(super) fn advance(&mut self, now: Timestamp) {
         for upstream in &mut self.upstreams {
             if upstream.down_until.take_if(|until| *until <= now).is_some() {
-                upstream.alertmanager.returns(Absence::Stop, now);
+                upstream.alertmanager.come_up(Downtime::Stop, now);
                 upstream.started_at = now;
             }
             if upstream.down_until.is_none() {
                 upstream.alertmanager.advance(now);
             }
             let messages = upstream.alertmanager.messages().into_iter();
-            self.facts.extend(
-                messages.map(|message| (message.at, Fact::Notified { sidecar: None, message })),
+            self.observations.extend(
+                messages
+                    .map(|message| (message.at, Observation::Notified { sidecar: None, message })),
             );
         }
     }
@@ -145,8 +146,9 @@ impl Client {
         }
         self.connections.lock().unwrap()[index] = started_at;
         if status == 200 {
-            let fact = Fact::Accepted { sidecar: self.sidecar, alertmanager: index, pushes };
-            self.network.lock().unwrap().facts.push((self.process.now(), fact));
+            let observation =
+                Observation::Accepted { sidecar: self.sidecar, alertmanager: index, pushes };
+            self.network.lock().unwrap().observations.push((self.process.now(), observation));
         }
         Ok(status)
     }
@@ -180,7 +182,8 @@ impl Post for Client {
         })
     }
 
-    /// Only a sidecar sends each alert to these Alertmanagers, and an empty result is always allowed.
+    /// Only a sidecar sends each alert to these Alertmanagers, and an empty result is always
+    /// allowed.
     fn firing(
         &self,
         _url: Arc<str>,

@@ -3,15 +3,15 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::super::alertmanager::Alertmanager;
-use super::super::notifier::{Absence, Notifier};
+use super::super::notifier::{Downtime, Notifier};
 use super::super::process::{Daemon, Time, set_config};
 use super::super::rule_engine::RuleEngine;
-use super::super::world::hear;
+use super::super::world::merge_entries;
 use super::checker::Pager;
 use super::network::{Client, Network, Upstream, address};
 use super::{
-    ALERTS, Alertmanagers, Deployment, FALLBACK_AFTER, Fact, GROUP_INTERVAL, GROUP_WAIT, NAMES,
-    PEER_TIMEOUT, Push, Sidecars, Step, TRIGGER,
+    ALERTS, Alertmanagers, Deployment, FALLBACK_AFTER, GROUP_INTERVAL, GROUP_WAIT, NAMES,
+    Observation, PEER_TIMEOUT, Push, Sidecars, Step, TRIGGER,
 };
 use crate::engine::tests::sim::{Answer, START, Sim, matcher, plan, receiver, root, secs};
 use crate::engine::tests::stages::silence;
@@ -26,7 +26,7 @@ const EVALUATION_INTERVAL: u64 = 10;
 
 struct Sidecar {
     daemon: Daemon,
-    down: Option<(Absence, Timestamp)>,
+    down: Option<(Downtime, Timestamp)>,
 }
 
 pub(super) struct World {
@@ -77,7 +77,7 @@ impl World {
     pub(super) fn new(deployment: Deployment) -> Self {
         let upstream = |_| Upstream::new(Alertmanager::new(START, routing(0), 0));
         let upstreams = (0..deployment.alertmanager_count()).map(upstream).collect();
-        let network = Network { upstreams, rejections: [None; ALERTS], facts: Vec::new() };
+        let network = Network { upstreams, rejections: [None; ALERTS], observations: Vec::new() };
         let entries = match deployment.alertmanagers {
             Alertmanagers::TwoEntries => {
                 (0..2).map(|index| vec![drop_rule(deployment.dropped(index))]).collect()
@@ -135,8 +135,8 @@ impl World {
         self.network.lock().unwrap()
     }
 
-    fn record(&self, fact: Fact) {
-        self.network().facts.push((self.now, fact));
+    fn record(&self, observation: Observation) {
+        self.network().observations.push((self.now, observation));
     }
 
     fn running(&self) -> impl Iterator<Item = (usize, &Daemon)> {
@@ -145,9 +145,10 @@ impl World {
         running.map(|(index, sidecar)| (index, &sidecar.daemon))
     }
 
-    /// Brings a sidecar up to date after a startup or a suspension, and starts its forwarder if it has none.
+    /// Brings a sidecar up to date after a startup or a suspension, and starts its forwarder if it
+    /// has none.
     fn start(&mut self, index: usize) {
-        self.record(Fact::Started(index));
+        self.record(Observation::Started(index));
         let daemon = &self.sidecars[index].daemon;
         Notifier::apply(&mut *daemon.sim(), self.definition(index));
         self.silences.iter().for_each(|silence| add_silence(daemon, silence));
@@ -155,7 +156,7 @@ impl World {
             for (_, peer) in self.running().filter(|(other, _)| *other != index) {
                 for (from, to) in [(peer, daemon), (daemon, peer)] {
                     let log = from.sim().log();
-                    hear(&mut *to.sim(), log);
+                    merge_entries(&mut *to.sim(), log);
                 }
             }
             self.update_positions();
@@ -185,7 +186,7 @@ impl World {
             let mut sim = daemon.sim();
             // A restarted peer waits until it has the other's log.
             sim.cluster = Cluster { position, settled: false };
-            sim.settles();
+            sim.settle();
         }
     }
 
@@ -208,7 +209,7 @@ impl World {
             let is_peer =
                 |other: usize| other != index && self.deployment.sidecars == Sidecars::Cluster;
             for (_, peer) in self.running().filter(|(other, _)| is_peer(*other)) {
-                hear(&mut *peer.sim(), entries.iter().cloned());
+                merge_entries(&mut *peer.sim(), entries.iter().cloned());
             }
         }
     }
@@ -216,9 +217,10 @@ impl World {
     fn collect_messages(&self) {
         for (index, sidecar) in self.sidecars.iter().enumerate() {
             let messages = sidecar.daemon.sim().messages().into_iter();
-            let facts = messages
-                .map(|message| (message.at, Fact::Notified { sidecar: Some(index), message }));
-            self.network().facts.extend(facts);
+            let observations = messages.map(|message| {
+                (message.at, Observation::Notified { sidecar: Some(index), message })
+            });
+            self.network().observations.extend(observations);
         }
     }
 
@@ -229,7 +231,7 @@ impl World {
         let is_second_half = !self.now.since(START).as_secs().is_multiple_of(EVALUATION_INTERVAL);
         let group = usize::from(is_second_half);
         let rule_engine = &mut self.rule_engines[group];
-        if rule_engine.away_until.is_some_and(|until| until > self.now) {
+        if rule_engine.down_until.is_some_and(|until| until > self.now) {
             return;
         }
         let alerts =
@@ -238,7 +240,7 @@ impl World {
             if !alerts.is_empty()
                 && (self.deployment.sidecars != Sidecars::TwoSites || sidecar == group)
             {
-                self.record(Fact::Pushed {
+                self.record(Observation::Pushed {
                     sidecar,
                     pushes: alerts.iter().map(Push::of).collect(),
                 });
@@ -254,18 +256,18 @@ impl World {
         }
         for index in 0..self.sidecars.len() {
             if let Some((how, _)) = self.sidecars[index].down.take_if(|(_, until)| *until <= now) {
-                self.sidecars[index].daemon.returns(how, now);
+                self.sidecars[index].daemon.come_up(how, now);
                 self.start(index);
             }
         }
     }
 
     fn set_receivers(&self, answer: Answer) {
-        self.record(Fact::ReceiversWork(answer == Answer::Ok));
+        self.record(Observation::ReceiversWork(answer == Answer::Ok));
         for name in ["team", "db"] {
-            self.sidecars
-                .iter()
-                .for_each(|sidecar| Notifier::answers(&mut *sidecar.daemon.sim(), name, answer));
+            self.sidecars.iter().for_each(|sidecar| {
+                Notifier::set_response(&mut *sidecar.daemon.sim(), name, answer)
+            });
         }
     }
 
@@ -295,7 +297,7 @@ impl World {
             Step::AlertmanagerDown { alertmanager, seconds } => {
                 let until = self.until(seconds);
                 self.change_upstreams(alertmanager, |upstream| {
-                    upstream.alertmanager.leaves(Absence::Stop);
+                    upstream.alertmanager.go_down(Downtime::Stop);
                     upstream.down_until = Some(until);
                 });
             }
@@ -326,23 +328,24 @@ impl World {
         }
     }
 
-    fn stop(&mut self, index: usize, how: Absence, seconds: u64) {
+    fn stop(&mut self, index: usize, how: Downtime, seconds: u64) {
         if self.sidecars[index].down.is_some() {
             return;
         }
         // A shorter suspension is not a clock gap.
-        let until = self.until(if how == Absence::Frozen { seconds.max(12) } else { seconds });
-        // A kill loses the journal's last second. If that has a response, the network no longer shows what
-        // tocsin can know, so the process gets to write it.
-        let is_recent_response = |(at, fact): &(Timestamp, Fact)| {
+        let until = self.until(if how == Downtime::Frozen { seconds.max(12) } else { seconds });
+        // A kill loses the journal's last second. If that has a response, the network no longer
+        // shows what tocsin can know, so the process gets to write it.
+        let is_recent_response = |(at, observation): &(Timestamp, Observation)| {
             *at + secs(1) >= self.now
-                && matches!(fact, Fact::Accepted { sidecar, .. } if *sidecar == index)
+                && matches!(observation, Observation::Accepted { sidecar, .. } if *sidecar == index)
         };
-        let must_sync = how == Absence::Kill && self.network().facts.iter().any(is_recent_response);
-        let how = if must_sync { Absence::Stop } else { how };
+        let must_sync =
+            how == Downtime::Kill && self.network().observations.iter().any(is_recent_response);
+        let how = if must_sync { Downtime::Stop } else { how };
         self.gossip();
-        self.record(Fact::Stopped(index));
-        self.sidecars[index].daemon.leaves(how);
+        self.record(Observation::Stopped(index));
+        self.sidecars[index].daemon.go_down(how);
         self.sidecars[index].down = Some((how, until));
         if self.deployment.sidecars == Sidecars::Cluster {
             self.update_positions();
@@ -358,28 +361,30 @@ impl World {
             ends_at: until,
             ..silence(&[&format!("name={}", NAMES[alert])], 0)
         };
-        self.record(Fact::Silenced { alert, until });
+        self.record(Observation::Silenced { alert, until });
         self.running().for_each(|(_, daemon)| add_silence(daemon, &silence));
         self.silences.push(silence);
     }
 
-    /// Lets the last step take effect, resolves every alert, and waits for the incidents to close. Returns
-    /// the facts in the order of time.
-    pub(super) fn finish(mut self) -> Vec<(Timestamp, Fact)> {
+    /// Lets the last step take effect, resolves every alert, and waits for the incidents to close.
+    /// Returns the observations in the order of time.
+    pub(super) fn finish(mut self) -> Vec<(Timestamp, Observation)> {
         self.advance(30);
         self.fires = [false; ALERTS];
         // An alert whose resolve tocsin missed keeps firing for 15 minutes after a startup.
         for _ in 0..120 {
             self.advance(EVALUATION_INTERVAL);
-            self.network()
-                .facts
-                .sort_by_key(|(at, fact)| (*at, matches!(fact, Fact::Notified { .. })));
+            self.network().observations.sort_by_key(|(at, observation)| {
+                (*at, matches!(observation, Observation::Notified { .. }))
+            });
             let is_down = self.sidecars.iter().any(|sidecar| sidecar.down.is_some());
-            if !is_down && Pager::after(&self.network().facts).open_fallback_incident().is_none() {
+            if !is_down
+                && Pager::after(&self.network().observations).open_fallback_incident().is_none()
+            {
                 break;
             }
         }
-        std::mem::take(&mut self.network().facts)
+        std::mem::take(&mut self.network().observations)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Stops, starts and gaps: what was remembered is no reason to notify, what is owed is sent.
+//! Restarts and suspensions: restored state causes no notifications, and pending ones are sent.
 
 use super::peers::a_peer_notified;
 use super::sim::{Answer, Sim, matcher, plan, root, secs, sent};
@@ -12,13 +12,13 @@ fn hourly() -> PlanDefinition {
     plan(vec![RouteDefinition { repeat_interval: Some(secs(3600)), ..root(&[]) }])
 }
 
-/// Pushes an alert as Prometheus does: it counts for four minutes.
+/// Pushes an alert as Prometheus does, valid for four minutes.
 fn fire(sim: &mut Sim, name: &str) {
     sim.push(&[("name", name)], sim.now, sim.now + secs(240));
 }
 
-/// How long we are away, and how.
-fn away(sim: &mut Sim, seconds: u64, killed: bool) {
+/// Kills or suspends tocsin for `seconds`.
+fn downtime(sim: &mut Sim, seconds: u64, killed: bool) {
     if killed {
         sim.now = sim.now + secs(seconds);
         sim.kill();
@@ -28,14 +28,14 @@ fn away(sim: &mut Sim, seconds: u64, killed: bool) {
 }
 
 #[test]
-fn an_absence_is_no_reason_to_notify() {
+fn downtime_causes_no_notification() {
     for killed in [true, false] {
         let mut sim = Sim::new(hourly());
         fire(&mut sim, "a");
         sim.advance(secs(60));
         assert_eq!(sim.take_sent(), [sent(30, &["a"])]);
-        away(&mut sim, 600, killed);
-        // The alerts' `endsAt` has passed, and so has the group's tick.
+        downtime(&mut sim, 600, killed);
+        // Both the alert's `endsAt` and the group's tick have passed.
         sim.advance(secs(300));
         fire(&mut sim, "a");
         sim.advance(secs(200));
@@ -47,11 +47,11 @@ fn an_absence_is_no_reason_to_notify() {
 }
 
 #[test]
-fn what_is_not_heard_of_again_is_over_after_a_quarter_of_an_hour() {
+fn a_restored_alert_that_is_not_resent_resolves_after_15_minutes() {
     let mut sim = Sim::new(hourly());
     fire(&mut sim, "a");
     sim.advance(secs(60));
-    away(&mut sim, 600, true);
+    downtime(&mut sim, 600, true);
     sim.take_sent();
     sim.advance(secs(899));
     assert_eq!(sim.take_sent(), []);
@@ -60,14 +60,14 @@ fn what_is_not_heard_of_again_is_over_after_a_quarter_of_an_hour() {
     assert!(sim.engine.delivery().dispatcher().is_empty());
 }
 
-/// A message with the resolved alert alone would read as if all were over.
+/// A notification with only the resolved alert would suggest that the whole group has resolved.
 #[test]
-fn the_first_change_after_a_start_comes_with_what_is_remembered() {
+fn the_first_change_after_startup_includes_restored_alerts() {
     let mut sim = Sim::new(hourly());
     fire(&mut sim, "a");
     fire(&mut sim, "b");
     sim.advance(secs(60));
-    away(&mut sim, 600, true);
+    downtime(&mut sim, 600, true);
     sim.take_sent();
     sim.advance(secs(20));
     sim.resolve(&[("name", "b")]);
@@ -75,15 +75,16 @@ fn the_first_change_after_a_start_comes_with_what_is_remembered() {
     assert_eq!(sim.take_sent(), [sent(680, &["a", "-b"])]);
 }
 
-/// It was accepted just before the stop, and may be outdated by now: a rule engine has to say it again.
+/// The resolve was accepted just before the crash and may be outdated, so tocsin waits for a
+/// resend.
 #[test]
-fn a_resolve_that_is_only_remembered_is_pending_until_it_is_notified() {
+fn a_restored_resolve_is_pending_until_it_is_notified() {
     for (is_repeated, notified_at) in [(true, 630), (false, 1230)] {
         let mut sim = Sim::new(hourly());
         fire(&mut sim, "a");
         sim.advance(secs(60));
         sim.resolve(&[("name", "a")]);
-        away(&mut sim, 60, true);
+        downtime(&mut sim, 60, true);
         sim.take_sent();
         sim.advance(secs(300));
         assert_eq!((sim.take_sent(), sim.engine.delivery().balance().pending), (vec![], 1));
@@ -98,16 +99,16 @@ fn a_resolve_that_is_only_remembered_is_pending_until_it_is_notified() {
 }
 
 #[test]
-fn a_first_page_is_owed_over_a_stop_while_its_alert_may_fire() {
+fn a_first_page_survives_a_restart_until_its_alert_times_out() {
     for (seconds, pages) in
         [(5, vec![sent(30, &["a"])]), (100, vec![sent(110, &["a"])]), (300, vec![])]
     {
         let mut sim = Sim::new(hourly());
         fire(&mut sim, "a");
         sim.advance(secs(10));
-        away(&mut sim, seconds, true);
+        downtime(&mut sim, seconds, true);
         sim.advance(secs(30));
-        assert_eq!(sim.take_sent(), pages, "{seconds} s away");
+        assert_eq!(sim.take_sent(), pages, "down for {seconds}s");
         sim.advance(secs(2000));
         let balance = sim.engine.delivery().balance();
         assert_eq!(balance.count(Outcome::Unnoticed), u64::from(pages.is_empty()), "{balance:?}");
@@ -115,41 +116,41 @@ fn a_first_page_is_owed_over_a_stop_while_its_alert_may_fire() {
     }
 }
 
-/// Also where its `endsAt` passes just after the start, before its group is due.
+/// This also holds if `endsAt` passes just after startup, before the group is due.
 #[test]
-fn what_nobody_was_notified_of_in_time_is_forgotten_everywhere() {
+fn an_alert_that_times_out_before_its_first_notification_is_removed() {
     for seconds in [300, 220] {
         let mut sim =
             Sim::new(plan(vec![RouteDefinition { group_wait: Some(secs(240)), ..root(&[]) }]));
         fire(&mut sim, "a");
         sim.advance(secs(10));
-        away(&mut sim, seconds, true);
+        downtime(&mut sim, seconds, true);
         sim.advance(secs(90));
-        assert_eq!(sim.engine.live(sim.now).alerts.len(), 0, "{seconds} s away");
+        assert_eq!(sim.engine.live(sim.now).alerts.len(), 0, "down for {seconds}s");
         assert_eq!(sim.engine.delivery().balance().count(Outcome::Unnoticed), 1);
         fire(&mut sim, "a");
         sim.advance(secs(239));
         fire(&mut sim, "a");
         sim.advance(secs(2));
-        assert_eq!(sim.take_sent().len(), 1, "it is heard again");
+        assert_eq!(sim.take_sent().len(), 1, "the resent alert is notified");
     }
 }
 
 #[test]
-fn what_timed_out_before_anybody_was_notified_is_in_no_message() {
+fn an_alert_that_timed_out_unnotified_is_left_out_of_notifications() {
     let mut sim = Sim::new(hourly());
     fire(&mut sim, "a");
     sim.advance(secs(10));
-    away(&mut sim, 300, true);
+    downtime(&mut sim, 300, true);
     fire(&mut sim, "b");
     sim.advance(secs(60));
     let names: Vec<Vec<String>> = sim.take_sent().into_iter().map(|(_, names)| names).collect();
     assert_eq!(names, [["b"]]);
 }
 
-/// The receiver has the request; we die, or give it up, before it answers.
+/// The receiver has the request, but tocsin crashes or loses the connection before the response.
 #[test]
-fn after_a_resolved_without_an_answer_firing_again_is_notified() {
+fn firing_again_after_an_unconfirmed_resolve_is_notified() {
     for killed in [true, false] {
         let mut sim = Sim::new(hourly());
         fire(&mut sim, "a");
@@ -174,9 +175,9 @@ fn after_a_resolved_without_an_answer_firing_again_is_notified() {
     }
 }
 
-/// It takes what it is sent, and answers too late.
+/// The receiver gets every request, but no response arrives.
 #[test]
-fn a_resolve_without_an_answer_is_not_repeated_for_ever() {
+fn an_unconfirmed_resolve_is_not_repeated_forever() {
     let mut sim = Sim::new(hourly());
     sim.answers.insert("team".to_owned(), Answer::Lost);
     fire(&mut sim, "a");
@@ -189,13 +190,13 @@ fn a_resolve_without_an_answer_is_not_repeated_for_ever() {
 }
 
 #[test]
-fn what_a_peer_notified_as_resolved_while_we_were_away_is_not_paged() {
+fn an_alert_that_a_peer_resolved_during_downtime_is_not_paged() {
     let mut sim = Sim::new(hourly());
     fire(&mut sim, "a");
     sim.advance(secs(325));
     fire(&mut sim, "a");
     sim.take_sent();
-    away(&mut sim, 10, true);
+    downtime(&mut sim, 10, true);
     let unsettled = Cluster { position: 1, settled: false };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(unsettled)));
     a_peer_notified(&mut sim, &[], &["a"]);
@@ -208,14 +209,14 @@ fn what_a_peer_notified_as_resolved_while_we_were_away_is_not_paged() {
     assert!(sim.engine.delivery().balance().is_balanced());
 }
 
-/// The log's newest entry is a peer's, which says nothing of an alert that only we still took for firing.
+/// The newest log entry is a peer's. It omits an alert that only this instance considers firing.
 #[test]
-fn what_a_peer_does_not_know_is_notified_as_resolved_unless_one_did() {
+fn an_alert_missing_from_a_peers_entry_is_resolved_unless_a_peer_has_resolved_it() {
     for peer_did in [false, true] {
         let mut sim = Sim::new(hourly());
         fire(&mut sim, "a");
         sim.advance(secs(60));
-        away(&mut sim, 600, true);
+        downtime(&mut sim, 600, true);
         sim.take_sent();
         if peer_did {
             a_peer_notified(&mut sim, &[], &["a"]);
@@ -229,7 +230,7 @@ fn what_a_peer_does_not_know_is_notified_as_resolved_unless_one_did() {
     }
 }
 
-/// Longer than the log keeps its entries.
+/// The downtime is longer than the notification log keeps its entries.
 #[test]
 fn a_long_stop_does_not_lose_a_resolve() {
     for killed in [true, false] {
@@ -238,7 +239,7 @@ fn a_long_stop_does_not_lose_a_resolve() {
         fire(&mut sim, "heard");
         fire(&mut sim, "gone");
         sim.advance(secs(60));
-        away(&mut sim, 3600, killed);
+        downtime(&mut sim, 3600, killed);
         sim.take_sent();
         sim.resolve(&[("name", "heard")]);
         sim.advance(secs(1800));
@@ -264,11 +265,11 @@ fn inhibited() -> Sim {
 }
 
 #[test]
-fn a_second_stop_gives_what_inhibits_no_more_time_than_the_first() {
+fn a_second_downtime_does_not_extend_a_restored_inhibition() {
     let mut sim = inhibited();
-    away(&mut sim, 600, true);
+    downtime(&mut sim, 600, true);
     sim.advance(secs(20));
-    away(&mut sim, 20, false);
+    downtime(&mut sim, 20, false);
     for _ in 0..10 {
         fire(&mut sim, "target");
         sim.advance(secs(60));
@@ -277,13 +278,13 @@ fn a_second_stop_gives_what_inhibits_no_more_time_than_the_first() {
 }
 
 #[test]
-fn what_inhibited_before_a_stop_inhibits_after_it() {
+fn inhibition_survives_a_restart() {
     let mut sim = inhibited();
-    away(&mut sim, 600, true);
+    downtime(&mut sim, 600, true);
     fire(&mut sim, "target");
     sim.advance(secs(200));
     assert_eq!(sim.take_sent(), []);
-    // Whoever sends it would have repeated it by now.
+    // By the end of this, a rule engine would have resent the source.
     for _ in 0..6 {
         fire(&mut sim, "target");
         sim.advance(secs(60));
@@ -292,74 +293,74 @@ fn what_inhibited_before_a_stop_inhibits_after_it() {
 }
 
 #[test]
-fn a_start_with_other_routes_is_no_reason_to_notify_of_what_is_remembered() {
+fn new_routes_at_startup_do_not_notify_restored_alerts() {
     let mut sim = Sim::new(hourly());
     fire(&mut sim, "a");
     fire(&mut sim, "b");
     sim.advance(secs(60));
-    away(&mut sim, 20, true);
+    downtime(&mut sim, 20, true);
     sim.apply(plan(vec![root(&["name"])]));
     sim.take_sent();
     sim.advance(secs(20));
     assert_eq!(sim.take_sent(), []);
-    // And `a` is over.
+    // Only `b` is resent: `a` resolved during the downtime.
     fire(&mut sim, "b");
     sim.advance(secs(200));
     assert_eq!(sim.take_sent(), [sent(100, &["b"])]);
 }
 
-/// What was due was done without any event, so that no record tells of it but its own.
+/// A timer started the request, not an event, so only the request's own record shows it.
 #[test]
-fn a_request_that_left_just_before_a_crash_is_known() {
+fn a_request_sent_just_before_a_crash_is_recovered() {
     let mut sim = Sim::new(hourly());
     sim.answers.insert("team".to_owned(), Answer::Never);
     fire(&mut sim, "a");
     sim.advance(secs(31));
-    away(&mut sim, 600, true);
+    downtime(&mut sim, 600, true);
     sim.answers.clear();
     sim.advance(secs(1));
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(631, &["a"])]);
 }
 
-/// It was heard after the first start, so that the second stop says whether it fired.
+/// The alert was pushed after the first restart, so its state at the second crash decides.
 #[test]
-fn what_timed_out_between_two_stops_is_over() {
+fn an_alert_that_timed_out_between_two_restarts_stays_resolved() {
     let mut sim = Sim::new(hourly());
     sim.advance(secs(2000));
-    away(&mut sim, 20, true);
+    downtime(&mut sim, 20, true);
     sim.answers.insert("team".to_owned(), Answer::Lost);
     fire(&mut sim, "a");
     sim.advance(secs(400));
     sim.take_sent();
-    away(&mut sim, 20, true);
+    downtime(&mut sim, 20, true);
     sim.answers.clear();
     sim.advance(secs(300));
     assert_eq!(sim.take_sent().pop().map(|(_, names)| names), Some(vec!["-a".to_owned()]));
 }
 
-/// It is over while we are away, and the next stop comes before anybody could be notified of that.
+/// The alert resolves while tocsin is down, and tocsin stops again before it can send the resolve.
 #[test]
-fn a_page_without_an_answer_is_followed_by_its_resolve_after_however_many_stops() {
-    // Its group does not look just when what is remembered is over.
+fn an_unconfirmed_page_is_resolved_after_several_restarts() {
+    // The group does not flush at the moment when the restored alert times out.
     let mut sim =
         Sim::new(plan(vec![RouteDefinition { group_interval: Some(secs(400)), ..root(&[]) }]));
     sim.answers.insert("team".to_owned(), Answer::Lost);
     fire(&mut sim, "a");
     sim.advance(secs(60));
-    away(&mut sim, 1180, true);
+    downtime(&mut sim, 1180, true);
     sim.advance(secs(1));
-    away(&mut sim, 12, false);
+    downtime(&mut sim, 12, false);
     sim.advance(secs(975));
     assert!(sim.take_sent().iter().all(|(_, names)| names == &["a"]));
-    away(&mut sim, 12, true);
+    downtime(&mut sim, 12, true);
     sim.answers.clear();
     sim.advance(secs(600));
     assert_eq!(sim.take_sent().into_iter().map(|(_, names)| names).collect::<Vec<_>>(), [["-a"]]);
 }
 
-/// A page is tried again and again when the machine falls asleep; its alert had been resolved just before.
+/// A page is being retried when the machine is suspended. Its alert resolved just before.
 #[test]
-fn after_a_gap_nobody_hears_what_was_outdated_before_it() {
+fn an_outdated_notification_is_not_retried_after_a_suspension() {
     for answer in [Answer::Lost, Answer::Retry] {
         let mut sim = Sim::new(hourly());
         sim.answers.insert("team".to_owned(), answer);
@@ -368,7 +369,7 @@ fn after_a_gap_nobody_hears_what_was_outdated_before_it() {
         sim.push(&[("name", "a")], sim.now - secs(50), sim.now);
         sim.advance(secs(10));
         sim.take_sent();
-        away(&mut sim, 1200, false);
+        downtime(&mut sim, 1200, false);
         sim.answers.clear();
         sim.advance(secs(600));
         let names: Vec<Vec<String>> = sim.take_sent().into_iter().map(|(_, names)| names).collect();
@@ -378,7 +379,7 @@ fn after_a_gap_nobody_hears_what_was_outdated_before_it() {
 }
 
 #[test]
-fn what_timed_out_seconds_before_a_stop_does_not_fire_after_it() {
+fn an_alert_that_timed_out_just_before_a_restart_does_not_fire_after_it() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.push(&[("name", "a")], sim.now, sim.now + secs(3));
     sim.advance(secs(10));
