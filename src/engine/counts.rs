@@ -64,8 +64,8 @@ impl IntegrationCounts {
         };
         self.requests_failed += 1;
         let new = || FailureStreak { since: now, requests: 0, error: String::new() };
-        let trouble = self.failure_streak.get_or_insert_with(new);
-        trouble.requests += 1;
-        error.clone_into(&mut trouble.error);
+        let streak = self.failure_streak.get_or_insert_with(new);
+        streak.requests += 1;
+        error.clone_into(&mut streak.error);
     }
 }

@@ -21,8 +21,8 @@ pub(super) fn bytes(text: &str, limit: usize) -> String {
     if text.len() <= limit {
         return text.to_owned();
     }
-    let Some(room) = limit.checked_sub(ELLIPSIS.len()) else { return ".".repeat(limit) };
-    let end = (0..=room).rev().find(|end| text.is_char_boundary(*end)).unwrap_or_default();
+    let Some(max_bytes) = limit.checked_sub(ELLIPSIS.len()) else { return ".".repeat(limit) };
+    let end = (0..=max_bytes).rev().find(|end| text.is_char_boundary(*end)).unwrap_or_default();
     format!("{}{ELLIPSIS}", text.get(..end).unwrap_or_default())
 }
 

@@ -168,8 +168,8 @@ async fn operators_alertmanagers_are_followed(role: &str, port_name: &str) {
 
     point_to(&server, OPERATED, &second);
     wait_for_active(&tocsin, &[second.address().to_string()]).await;
-    for trouble in [Fault::Disconnect, Fault::Expire, Fault::Down] {
-        server.inject(trouble);
+    for fault in [Fault::Disconnect, Fault::Expire, Fault::Down] {
+        server.inject(fault);
     }
     let failures = "prometheus_sd_kubernetes_failures_total";
     eventually("failures", || async {

@@ -60,9 +60,9 @@ impl ListCache {
     ) -> Response {
         // Read the version first. If the state changes while the list is built, the list is stored
         // under an outdated version and never served.
-        let edition = if accepts_gzip { daemon.state_version().await } else { None };
-        let Some(edition) = edition else { return list.await };
-        let cache = self.for_version(edition);
+        let version = if accepts_gzip { daemon.state_version().await } else { None };
+        let Some(version) = version else { return list.await };
+        let cache = self.for_version(version);
         let key = uri.to_string();
         if let Some(cached) = cache.get(&key) {
             return compress::with_gzip_headers(stream_cached(cached));
@@ -75,10 +75,10 @@ impl ListCache {
         compress::gzip(list).map(|body| store_when_sent(body, cache, key))
     }
 
-    fn for_version(&self, edition: StateVersion) -> Arc<ResponseCache> {
+    fn for_version(&self, version: StateVersion) -> Arc<ResponseCache> {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        last.take_if(|(known, _)| *known != edition);
-        Arc::clone(&last.get_or_insert_with(|| (edition, Arc::default())).1)
+        last.take_if(|(known, _)| *known != version);
+        Arc::clone(&last.get_or_insert_with(|| (version, Arc::default())).1)
     }
 }
 

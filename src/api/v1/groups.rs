@@ -360,7 +360,7 @@ fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<Problem> {
         let Some((alert, member)) = table.live.members(group).next() else { continue };
         if group
             .statuses(alert, member)
-            .any(|(_, standing)| matches!(standing, NotifyStatus::Failed { .. }))
+            .any(|(_, status)| matches!(status, NotifyStatus::Failed { .. }))
         {
             *receivers.entry(&group.options.receiver).or_default() += 1;
         }

@@ -154,7 +154,7 @@ fn add_receiver(
     alert: &LiveAlert,
     member: LiveMember,
 ) -> bool {
-    let standings = group.statuses(alert, member).map(|(_, standing)| match standing {
+    let statuses = group.statuses(alert, member).map(|(_, status)| match status {
         NotifyStatus::Failed { next, error, .. } => (LineState::Failed, None, next, error),
         NotifyStatus::Queued => (LineState::Pending, None, None, None),
         NotifyStatus::Pending { next } | NotifyStatus::PeersFirst { next } => {
@@ -165,7 +165,7 @@ fn add_receiver(
         NotifyStatus::Withheld { at, next } => (LineState::Withheld, at, next, None),
         NotifyStatus::Forwarded => (LineState::Sent, None, None, None),
     });
-    let Some((kind, at, next, error)) = standings.min_by_key(|(kind, ..)| *kind) else {
+    let Some((kind, at, next, error)) = statuses.min_by_key(|(kind, ..)| *kind) else {
         return false;
     };
     if kind == LineState::Sent {

@@ -228,12 +228,12 @@ fn steps(recorded: &RecordedPeriod, start: Timestamp) -> Vec<(Timestamp, Step<'_
     for (labels, times) in &recorded.firings {
         let at = times.received_at[0].max(start);
         let starts_at = times.starts_at;
-        let (heard_at, ends_at) = end(times);
-        if heard_at == ends_at {
+        let (received_at, ends_at) = end(times);
+        if received_at == ends_at {
             steps.push((at, Step::Pushed(labels, starts_at, ends_at)));
         } else {
             steps.push((at, Step::Pushed(labels, starts_at, at + FOREVER)));
-            steps.push((heard_at.max(at), Step::Pushed(labels, starts_at, ends_at)));
+            steps.push((received_at.max(at), Step::Pushed(labels, starts_at, ends_at)));
         }
     }
     steps.sort_by_key(|(at, _)| *at);
@@ -246,11 +246,11 @@ fn end(times: &Firing) -> (Timestamp, Timestamp) {
     let Some(ends_at) = times.resolved_at else {
         return [times.received_at[0] + FOREVER; 2].into();
     };
-    let heard_at = times.received_at[1];
-    match heard_at {
+    let received_at = times.received_at[1];
+    match received_at {
         // The history has the end but not when it was received.
-        _ if heard_at.is_zero() => (ends_at, ends_at),
-        _ if heard_at.unix_millis() <= ends_at.unix_millis() => (heard_at, heard_at),
-        _ => (heard_at, ends_at),
+        _ if received_at.is_zero() => (ends_at, ends_at),
+        _ if received_at.unix_millis() <= ends_at.unix_millis() => (received_at, received_at),
+        _ => (received_at, ends_at),
     }
 }

@@ -73,10 +73,9 @@ impl Simulation {
         let delivery = live.delivery.as_ref()?;
         let is_awaited = |group: &&LiveGroup| {
             live.members(group).any(|(alert, member)| {
-                let mut standings = group.statuses(alert, member);
+                let mut statuses = group.statuses(alert, member);
                 live.mute_reason(alert).is_none()
-                    && standings
-                        .any(|(_, standing)| matches!(standing, NotifyStatus::Pending { .. }))
+                    && statuses.any(|(_, status)| matches!(status, NotifyStatus::Pending { .. }))
             })
         };
         let groups = live.groups.iter().filter(is_awaited);

@@ -156,9 +156,9 @@ impl ForwardingView {
                     let all = self.integrations.iter();
                     all.filter(|(id, _)| id.receiver == receiver.name).map(|(_, counts)| counts)
                 };
-                let trouble: Option<&FailureStreak> = counts()
+                let streak: Option<&FailureStreak> = counts()
                     .filter_map(|counts| counts.failure_streak.as_ref())
-                    .min_by_key(|trouble| trouble.since);
+                    .min_by_key(|streak| streak.since);
                 ReceiverView {
                     name: &receiver.name,
                     integrations: receiver
@@ -172,9 +172,9 @@ impl ForwardingView {
                         .filter_map(|counts| counts.succeeded_at)
                         .max()
                         .map(Timestamp::to_rfc3339_millis),
-                    failing_since: trouble.map(|trouble| trouble.since.to_rfc3339_millis()),
-                    attempts: trouble.map_or(0, |trouble| trouble.requests),
-                    error: trouble.map_or("", |trouble| &trouble.error),
+                    failing_since: streak.map(|streak| streak.since.to_rfc3339_millis()),
+                    attempts: streak.map_or(0, |streak| streak.requests),
+                    error: streak.map_or("", |streak| &streak.error),
                 }
             })
             .collect()

@@ -106,9 +106,9 @@ impl ApiServer {
         self.state.changed.send_replace(());
     }
 
-    pub(crate) fn inject(&self, trouble: Fault) {
+    pub(crate) fn inject(&self, fault: Fault) {
         let mut data = self.state.data();
-        match trouble {
+        match fault {
             Fault::Disconnect => data.disconnects += 1,
             Fault::Expire => {
                 data.version += 1;

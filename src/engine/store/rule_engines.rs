@@ -185,9 +185,9 @@ impl RuleEngines {
                 known.left_firing = known.timed_out;
                 known.check_at = now + MAX_SILENT_DURATION;
                 let name = name.clone();
-                let heard_at = known.last_push_at;
+                let last_push_at = known.last_push_at;
                 let alerts = known.left_firing;
-                silent.push(SilentRuleEngine { name, last_push_at: heard_at, alerts });
+                silent.push(SilentRuleEngine { name, last_push_at, alerts });
             }
             true
         });
@@ -208,13 +208,13 @@ impl RuleEngines {
 
 /// The `RuleEngineSilent` alert. It fires until the rule engine pushes again.
 pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
-    let SilentRuleEngine { name, last_push_at: heard_at, alerts } = silent;
+    let SilentRuleEngine { name, last_push_at, alerts } = silent;
     let summary = format!("Rule engine {name} has stopped sending alerts");
     let description = format!(
         "Its last push was at {}, with {alerts} firing alerts. They have timed out without \
          being resolved, and new problems would go unnoticed. Check that the rule engine is \
          running and can reach tocsin, or whether these rules were removed.",
-        heard_at.to_rfc3339_millis()
+        last_push_at.to_rfc3339_millis()
     );
     Alert {
         labels: labels_of(name),

@@ -150,8 +150,8 @@ impl StatusView {
             self.alerts.iter().filter(has).map(|alert| alert.id).collect();
         for group in &self.groups {
             let was_notified = |(alert, member): &(&LiveAlert, LiveMember)| {
-                let mut standings = group.statuses(alert, *member);
-                standings.any(|(_, standing)| matches!(standing, NotifyStatus::Notified { .. }))
+                let mut statuses = group.statuses(alert, *member);
+                statuses.any(|(_, status)| matches!(status, NotifyStatus::Notified { .. }))
             };
             known.extend(self.members(group).filter(was_notified).map(|(alert, _)| alert.id));
         }

@@ -102,7 +102,7 @@ impl LocalDelivery {
             let counts = self.counts.integrations.get(id).filter(|_| group.failing.contains(bit));
             counts
                 .and_then(|counts| counts.failure_streak.as_ref())
-                .map(|trouble| Arc::from(trouble.error.as_str()))
+                .map(|streak| Arc::from(streak.error.as_str()))
         };
         let integrations = (0..).zip(&group.receiver.integrations).map(|(bit, (id, _))| {
             let entry = self.nflog.get(&group.key, id);
@@ -220,8 +220,8 @@ impl LiveGroup {
         let integrations = self.receiver.integrations.iter();
         let is_forwarded = alert.is_covered && member.notified.is_empty();
         (0..).zip(integrations.zip(&self.integrations)).map(move |(bit, ((id, _), integration))| {
-            let standing = || self.status(starts_at, member, bit, integration);
-            (id, if is_forwarded { NotifyStatus::Forwarded } else { standing() })
+            let status = || self.status(starts_at, member, bit, integration);
+            (id, if is_forwarded { NotifyStatus::Forwarded } else { status() })
         })
     }
 

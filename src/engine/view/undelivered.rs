@@ -19,7 +19,7 @@ impl Engine {
     pub fn undelivered(&self, now: Timestamp) -> Undelivered {
         let alerts = self.alerts();
         let ledger = self.ledger();
-        let refused = |rejected: &RejectedAlert| {
+        let rejected_id = |rejected: &RejectedAlert| {
             let stored = alerts.get(&rejected.labels).filter(|stored| stored.is_firing_at(now))?;
             let slot = alerts.slot_of_id(stored.id)?;
             (!ledger.is_accepted(slot) && !ledger.is_pending(slot)).then_some(stored.id)
@@ -31,7 +31,7 @@ impl Engine {
         Undelivered {
             unnoticed: of(ledger.gone()).max(counted)
                 + self.delivery().balance().count(Outcome::Unnoticed),
-            rejected: ledger.rejected().filter_map(refused).collect::<BTreeSet<AlertId>>().len()
+            rejected: ledger.rejected().filter_map(rejected_id).collect::<BTreeSet<AlertId>>().len()
                 as u64,
         }
     }

@@ -89,18 +89,18 @@ impl OpsGenie {
             details.insert(name.clone(), attempt.render(field));
         }
         let names: usize = details.keys().map(|name| name.chars().count()).sum();
-        let mut room = MAX_DETAILS_CHARS.saturating_sub(names);
+        let mut chars_left = MAX_DETAILS_CHARS.saturating_sub(names);
         let mut values: Vec<_> =
             details.values_mut().map(|value| (value.chars().count(), value)).collect();
         values.sort_by_key(|(length, _)| *length);
         for (remaining, (length, value)) in (1..=values.len()).rev().zip(values) {
-            let share = room / remaining;
+            let share = chars_left / remaining;
             if length > share {
                 *value = truncate::chars(value, share);
                 let warning = format!("details were truncated to {MAX_DETAILS_CHARS} characters");
                 attempt.warn(WarningKind::Truncated, warning);
             }
-            room -= length.min(share);
+            chars_left -= length.min(share);
         }
         details
     }

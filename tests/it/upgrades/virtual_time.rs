@@ -268,8 +268,8 @@ fn corrupt_version_1_data_does_not_panic() {
         for _ in 0..200 {
             let mut parts = [std::slice::from_ref(&snapshot), &records].concat();
             let part = &mut parts[random.usize(..=records.len())];
-            let place = random.usize(1..part.len());
-            part[place] = random.u8(..);
+            let offset = random.usize(1..part.len());
+            part[offset] = random.u8(..);
             let loaded =
                 Loader::restore(StoreLimits::default(), &parts[0][..]).and_then(|mut loader| {
                     parts[1..].iter().try_for_each(|record| loader.replay(record).map(drop))?;

@@ -71,7 +71,7 @@ impl EngineTask {
             let plan = self.deps.engine.delivery().plan();
             events.record(&reports, plan, self.deps.cluster.borrow().position);
         }
-        let facts = reports.into_iter().map(|(at, report)| {
+        let history_events = reports.into_iter().map(|(at, report)| {
             let receipt =
                 receipts.extract_if(.., |(delivery, _)| report.is_response_to(*delivery)).next();
             let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
@@ -79,9 +79,9 @@ impl EngineTask {
             let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();
             HistoryEvent { receipt, push, ..HistoryEvent::new(at, report, &self.rule_positions) }
         });
-        let facts: Vec<HistoryEvent> = facts.collect();
+        let history_events: Vec<HistoryEvent> = history_events.collect();
         if let Some(history) = &self.deps.history {
-            history.record(facts);
+            history.record(history_events);
         }
     }
 

@@ -168,9 +168,9 @@ impl Instance {
                 Err(error) => invalid.push(error.to_string()),
             }
         }
-        let refused = self.engine.handle(now, Event::Alerts { alerts, path: None }).rejected;
+        let rejected = self.engine.handle(now, Event::Alerts { alerts, path: None }).rejected;
         intake::push_response(
-            if refused > 0 { PushOutcome::Full(refused) } else { PushOutcome::Accepted },
+            if rejected > 0 { PushOutcome::Full(rejected) } else { PushOutcome::Accepted },
             &invalid,
         )
     }
