@@ -47,7 +47,7 @@ fn the_same_group_keeps_its_timers_and_notifies_nothing_twice() {
 }
 
 #[test]
-fn an_alert_that_a_reload_leads_to_a_second_group_is_resolved_in_both() {
+fn an_alert_that_a_reload_routes_to_a_second_group_is_resolved_in_both() {
     let mut sim = Sim::new(two_routes(300));
     sim.fire(&[("name", "a"), ("team", "db")]);
     let mut both = two_routes(300);
@@ -61,9 +61,9 @@ fn an_alert_that_a_reload_leads_to_a_second_group_is_resolved_in_both() {
     assert_eq!(sim.take_sent(), [sent(330, &["-a"]), sent(330, &["-a"])]);
 }
 
-/// Both receivers may page the same service, which knows the incident by the group's key.
+/// Both receivers may page the same service, which identifies the incident by the group key.
 #[test]
-fn an_old_group_does_not_resolve_the_incident_of_the_one_that_followed_it() {
+fn an_old_group_does_not_resolve_the_incident_of_its_successor() {
     let mut sim = Sim::new(two_routes(300));
     let [first, second] =
         ["1", "2"].map(|instance| [("name", "a"), ("team", "db"), ("instance", instance)]);
@@ -85,7 +85,7 @@ fn an_old_group_does_not_resolve_the_incident_of_the_one_that_followed_it() {
 }
 
 #[test]
-fn the_resolve_of_an_old_group_is_not_tried_again_once_its_alert_fires_anew() {
+fn the_resolve_of_an_old_group_is_not_retried_once_its_alert_fires_again() {
     let (mut sim, alert) = (Sim::new(two_routes(300)), [("name", "a"), ("team", "db")]);
     sim.fire(&alert);
     sim.advance(secs(60));
@@ -100,12 +100,12 @@ fn the_resolve_of_an_old_group_is_not_tried_again_once_its_alert_fires_anew() {
     assert_eq!(sim.take_sent(), [sent(400, &["a"])]);
     sim.resolve(&alert);
     sim.advance(secs(900));
-    assert_eq!(sim.take_sent().len(), 2, "both hear that it is resolved");
+    assert_eq!(sim.take_sent().len(), 2, "both receivers get the resolve");
     assert!(sim.engine.delivery().balance().is_balanced());
 }
 
 #[test]
-fn old_groups_take_no_room_from_those_that_follow_them() {
+fn old_groups_do_not_count_towards_the_group_limit() {
     let grouped_by = |label| {
         let mut definition = plan(vec![root(&[label])]);
         definition.options.max_aggregation_groups = 2;
@@ -133,7 +133,7 @@ fn a_request_in_flight_finishes() {
     sim.latency = secs(5);
     sim.fire(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(32));
-    // A second webhook comes first; the one at work is the second now.
+    // A new integration is inserted first, so the one in flight becomes the second.
     let mut changed = two_routes(300);
     changed.receivers[1]
         .integrations
@@ -146,7 +146,7 @@ fn a_request_in_flight_finishes() {
 }
 
 #[test]
-fn a_receiver_that_was_notified_hears_of_the_resolve_although_its_route_is_gone() {
+fn a_notified_receiver_gets_the_resolve_after_its_route_is_removed() {
     let mut sim = Sim::new(two_routes(300));
     sim.fire(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(40));
@@ -175,9 +175,9 @@ fn a_receiver_that_was_notified_hears_of_the_resolve_although_its_route_is_gone(
     assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
-/// As of every other alert: an Alertmanager forgets what was resolved under a silence.
+/// As for any other alert: Alertmanager drops the resolve of a silenced alert.
 #[test]
-fn a_silence_holds_the_resolve_of_an_alert_that_was_led_elsewhere() {
+fn a_silence_mutes_the_resolve_of_a_rerouted_alert() {
     let mut sim = Sim::new(two_routes(300));
     sim.fire(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(40));
@@ -195,7 +195,7 @@ fn a_silence_holds_the_resolve_of_an_alert_that_was_led_elsewhere() {
 }
 
 #[test]
-fn a_receiver_that_is_gone_is_not_notified() {
+fn a_removed_receiver_is_not_notified() {
     let mut sim = Sim::new(two_routes(300));
     sim.fire(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(40));
@@ -209,7 +209,7 @@ fn a_receiver_that_is_gone_is_not_notified() {
 }
 
 #[test]
-fn a_new_route_takes_the_alerts_that_fire() {
+fn a_new_route_gets_the_firing_alerts() {
     let mut sim = Sim::new(plan(vec![root(&["name"])]));
     sim.fire(&[("name", "a"), ("team", "db")]);
     sim.fire(&[("name", "b")]);
@@ -226,7 +226,7 @@ fn a_new_route_takes_the_alerts_that_fire() {
 }
 
 #[test]
-fn recovery_has_the_plan_and_the_timers() {
+fn recovery_restores_the_plan_and_the_timers() {
     let mut sim = Sim::new(two_routes(300));
     sim.fire(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(40));
@@ -241,7 +241,7 @@ fn recovery_has_the_plan_and_the_timers() {
 }
 
 #[test]
-fn without_a_plan_nobody_is_notified_and_the_balance_is_closed() {
+fn removing_the_plan_stops_notifications_and_leaves_nothing_pending() {
     let mut sim = Sim::new(two_routes(300));
     sim.latency = secs(5);
     sim.fire(&[("name", "a")]);
@@ -257,16 +257,12 @@ fn without_a_plan_nobody_is_notified_and_the_balance_is_closed() {
     assert_eq!(sim.take_sent(), []);
     sim.apply(two_routes(300));
     sim.advance(secs(30));
-    assert_eq!(
-        sim.take_sent(),
-        [sent(3640, &["c"])],
-        "of the others the log knows that they were notified"
-    );
+    assert_eq!(sim.take_sent(), [sent(3640, &["c"])], "the log shows the others as notified");
 }
 
-/// Fifty groups flush each second and a request takes one: a reload each second is nowhere to be seen.
+/// Fifty groups flush each second, and a request takes one second.
 #[test]
-fn a_thousand_groups_do_not_notice_ten_reloads_in_ten_seconds() {
+fn ten_reloads_in_ten_seconds_do_not_disturb_a_thousand_groups() {
     let mut sim = Sim::new(two_routes(300));
     sim.latency = secs(1);
     let step = Duration::from_millis(20);
@@ -301,7 +297,7 @@ fn a_thousand_groups_do_not_notice_ten_reloads_in_ten_seconds() {
     assert!(balance.is_balanced() && balance.pending == 0, "{balance:?}");
 }
 
-/// Where each message went, and what it said.
+/// The time, receiver and alerts of each notification since the last call.
 fn take_messages(sim: &mut Sim) -> Vec<(u64, String, Vec<String>)> {
     let message = |sent: Sent| {
         let at = sent.at.since(super::sim::START).as_secs();
@@ -315,7 +311,7 @@ fn message(at: u64, receiver: &str, names: &[&str]) -> (u64, String, Vec<String>
 }
 
 #[test]
-fn an_alert_led_elsewhere_is_not_repeated_where_it_was() {
+fn a_rerouted_alert_is_not_repeated_to_its_old_receiver() {
     let mut before = two_routes(300);
     before.routes[0].repeat_interval = Some(secs(600));
     before.routes[1].matchers = vec![matcher("team=other")];
@@ -331,7 +327,7 @@ fn an_alert_led_elsewhere_is_not_repeated_where_it_was() {
     sim.advance(secs(800));
     let repeats = take_messages(&mut sim);
     assert!(repeats.iter().all(|(_, receiver, _)| receiver == "db"), "{repeats:?}");
-    // A flap is over before the old group would say anything.
+    // The alert flaps, and fires again before the old group would send the resolve.
     sim.resolve(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(1));
     sim.fire(&[("name", "a"), ("team", "db")]);
@@ -347,7 +343,7 @@ fn an_alert_led_elsewhere_is_not_repeated_where_it_was() {
 }
 
 #[test]
-fn other_groups_are_notified_by_their_new_keys_only() {
+fn regrouped_alerts_are_repeated_only_under_their_new_keys() {
     let mut sim =
         Sim::new(plan(vec![RouteDefinition { repeat_interval: Some(secs(600)), ..root(&[]) }]));
     sim.fire(&[("name", "a")]);
@@ -366,9 +362,9 @@ fn other_groups_are_notified_by_their_new_keys_only() {
     assert_eq!(last, [vec!["-b".to_owned()], vec!["-a".to_owned(), "-b".to_owned()]]);
 }
 
-/// The page of the old route is on its way when we are killed, and the new file has no such route.
+/// The old route's page may be in flight at the crash, and the new config lacks that route.
 #[test]
-fn a_route_that_is_gone_after_a_restart_owes_its_resolved() {
+fn a_route_removed_during_a_restart_still_sends_its_resolve() {
     for in_flight in [false, true] {
         let mut sim = Sim::new(two_routes(300));
         sim.latency = secs(20);
@@ -391,9 +387,9 @@ fn a_route_that_is_gone_after_a_restart_owes_its_resolved() {
     }
 }
 
-/// The page of the old route has had no answer in time, and is cancelled when the new file comes.
+/// The old route's page has timed out, and is being cancelled when the new config is applied.
 #[test]
-fn a_route_that_is_gone_owes_the_resolved_of_a_page_without_an_answer() {
+fn a_removed_route_resolves_an_unconfirmed_page() {
     let mut sim = Sim::new(two_routes(300));
     sim.answers.insert("db".to_owned(), Answer::Never);
     sim.fire(&[("name", "a"), ("team", "db")]);
@@ -412,7 +408,7 @@ fn a_route_that_is_gone_owes_the_resolved_of_a_page_without_an_answer() {
 }
 
 #[test]
-fn who_corrects_a_receiver_does_not_wait_for_the_next_flush() {
+fn a_corrected_receiver_is_retried_before_the_next_flush() {
     let definition = plan(vec![root(&["group"])]);
     let mut sim = Sim::new(definition.clone());
     sim.answers.insert("team".to_owned(), Answer::Refuse);
@@ -425,9 +421,9 @@ fn who_corrects_a_receiver_does_not_wait_for_the_next_flush() {
     assert_eq!(sim.take_sent(), [sent(60, &["a"])]);
 }
 
-/// Rule engines repeat for a quarter of an hour that something is resolved.
+/// Rule engines resend a resolved alert for 15 minutes.
 #[test]
-fn who_gets_a_group_does_not_hear_of_what_was_over_before() {
+fn a_new_receiver_does_not_get_alerts_that_resolved_earlier() {
     let to = |receiver: &str| {
         let mut definition = two_routes(300);
         definition.routes =
@@ -474,7 +470,7 @@ fn a_new_integration_is_notified_as_soon_as_no_flush_is_running() {
 }
 
 #[test]
-fn a_new_integration_with_nothing_to_hear_holds_up_no_flush() {
+fn a_new_integration_with_nothing_to_send_does_not_delay_the_flush() {
     let mut sim = Sim::new(with_integrations(1));
     sim.latency = secs(10);
     sim.fire(&[("name", "a")]);
@@ -488,7 +484,7 @@ fn a_new_integration_with_nothing_to_hear_holds_up_no_flush() {
 }
 
 #[test]
-fn an_integration_that_is_removed_between_two_attempts_is_not_tried_again() {
+fn an_integration_removed_between_attempts_is_not_retried() {
     let mut sim = Sim::new(with_integrations(1));
     sim.answers.insert("team".to_owned(), Answer::Retry);
     sim.fire(&[("name", "a")]);
@@ -508,7 +504,7 @@ fn an_integration_that_is_removed_between_two_attempts_is_not_tried_again() {
 }
 
 #[test]
-fn a_reload_between_retries_does_not_send_what_was_silenced_meanwhile() {
+fn a_reload_between_retries_does_not_send_newly_silenced_alerts() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.answers.insert("team".to_owned(), Answer::Retry);
     sim.fire(&[("name", "a")]);

@@ -1,4 +1,4 @@
-//! An engine with a journal, a clock and receivers that answer as a test wants.
+//! An engine with a journal, a virtual clock and scripted receivers.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::model::{
     SilenceMatcher, Timestamp,
 };
 
-/// When the stories begin: a Tuesday, 2026-01-06T12:00:00Z.
+/// The start of every test: Tuesday, 2026-01-06T12:00:00Z.
 pub(super) const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
 
 pub(super) fn labels(pairs: &[(&str, &str)]) -> LabelSet {
@@ -27,10 +27,10 @@ pub(super) fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// `a="b"`, `a!="b"`, `a=~"b"` and `a!~"b"` without quotes.
+/// Parses `a=b`, `a!=b`, `a=~b` or `a!~b`. The value has no quotes.
 pub(super) fn matcher(text: &str) -> MatcherDefinition {
-    let place = text.find(['=', '!']).unwrap();
-    let (name, rest) = text.split_at(place);
+    let index = text.find(['=', '!']).unwrap();
+    let (name, rest) = text.split_at(index);
     let op = ["=~", "!~", "!=", "="].into_iter().find(|op| rest.starts_with(op)).unwrap();
     MatcherDefinition {
         name: name.to_owned(),
@@ -48,7 +48,7 @@ pub(super) fn silence_matcher(text: &str) -> SilenceMatcher {
     }
 }
 
-/// A receiver with webhooks; `true` for each that wants to hear of ends.
+/// A receiver with one webhook for each `send_resolved` value.
 pub(super) fn receiver(name: &str, send_resolved: &[bool]) -> Receiver {
     let integrations = (0..).zip(send_resolved).map(|(index, &send_resolved)| Integration {
         kind: Arc::from("webhook"),
@@ -80,29 +80,29 @@ pub(super) fn plan(routes: Vec<RouteDefinition>) -> PlanDefinition {
     }
 }
 
-/// How the receivers answer.
+/// How a receiver responds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
     Ok,
     Retry,
     Refuse,
-    /// They take it and never say so.
+    /// Receives the request and never responds.
     Never,
-    /// They take it, and the connection is lost before they say so.
+    /// Receives the request, but the connection breaks before the response.
     Lost,
 }
 
-/// A notification that a receiver took.
+/// A notification that reached a receiver.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Sent {
     pub(super) at: Timestamp,
     pub(super) notification: Notification,
-    /// Whether it says so.
-    pub(super) is_answered: bool,
+    /// Whether the receiver responded.
+    pub(super) is_confirmed: bool,
 }
 
 impl Sent {
-    /// `name` for a firing alert, `-name` for an ended one, in the order of the message.
+    /// `name` for a firing alert and `-name` for a resolved one, in notification order.
     pub(super) fn names(&self) -> Vec<String> {
         let sign = |alert: &Alert| {
             if self.notification.is_resolved(alert) { "-" } else { "" }
@@ -118,27 +118,27 @@ impl Sent {
 pub(super) struct Sim {
     pub(super) engine: Engine,
     pub(super) now: Timestamp,
-    /// By how much the clock has been set back.
-    pub(super) slow: Duration,
+    /// How far the clock has been set back.
+    pub(super) clock_offset: Duration,
     pub(super) sent: Vec<Sent>,
     pub(super) notices: Vec<Notice>,
-    /// By receiver or by integration, such as `team/webhook/1`; those not named answer `Ok`.
+    /// By receiver or by integration, such as `team/webhook/1`. The default is `Ok`.
     pub(super) answers: BTreeMap<String, Answer>,
     /// How long a request takes.
     pub(super) latency: Duration,
-    /// Reports on their way back, the next first.
+    /// The outcomes of requests in flight, earliest first.
     reports: VecDeque<(Timestamp, DeliveryId, DeliveryOutcome)>,
     pub(super) snapshot: Option<Vec<u8>>,
     pub(super) records: Vec<Vec<u8>>,
     pub(super) gossip: Vec<Action>,
     pub(super) attempts: usize,
-    /// Where it stands in the cluster when it starts.
+    /// The cluster state at startup.
     pub(super) cluster: Cluster,
-    /// How many requests were given up although the receiver took them, for all that the sender knows.
+    /// How many requests failed unconfirmed: the receiver may have processed them.
     pub(super) ambiguous: usize,
-    /// How much the engine compares at a time; all ahead by default.
-    pub(super) shares: Option<WorkBudget>,
-    /// The number of the last push: the annotation `number` of what it pushed.
+    /// Limits silence matching per step. With `None`, all matching finishes immediately.
+    pub(super) budget: Option<WorkBudget>,
+    /// Counts the pushes. Each pushed alert carries the count in its `number` annotation.
     pushes: usize,
 }
 
@@ -147,7 +147,7 @@ impl Sim {
         let mut sim = Self {
             engine: Engine::new(StoreLimits::default()),
             now: START,
-            slow: Duration::ZERO,
+            clock_offset: Duration::ZERO,
             sent: Vec::new(),
             notices: Vec::new(),
             answers: BTreeMap::new(),
@@ -159,7 +159,7 @@ impl Sim {
             attempts: 0,
             cluster: Cluster::default(),
             ambiguous: 0,
-            shares: None,
+            budget: None,
             pushes: 0,
         };
         sim.apply(definition);
@@ -185,12 +185,12 @@ impl Sim {
         handled
     }
 
-    /// Pushes an alert that fires, until long after the story.
+    /// Pushes an alert that keeps firing until long after the test.
     pub(super) fn fire(&mut self, pairs: &[(&str, &str)]) {
         self.push(pairs, self.now, self.now + Duration::from_hours(1000));
     }
 
-    /// Pushes the end of an alert.
+    /// Pushes an alert as resolved.
     pub(super) fn resolve(&mut self, pairs: &[(&str, &str)]) {
         self.push(pairs, self.now - secs(1), self.now);
     }
@@ -214,13 +214,13 @@ impl Sim {
         self.handle(Event::Alerts { alerts: vec![alert], path: None }).accepted
     }
 
-    /// When something happens by itself.
+    /// The time of the next timer or response.
     pub(super) fn next_due(&self) -> Option<Timestamp> {
         let report = self.reports.front().map(|(at, ..)| *at);
         [report, self.engine.next_timeout()].into_iter().flatten().min()
     }
 
-    /// Lets time pass, as a punctual process would see it.
+    /// Advances the clock, and runs each timer exactly when it is due.
     pub(super) fn advance(&mut self, duration: Duration) {
         let end = self.now + duration;
         loop {
@@ -246,7 +246,7 @@ impl Sim {
     }
 
     fn drain(&mut self) {
-        while self.shares.is_none() && self.engine.is_behind() {
+        while self.budget.is_none() && self.engine.is_behind() {
             self.engine.compare_silences();
         }
         self.records.extend(self.engine.record_requests());
@@ -273,7 +273,7 @@ impl Sim {
                 other => self.gossip.push(other),
             }
         }
-        // Answers that take no time come at once.
+        // Without latency, responses arrive immediately.
         if self.latency.is_zero() && self.reports.front().is_some_and(|(at, ..)| *at <= self.now) {
             self.report();
         }
@@ -307,34 +307,34 @@ impl Sim {
                 }
             }
             Answer::Never => {
-                self.sent.push(Sent { at: self.now, notification, is_answered: false });
+                self.sent.push(Sent { at: self.now, notification, is_confirmed: false });
                 return;
             }
         };
         let at = self.now + self.latency;
-        let place = self.reports.partition_point(|(other, ..)| *other <= at);
-        self.reports.insert(place, (at, notification.delivery, outcome));
+        let index = self.reports.partition_point(|(other, ..)| *other <= at);
+        self.reports.insert(index, (at, notification.delivery, outcome));
         if matches!(answer, Answer::Ok | Answer::Lost) {
-            self.sent.push(Sent { at: self.now, notification, is_answered: answer == Answer::Ok });
+            self.sent.push(Sent { at: self.now, notification, is_confirmed: answer == Answer::Ok });
         }
     }
 
-    /// From now on nothing is compared ahead, and little at a time.
-    pub(super) fn compare_slowly(&mut self, shares: WorkBudget) {
-        self.engine.set_budget(shares.clone());
-        self.shares = Some(shares);
+    /// Turns off eager silence matching, and limits each step to `budget`.
+    pub(super) fn compare_slowly(&mut self, budget: WorkBudget) {
+        self.engine.set_budget(budget.clone());
+        self.budget = Some(budget);
     }
 
-    /// Sets the clock back.
+    /// Sets the clock back. Requests in flight keep their remaining latency.
     pub(super) fn set_clock_back(&mut self, by: Duration) {
-        (self.now, self.slow) = (self.now - by, self.slow + by);
+        (self.now, self.clock_offset) = (self.now - by, self.clock_offset + by);
         for (at, ..) in &mut self.reports {
             *at = *at - by;
         }
         self.handle(Event::Delivery(DeliveryEvent::ClockSetBack(by)));
     }
 
-    /// The process is stopped for so long; answers wait for it.
+    /// Suspends the process. Responses are delayed by the same time.
     pub(super) fn freeze(&mut self, length: Duration) {
         self.now = self.now + length;
         for (at, ..) in &mut self.reports {
@@ -343,20 +343,20 @@ impl Sim {
         self.handle(Event::Delivery(DeliveryEvent::Gap(length)));
     }
 
-    /// How many requests are under way.
+    /// How many requests are in flight.
     pub(super) fn in_flight(&self) -> usize {
         let groups = self.engine.delivery().dispatcher().groups();
         let runs = groups.filter_map(|group| group.flush.as_ref()).flat_map(|flush| &flush.runs);
         runs.filter(|run| run.state == RunState::InFlight).count()
     }
 
-    /// Makes a snapshot; later records count from it.
+    /// Takes a snapshot and truncates the journal.
     pub(super) fn checkpoint(&mut self) {
         self.snapshot = Some(self.engine.snapshot().into_bytes());
         self.records.clear();
     }
 
-    /// The engine that recovery makes of snapshot and records.
+    /// Recovers a new engine from the snapshot and the journal.
     pub(super) fn recovered(&self) -> Engine {
         let mut engine = match &self.snapshot {
             Some(snapshot) => Engine::restore(StoreLimits::default(), &snapshot[..]).unwrap(),
@@ -369,35 +369,35 @@ impl Sim {
         engine
     }
 
-    /// What nobody waited for may not have reached the disk: the records of the last second, back to the last one that
-    /// had to be there.
+    /// Drops the records that may not have been synced: those of the last second, back to the last
+    /// one whose sync tocsin waited for.
     pub(super) fn lose_tail(&mut self) {
         let since = self.now - secs(1);
         while self.records.last().is_some_and(|record| {
-            let is_awaited = |fact: &Record| {
-                matches!(fact, Record::Alerts { .. } | Record::Delivery(DeliveryRecord::Polled))
+            let is_awaited = |decoded: &Record| {
+                matches!(decoded, Record::Alerts { .. } | Record::Delivery(DeliveryRecord::Polled))
             };
-            matches!(decode(record), Ok((at, fact)) if at >= since && !is_awaited(&fact))
+            matches!(decode(record), Ok((at, decoded)) if at >= since && !is_awaited(&decoded))
         }) {
             self.records.pop();
         }
     }
 
-    /// Dies, and starts again from the journal. What was on its way is lost.
+    /// Crashes and restarts from the journal. Responses in flight are lost.
     pub(super) fn kill(&mut self) {
         self.engine = self.recovered();
-        self.engine.set_budget(self.shares.clone().unwrap_or_default());
+        self.engine.set_budget(self.budget.clone().unwrap_or_default());
         self.reports.clear();
         self.start();
     }
 
-    /// What was sent since the last call, as seconds since the start, receiver and names.
+    /// The notifications since the last call, as seconds since `START` and alert names.
     pub(super) fn take_sent(&mut self) -> Vec<(u64, Vec<String>)> {
         self.sent.drain(..).map(|sent| (sent.at.since(START).as_secs(), sent.names())).collect()
     }
 }
 
-/// `(30, ["a", "-b"])`.
+/// An expected item of [`Sim::take_sent`].
 pub(super) fn sent(at: u64, names: &[&str]) -> (u64, Vec<String>) {
     (at, names.iter().map(|name| (*name).to_owned()).collect())
 }

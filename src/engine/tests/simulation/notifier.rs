@@ -65,17 +65,17 @@ pub(super) trait Notifier {
 
 impl Notifier for Sim {
     fn next_due(&self) -> Option<Timestamp> {
-        Self::next_due(self).map(|due| due + self.slow)
+        Self::next_due(self).map(|due| due + self.clock_offset)
     }
 
     fn advance(&mut self, to: Timestamp) {
-        Self::advance(self, to.since(self.now + self.slow));
+        Self::advance(self, to.since(self.now + self.clock_offset));
     }
 
     fn push(&mut self, alerts: Vec<Alert>) {
         let by_our_clock = |alert: Alert| Alert {
-            starts_at: alert.starts_at - self.slow,
-            ends_at: alert.ends_at - self.slow,
+            starts_at: alert.starts_at - self.clock_offset,
+            ends_at: alert.ends_at - self.clock_offset,
             ..alert
         };
         let alerts = alerts.into_iter().map(by_our_clock).collect();
@@ -103,7 +103,7 @@ impl Notifier for Sim {
     }
 
     fn come_up(&mut self, how: Downtime, now: Timestamp) {
-        let now = now - self.slow;
+        let now = now - self.clock_offset;
         if how == Downtime::Frozen {
             self.freeze(now.since(self.now));
             return;
@@ -139,14 +139,14 @@ impl Notifier for Sim {
 
     fn messages(&mut self) -> Vec<Message> {
         let message = |sent: &Sent| Message {
-            at: sent.at + self.slow,
-            as_of: sent.notification.at + self.slow,
+            at: sent.at + self.clock_offset,
+            as_of: sent.notification.at + self.clock_offset,
             to: sent.notification.integration.to_string(),
             group: sent.notification.group_key.to_string(),
             alerts: (sent.notification.alerts.iter())
                 .map(|alert| (name(alert), !sent.notification.is_resolved(alert)))
                 .collect(),
-            is_confirmed: sent.is_answered,
+            is_confirmed: sent.is_confirmed,
             is_fallback: sent.notification.fallback,
             is_reminder: sent.notification.fallback
                 && sent.notification.reason == NotificationReason::RepeatIntervalElapsed,
