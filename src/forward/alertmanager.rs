@@ -97,9 +97,10 @@ pub(super) struct Alertmanager {
     /// When to check whether the store still holds back resolves.
     hold_check_at: Option<Instant>,
     bisector: Bisector,
-    /// When the first batch of the waiting suspects was queued.
+    /// When the oldest failed batch that `bisector` still holds was queued. Its alerts are called
+    /// suspects.
     suspects_since: Option<Timestamp>,
-    /// Whether the last request carried suspects.
+    /// Whether the last request came from `bisector` rather than from the queue.
     carries_suspects: bool,
     /// Consecutive failed requests.
     failures: u32,

@@ -81,8 +81,8 @@ impl PushOrigin {
         }
     }
 
-    /// Returns a copy restricted to `alerts`. Most alerts in a request are resends, and an event
-    /// may be queued for a long time.
+    /// Returns a copy with the original labels of `alerts` only. This saves memory while the event
+    /// is queued: most alerts in a request are resends, which the history does not record.
     #[must_use]
     pub fn restricted_to<'a>(&self, alerts: impl Iterator<Item = &'a Alert>) -> Self {
         let hashes =

@@ -38,7 +38,8 @@ async fn a_pair_pages_once_whichever_process_is_killed() {
     assert_eq!(failed, 0, "failed cases; their output is above");
 }
 
-/// Runs the incidents from firing to resolved, and kills the victim on the way.
+/// Fires and resolves the alerts, kills the process `case.victim` at `case.moment`, and checks the
+/// notifications.
 async fn run_case(case: Case) {
     let mut pair = Pair::start(case.wiring).await;
     let mut pages_at_kill = (0, 0);
@@ -83,7 +84,8 @@ async fn run_case(case: Case) {
     );
 }
 
-/// Kills the victim after the case's delay. Returns the number of pages just before and just after.
+/// Kills the process `case.victim` after the case's delay. Returns the number of pages just before
+/// and just after.
 async fn kill_victim(case: &Case, pair: &mut Pair) -> (usize, usize) {
     tokio::time::sleep(case.delay).await;
     let before = pair.notified("firing").len();

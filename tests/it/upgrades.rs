@@ -1,5 +1,5 @@
-//! Data directories written by each release open whole. `tests/fixtures/releases/write.py` has the
-//! scenarios.
+//! The data directory of every release loads without data loss. `tests/fixtures/releases/write.py`
+//! has the scenarios that wrote them.
 
 mod unreadable;
 mod virtual_time;

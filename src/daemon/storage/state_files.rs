@@ -1,6 +1,9 @@
 //! Alertmanager's `silences` and `nflog` files, which let users migrate from Alertmanager and back.
 //! They are merged in at every startup, and the newer version of each entry wins.
 //!
+//! The journal is what makes silences and the notification log durable. See `delivery_record.rs`
+//! and `delivery_snapshot.rs` in `src/engine/persist/`.
+//!
 //! A file is a sequence of length-prefixed protobuf messages. Unlike in Alertmanager, a damaged
 //! file does not prevent startup: its readable entries are loaded, and a copy is kept as
 //! `*.damaged`.

@@ -32,12 +32,12 @@ impl FlushBatch {
         self.unmuted().next().is_some()
     }
 
-    /// The unmuted alerts that count as firing for the integration with this bit.
+    /// The unmuted alerts that count as firing for the receiver's integration at index `bit`.
     pub(crate) fn firing(&self, bit: u8) -> impl Iterator<Item = &FlushAlert> {
         self.unmuted().filter(move |alert| alert.firing_for.contains(bit))
     }
 
-    /// The hashes of the firing and of the resolved alerts for the integration with this bit.
+    /// The hashes of the firing and resolved alerts for the receiver's integration at index `bit`.
     pub(crate) fn hashes(&self, bit: u8) -> (Vec<u64>, Vec<u64>) {
         let firing = self.firing(bit).map(|alert| alert.hash);
         let resolved = self.unmuted().filter(|alert| alert.resolved_for.contains(bit));

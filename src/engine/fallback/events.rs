@@ -11,7 +11,8 @@ use crate::engine::store::ledger::state::DestinationState;
 use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
 
 impl Engine {
-    /// Applies a new plan or new destinations.
+    /// Starts, updates or stops the fallback after the delivery configuration or the list of
+    /// Alertmanagers has changed.
     pub(in crate::engine) fn configure_fallback(&mut self, now: Timestamp) {
         let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref())
         else {

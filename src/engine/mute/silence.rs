@@ -3,6 +3,9 @@
 //! Every version of a silence has a timestamp, and the later version wins wherever it comes from,
 //! so peers converge. Deleting a silence expires it. It is kept until its retention ends or its
 //! memory is needed.
+//!
+//! Silences are written to disk in the journal's records and snapshots. See `delivery_record.rs`
+//! and `delivery_snapshot.rs` in `src/engine/persist/`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Local delivery and the journal: what is kept of an event, and how it happens again.
+//! The journal records of local delivery: plans, silences, notification log entries and timers.
 
 use serde::{Deserialize, Serialize};
 

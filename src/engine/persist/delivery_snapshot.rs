@@ -1,4 +1,4 @@
-//! The snapshot sections of local delivery.
+//! The snapshot sections of local delivery, including silences and the notification log.
 //!
 //! | section | content |
 //! |---|---|

@@ -10,7 +10,8 @@
 //! - 3 alerts: compressed with LZ4, sorted by id, and repeated as needed. Each alert is its id,
 //!   changed, newest, tag (1: resolved, 2: pushed without endsAt), path, labels, annotations,
 //!   generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags per destination.
-//! - 4 to 10: see `delivery_snapshot`.
+//! - 4 to 10: local delivery, including silences, the notification log and groups. See
+//!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 
 use std::collections::VecDeque;

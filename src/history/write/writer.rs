@@ -29,10 +29,11 @@ const MAX_WAL_BYTES: u64 = 64 << 20;
 
 /// How many events recovered from the journal are written per transaction.
 const RECOVERY_BATCH_SIZE: usize = 1000;
-/// Beyond this, the set of recorded alerts is cleared. Alerts that are still active are then
-/// recorded again.
+/// Size limit of the cache of recorded alerts. The cache is cleared when it exceeds this, and
+/// alerts that are still active are recorded again.
 const MAX_KNOWN_ALERTS: usize = 1_500_000;
-/// Beyond this, the times of peer notifications are cleared.
+/// Size limit of the cache that avoids recording a cluster peer's notification twice. The cache is
+/// cleared when it exceeds this.
 const MAX_PEER_NOTIFICATIONS: usize = 50_000;
 
 pub(crate) struct Writer {

@@ -7,7 +7,8 @@ use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, Change, Destination, LabelSet, Outcome, RejectedAlert, Timestamp};
 
-/// Beyond this, the oldest rejected alert leaves the list. It stays counted in the balance.
+/// Size limit of the list of rejected alerts. The oldest is dropped first, but stays counted in the
+/// balance.
 const MAX_REJECTED_ALERTS: usize = 500;
 
 impl Ledger {

@@ -14,7 +14,8 @@ use crate::notify::testing::{
 const MINIMAL_CONFIG: &str =
     "slack_configs: [{api_url: '$URL/services/T0/hunter2', channel: '#ops'}]";
 
-/// The expected request was captured from Alertmanager 0.33.1, which does not escape the label.
+/// The expected request was captured from Alertmanager 0.33.1. The only difference is that tocsin
+/// escapes the label value `<eu>`.
 #[tokio::test]
 async fn default_request_matches_alertmanager() {
     let yaml = "slack_configs:\n- {api_url: '$URL/slack', fields: [{title: t, value: v}], \

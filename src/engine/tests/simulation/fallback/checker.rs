@@ -201,8 +201,8 @@ impl<'a> Checker<'a> {
         Ok(())
     }
 
-    /// Notes which alerts are stranded at `now`, and fails if one has waited too long for an
-    /// incident.
+    /// Notes which alerts are stranded at `now`, and fails if the fallback has not opened an
+    /// incident for one within `group_wait` plus `group_interval` plus the peer wait.
     fn observe(&mut self, now: Timestamp) -> Result<(), String> {
         for (index, sidecar) in self.sidecars.iter_mut().enumerate() {
             let is_second_peer = self.deployment.sidecars == Sidecars::Cluster && index == 1;
