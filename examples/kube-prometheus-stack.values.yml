@@ -1,6 +1,6 @@
 # Additions to your values for the kube-prometheus-stack chart: tocsin in each Prometheus pod.
 #
-# Do not pass this file to Helm: its lists would replace yours. Append them to your own values, by hand or with yq:
+# Do not pass this file to Helm: its lists would replace yours. Append them to your own values, by hand or with the Go yq:
 #
 #   yq '. *+ load("kube-prometheus-stack.values.yml")' my-values.yml >values-with-tocsin.yml
 #
