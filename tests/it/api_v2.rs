@@ -421,3 +421,18 @@ async fn route_prefix_cors_and_http_metrics_work() {
         assert!(is_exported, "{metric}{{{labels}}} in\n{exposition}");
     }
 }
+
+#[tokio::test]
+async fn muted_by_is_computed_at_request_time() {
+    let config = "\
+route: {receiver: team, group_wait: 1h, routes: [{mute_time_intervals: [always]}]}
+receivers: [{name: team}]
+time_intervals: [{name: always, time_intervals: [{times: [{start_time: '00:00', end_time: '24:00'}]}]}]
+";
+    let tocsin = TocsinBuilder::new(config).start().await;
+    let alert = json!([{ "labels": { "alertname": "NotFlushedYet" } }]);
+    assert_eq!(tocsin.push(&alert).await, Ok(200));
+    let groups = tocsin.json("/api/v2/alerts/groups").await;
+    assert_eq!(groups[0]["alerts"][0]["status"]["mutedBy"], json!(["always"]));
+    assert_eq!(tocsin.json("/api/v2/alerts/groups?muted=false").await, json!([]));
+}

@@ -19,6 +19,8 @@ use crate::model::{
 /// A group, with the selected alerts that have not been written yet.
 struct ListedGroup {
     group: GroupView,
+    /// The time intervals that mute the group at the time of the request.
+    muted_by: Vec<Arc<str>>,
     alerts: std::vec::IntoIter<ListedAlert>,
 }
 
@@ -68,7 +70,7 @@ pub async fn list_from(
         });
         let receivers = receivers(&listed);
         if !query.boolean("muted", true) {
-            listed.retain(|listed| listed.group.muted_by.is_empty());
+            listed.retain(|listed| listed.muted_by.is_empty());
         }
         Ok(stream_groups(listed, receivers, view, now, route_labels))
     });
@@ -86,13 +88,14 @@ fn select_group(
     sort_alerts(&mut group.alerts, |view| &view.alert.labels);
     let is_firing = |view: &&AlertView| view.alert.ends_at.is_zero() || view.alert.ends_at >= now;
     let alerts = filter.select(group.alerts.iter().filter(is_firing).cloned(), Some(view), now)?;
-    Ok((!alerts.is_empty()).then(|| ListedGroup { group, alerts: alerts.into_iter() }))
+    let muted_by = view.muted_by(&group.options, now).unwrap_or_default();
+    Ok((!alerts.is_empty()).then(|| ListedGroup { group, muted_by, alerts: alerts.into_iter() }))
 }
 
 fn receivers(listed: &[ListedGroup]) -> Receivers {
     let mut first = HashedMap::default();
     let mut receivers = Receivers::default();
-    for ListedGroup { group, alerts } in listed {
+    for ListedGroup { group, alerts, .. } in listed {
         for Fingerprint(alert) in alerts.as_slice().iter().map(|alert| alert.fingerprint) {
             if let Some(first) = first.insert(alert, &group.receiver) {
                 receivers
@@ -118,7 +121,7 @@ fn stream_groups(
     let mut rest = listed.into_iter().peekable();
     let mut before_alert = r#"[{"alerts":["#;
     stream::json(move |json| {
-        let Some(ListedGroup { group, alerts }) = rest.peek_mut() else {
+        let Some(ListedGroup { group, muted_by, alerts }) = rest.peek_mut() else {
             json.extend_from_slice(end);
             return ControlFlow::Break(());
         };
@@ -127,7 +130,7 @@ fn stream_groups(
             let receivers = receivers
                 .get(&alert.fingerprint.0)
                 .map_or_else(|| std::slice::from_ref(&group.receiver), Vec::as_slice);
-            alert.push(&alert.view.status(Some(&delivery), now), receivers, &group.muted_by, json);
+            alert.push(&alert.view.status(Some(&delivery), now), receivers, muted_by, json);
             return ControlFlow::Continue(());
         }
         json.extend_from_slice(br#"],"labels":"#);

@@ -158,7 +158,7 @@ impl AggregationGroup {
         self.members.iter().map(|member| (&member.alert, member.state))
     }
 
-    #[must_use]
+    #[cfg(test)]
     pub fn marker(&self) -> &GroupMarker {
         &self.marker
     }

@@ -40,7 +40,7 @@ impl GroupMarker {
     }
 
     /// Empty if the group is not muted.
-    #[must_use]
+    #[cfg(test)]
     pub fn muted_by(&self) -> &[Arc<str>] {
         self.0.as_deref().unwrap_or_default()
     }

@@ -46,8 +46,6 @@ pub struct GroupView {
     pub route_labels: Arc<BTreeMap<SmolStr, String>>,
     /// In order of arrival, including resolved alerts.
     pub alerts: Vec<AlertView>,
-    /// The names of the time intervals that muted it at its last flush.
-    pub muted_by: Vec<Arc<str>>,
 }
 
 impl AlertView {
@@ -184,7 +182,6 @@ impl LocalDelivery {
                 alerts: (group.members.iter().filter(|member| !member.orphaned))
                     .map(|member| self.alert_view(member.id, &member.alert))
                     .collect(),
-                muted_by: group.marker().muted_by().to_vec(),
             })
             .collect()
     }

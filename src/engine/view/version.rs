@@ -30,7 +30,17 @@ impl Engine {
         // Route labels are templates, which may read the clock.
         let routes = delivery.plan().into_iter().flat_map(|plan| plan.routes.iter());
         let templates = routes.filter(|route| !route.options.labels.is_empty()).map(|_| now);
-        let until = ends.chain(silences).chain(templates).filter(|at| *at >= now).min();
+        // Time intervals begin and end on the minute.
+        let minute_end = Timestamp::from_unix(now.unix_seconds().div_euclid(60) * 60 + 60, 0);
+        let routes = delivery.plan().into_iter().flat_map(|plan| plan.routes.iter());
+        let intervals = routes
+            .flat_map(|route| {
+                [&route.options.mute_time_intervals, &route.options.active_time_intervals]
+            })
+            .filter(|names| !names.is_empty())
+            .map(|_| minute_end);
+        let until =
+            ends.chain(silences).chain(templates).chain(intervals).filter(|at| *at >= now).min();
         StateVersion {
             sequence: self.sequence,
             changes: self.revision(),
