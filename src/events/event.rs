@@ -10,6 +10,15 @@ use crate::model::{
 };
 use crate::notify::key_hash;
 
+/// How labels and annotations are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Schema {
+    /// As lists of keys and values, as up to Alertmanager 0.34.
+    V1,
+    /// As maps.
+    V2,
+}
+
 /// Returns the event type of a report, or `None` if the report produces no events.
 pub(super) fn kind(report: &Report) -> Option<&'static str> {
     match report {
@@ -71,7 +80,8 @@ pub(super) fn line(
     instance: &str,
     position: u32,
     kind: &str,
-    event: Value,
+    event: &Value,
+    schema: Schema,
 ) -> Vec<u8> {
     let mut line = json!({
         "@timestamp": at.to_string(),
@@ -80,7 +90,29 @@ pub(super) fn line(
         "clusterPosition": position,
     });
     remove_defaults(&mut line);
+    if schema == Schema::V2 {
+        label_lists_to_maps(&mut line);
+    }
     line.to_string().into_bytes()
+}
+
+/// Rewrites every result of [`labels`] as a map, and removes the empty ones.
+fn label_lists_to_maps(value: &mut Value) {
+    match value {
+        Value::Object(fields) => fields.retain(|name, field| {
+            if !matches!(name.as_str(), "labels" | "annotations" | "groupLabels") {
+                label_lists_to_maps(field);
+                return true;
+            }
+            let Some(pairs) = field["labels"].as_array() else { return false };
+            let text =
+                |pair: &Value, name: &str| pair[name].as_str().unwrap_or_default().to_owned();
+            *field = pairs.iter().map(|pair| (text(pair, "key"), text(pair, "value"))).collect();
+            true
+        }),
+        Value::Array(items) => items.iter_mut().for_each(label_lists_to_maps),
+        _ => {}
+    }
 }
 
 /// Removes zero, false and empty fields, as Protobuf's JSON mapping does. Empty messages stay.

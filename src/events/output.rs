@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use tokio::task::JoinHandle;
 
+use super::event::Schema;
 use super::metrics::Metrics;
 use super::webhook::Webhook;
 use crate::config::alertmanager::EventRecorderConfig;
@@ -14,6 +15,7 @@ use crate::config::alertmanager::EventRecorderConfig;
 pub(super) struct Output {
     /// The value of the `output` metric label, such as `file:events.jsonl`.
     pub(super) name: String,
+    pub(super) schema: Schema,
     target: Target,
     /// Whether the last write succeeded. Only changes are logged.
     is_healthy: bool,
@@ -30,20 +32,23 @@ impl Output {
     pub(super) fn from_config(config: &EventRecorderConfig, metrics: &Metrics) -> Vec<Self> {
         let files = config.file_outputs.iter().map(|file| {
             let target = Target::File(LogFile { path: file.path.clone(), open: None });
-            Self::new(format!("file:{}", file.path.display()), target)
+            let unnamed = format!("file:{}", file.path.display());
+            Self::new(identify("file", &file.name, unnamed), target)
         });
         let webhooks = config.webhook_outputs.iter().filter_map(|config| {
-            let name = format!("webhook:{}", Webhook::display_url(config));
+            let unnamed = format!("webhook:{}", Webhook::display_url(config));
+let (name, schema) = identify("webhook", &config.name, unnamed);
             match Webhook::new(config, metrics.output_drops(&name)) {
-                Ok(webhook) => Some(Self::new(name, Target::Webhook(webhook))),
+                Ok(webhook) => Some(Self::new((name, schema), Target::Webhook(webhook))),
                 Err(err) => {
                     tracing::error!(component = "eventrecorder", output = name, %err, "Invalid event output; skipping it");
                     None
                 }
             }
         });
-        let stdout =
-            config.stdout_outputs.iter().map(|_| Self::new("stdout".to_owned(), Target::Stdout));
+        let stdout = config.stdout_outputs.iter().map(|stdout| {
+            Self::new(identify("stdout", &stdout.name, "stdout".to_owned()), Target::Stdout)
+        });
         files.chain(webhooks).chain(stdout).collect()
     }
 
@@ -55,8 +60,8 @@ impl Output {
         }
     }
 
-    fn new(name: String, target: Target) -> Self {
-        Self { name, target, is_healthy: true }
+    fn new((name, schema): (String, Schema), target: Target) -> Self {
+        Self { name, schema, target, is_healthy: true }
     }
 
     /// Writes one event, given without a trailing newline. Returns true on success.
@@ -86,6 +91,12 @@ impl Output {
         self.is_healthy = written.is_ok();
         self.is_healthy
     }
+}
+
+/// An output's metric label and schema. Alertmanager 0.35 both requires `name` and changes the
+/// schema, so the name tells which version the configuration was written for.
+fn identify(kind: &str, name: &str, unnamed: String) -> (String, Schema) {
+    if name.is_empty() { (unnamed, Schema::V1) } else { (format!("{kind}:{name}"), Schema::V2) }
 }
 
 /// An append-only file that is reopened after log rotation.

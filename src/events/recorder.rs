@@ -163,9 +163,13 @@ impl Writer {
     }
 
     fn write(&mut self, at: Timestamp, kind: &str, event: Value) {
-        let line = event::line(at, &self.instance, self.position, kind, event);
+        let (mut v1, mut v2) = (None, None);
         for output in &mut self.outputs {
-            let bytes = output.write(&line).then_some(line.len());
+            let line = if output.schema == event::Schema::V1 { &mut v1 } else { &mut v2 };
+            let line = line.get_or_insert_with(|| {
+                event::line(at, &self.instance, self.position, kind, &event, output.schema)
+            });
+            let bytes = output.write(line).then_some(line.len());
             self.metrics.recorded(kind, &output.name, bytes);
         }
     }

@@ -161,6 +161,29 @@ async fn every_output_receives_every_event() {
 }
 
 #[tokio::test]
+async fn a_named_output_writes_labels_as_maps() {
+    let config = "route: {receiver: team}\nreceivers: [{name: team}]\n\
+        event_recorder: {file_outputs: [{name: audit, path: events.jsonl}, {path: unnamed.jsonl}]}";
+    let tocsin = TocsinBuilder::new(config).flag("--enable-feature=event-recorder").start().await;
+    let labels = json!({ "alertname": "A", "labels": "b" });
+    assert_eq!(tocsin.push(&json!([{ "labels": labels }])).await, Ok(200));
+    let created = async |file: &str| {
+        eventually(file, || async {
+            let text = std::fs::read_to_string(tocsin.directory().join(file)).ok()?;
+            let line = text.lines().find(|line| line.contains("alertCreated"))?;
+            Some(serde_json::from_str::<Value>(line).ok()?["data"]["alertCreated"]["alert"].take())
+        })
+        .await
+    };
+    let named = created("events.jsonl").await;
+    assert_eq!((&named["labels"], named.get("annotations")), (&labels, None));
+    let unnamed = created("unnamed.jsonl").await;
+    assert_eq!(unnamed["labels"]["labels"][0], json!({ "key": "alertname", "value": "A" }));
+    let written = "alertmanager_event_recorder_bytes_written_total";
+    assert!(tocsin.metric(written, &["output=\"file:audit\""]).await.is_some());
+}
+
+#[tokio::test]
 #[ignore = "needs real peers"]
 async fn tocsin_and_alertmanager_record_the_same_events() {
     let sink = MockServer::start(|_| ok("")).await;

@@ -22,6 +22,8 @@ settings! {
 settings! {
     /// Appends each event to a file as one line of JSON.
     FileOutputConfig {
+        /// Identifies the output in metrics and logs, and selects the event format of Alertmanager 0.35.
+        name: String,
         path: PathBuf => |key| Some(PathBuf::from(key.text("event_recorder file output requires a path")?)),
     }
 }
@@ -29,6 +31,8 @@ settings! {
 settings! {
     /// Posts each event to a server as JSON.
     WebhookOutputConfig {
+        /// Identifies the output in metrics and logs, and selects the event format of Alertmanager 0.35.
+        name: String,
         url: SecretUrl => |key| {
             let url = key.fields.get_if_set(key.name);
             key.require(url, "event_recorder webhook output requires a url")
@@ -58,13 +62,11 @@ settings! {
     }
 }
 
-/// Writes each event to standard output as one line of JSON.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
-pub struct StdoutOutputConfig {}
-
-impl StdoutOutputConfig {
-    fn decode(_fields: &mut Fields<'_>) -> Option<Self> {
-        Some(Self {})
+settings! {
+    /// Writes each event to standard output as one line of JSON.
+    StdoutOutputConfig {
+        /// Identifies the output in metrics and logs, and selects the event format of Alertmanager 0.35.
+        name: String,
     }
 }
 
