@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Unpacks real Alertmanagers, Prometheus servers and VictoriaMetrics for the tests, from Debian's packages, into a
+# Unpacks real Alertmanagers, Prometheus servers, VictoriaMetrics and Exim for the tests, from Debian packages, into a
 # directory (default: target/peers) and installs nothing. Prints the directory. What is there already is kept.
 #
 #   TOCSIN_PEERS=$(tests/peers.sh) cargo test
@@ -11,6 +11,21 @@ suites=(bookworm trixie sid)
 packages=(prometheus-alertmanager prometheus victoria-metrics)
 
 mkdir -p "$peers/apt/lists/partial" "$peers/apt/cache/archives/partial" "$peers/debs"
+
+# Exim comes from the machine's own suite, with the libraries that the machine may lack.
+if [ ! -d "$peers/exim" ]; then
+  mkdir -p "$peers/exim.partial"
+  (
+    cd "$peers/exim.partial"
+    apt-get -qq update
+    apt-get --simulate --no-install-recommends install exim4-daemon-light \
+      | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }' | xargs apt-get -qq download exim4-daemon-light
+    for deb in *.deb; do dpkg -x "$deb" .; done
+    chmod u-s usr/sbin/exim4
+  ) >&2
+  mv "$peers/exim.partial" "$peers/exim"
+fi
+
 if [ -e "$peers/complete" ]; then
   echo "$peers"
   exit 0

@@ -23,6 +23,7 @@ fuzz_target!(|input: (u8, &[u8])| {
         password: (flags & 4 != 0).then(|| Secret::new("hunter2hunter2")),
         secret: (flags & 8 != 0).then(|| Secret::new("tanstaaftanstaaf")),
         identity: String::new(),
+        token: (flags & 16 != 0).then(|| Secret::new("tanstaaf-token")),
     };
     let to = ["a@example.org".to_owned()];
     let envelope = Envelope { from: "us@example.org", to: &to, message: b"x\r\n" };

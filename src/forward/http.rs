@@ -72,6 +72,7 @@ impl Post for HttpPost {
             let mut post = Request::new(Method::POST, url, request.timeout);
             post.body = request.body;
             post.may_connect = request.may_connect;
+            post.body_is_optional = true;
             post.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
             post.headers.insert(TOCSIN_PATH, path);
             let response = client.send(post).await.map_err(|error| match error {

@@ -1,9 +1,11 @@
 //! Items for the other modules. They are not public API unless `client` re-exports them.
 
-pub(crate) use super::client::authority;
+#[cfg(feature = "internals")]
+pub use super::certificate::alternative_names;
 pub use super::client::{
     ClientOptions, HttpClient, Request, Response, SendError, StreamedResponse,
 };
+pub(crate) use super::client::{TokenSource, authority};
 pub(crate) use super::clock::now;
 pub use super::error::NetError;
 pub use super::host::host_name;
@@ -16,7 +18,6 @@ pub use super::redact::Redactor;
 pub(crate) use super::sigv4::element as xml_element;
 #[cfg(feature = "internals")]
 pub use super::smtp::deliver_over;
-pub use super::smtp::{Credentials, Envelope, SmtpError, SmtpServer, deliver};
-#[cfg(feature = "internals")]
-pub use super::web::alternative_names;
+pub(crate) use super::smtp::xoauth2_response;
+pub use super::smtp::{Credentials, Envelope, SmtpError, SmtpServer, SmtpTimeouts, deliver};
 pub use super::web::{UserSource, WebError, WebSettings};

@@ -3,9 +3,11 @@
 //! This module knows nothing about alerts. All input from peers is limited in size, files are
 //! reread because they can change at runtime, and secrets appear only in requests.
 
+mod certificate;
 mod client;
 mod clock;
 mod error;
+mod handshake_signature;
 mod host;
 pub(crate) mod internal;
 mod listen;

@@ -1,4 +1,6 @@
-//! HTTP client settings in `prometheus.yml`: TLS, credentials, proxies and headers.
+//! Outgoing connections: TLS, credentials, proxies, headers, malformed responses and SMTP.
+
+mod exim;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -275,6 +277,63 @@ async fn tls_is_tunneled_through_the_proxy() {
     assert!(request.starts_with("CONNECT alertmanager.invalid:9093 HTTP/1.1\r\n"), "{request}");
     assert!(request.to_lowercase().contains("\r\nx-tunnel: yes please\r\n"), "{request}");
     tocsin.assert_balance().await;
+}
+
+#[tokio::test]
+async fn a_self_signed_certificate_is_trusted_in_the_system_store() {
+    let (trusted, other) = (self_signed(LOOPBACK, false), self_signed(LOOPBACK, false));
+    let server = MockServer::start(|_| ok("")).await;
+    server.set_tls(&other, None);
+    let tocsin = sending_to(&server.address(), "scheme: https")
+        .file("system.pem", &trusted.cert)
+        .environment("SSL_CERT_FILE", "system.pem")
+        .start()
+        .await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_failure(&tocsin, "add it to tls_config.ca_file").await;
+    server.set_tls(&trusted, None);
+    server.wait_for(1).await;
+}
+
+/// Responds to every request with `response` and closes the connection. Returns its address.
+async fn responding_with(response: &'static str) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = listener.local_addr().expect("an address").to_string();
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(async move {
+                let mut stream = BufReader::new(stream);
+                stream.fill_buf().await?;
+                stream.write_all(response.as_bytes()).await?;
+                stream.shutdown().await?;
+                tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
+            });
+        }
+    });
+    address
+}
+
+#[tokio::test]
+async fn a_malformed_2xx_is_a_delivery() {
+    for response in ["HTTP/1.1 202 OK\r\nContent-Length: 99\r\n\r\n{", "HTTP/1.1  202 OK\r\n\r\n"] {
+        let address = responding_with(response).await;
+        let receivers = format!(
+            "route: {{receiver: pager, group_wait: 0s}}\nreceivers:\n  - name: pager\n    \
+             pagerduty_configs: [{{routing_key: k, url: 'http://{address}/'}}]\n"
+        );
+        let tocsin = sending_to(&address, "")
+            .file("alertmanager.yml", receivers)
+            .flag("--config.file=alertmanager.yml")
+            .flag("--delivery.local=always")
+            .start()
+            .await;
+        assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+        tocsin.wait_for_metric("prometheus_notifications_sent_total", 1.0).await;
+        eventually("PagerDuty's response is in the history", || async {
+            tocsin.get("/api/v1/history").await.filter(|history| history.contains("202 Accepted"))
+        })
+        .await;
+    }
 }
 
 #[tokio::test]

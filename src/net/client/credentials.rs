@@ -7,14 +7,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::error::SendError;
-use crate::config::{self, Authorization, BasicAuth, HttpHeader, Secret, Source};
+use crate::config::{self, Authorization, BasicAuth, HttpHeader, Secret, Source, text_file};
 
 /// Reads a credentials file and trims whitespace. Callers read it again for each request.
 pub(in crate::net) async fn read_file(
     what: &'static str,
     path: &Path,
 ) -> Result<String, SendError> {
-    let text = tokio::fs::read_to_string(path).await;
+    let text = text_file::read_async(path).await;
     text.map(|text| text.trim().to_owned()).map_err(|source| SendError::AuthFile {
         what,
         path: path.to_owned(),

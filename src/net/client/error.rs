@@ -6,9 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::connect_guard::NoOpenConnection;
-use super::verify::is_ca_certificate_error;
-
-const SELF_SIGNED: &str = "the server's certificate is self-signed: add it to tls_config.ca_file";
+use super::tls_error::describe_tls_error;
 
 /// Why a request got no response. Messages omit the URL; the caller adds it if it is safe to log.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +65,26 @@ impl SendError {
         matches!(self, Self::Refused | Self::Resolve(_) | Self::Tls(_) | Self::Connect(_))
     }
 
+    /// Blames the proxy for a failure to connect through it. `setting` is the key that selects it.
+    pub(super) fn through_proxy(self, proxy: &str, setting: &str) -> Self {
+        // hyper-util does not export its tunnel errors, and reports no status but 407.
+        let problem = match &self {
+            Self::Connect(text) if text.contains("proxy authorization required") => format!(
+                "CONNECT returned 407 Proxy Authentication Required: check the credentials in \
+                 {setting} or proxy_connect_header"
+            ),
+            Self::Connect(text) if text.contains("tunnel error: unsuccessful") => {
+                "CONNECT was rejected: allow this host and port in the proxy, or add the host to \
+                 no_proxy"
+                    .to_owned()
+            }
+            Self::Connect(text) => format!("{text}: check {setting}"),
+            Self::Refused | Self::Resolve(_) => format!("{self}: check {setting}"),
+            _ => return self,
+        };
+        Self::Connect(format!("proxy {proxy}: {problem}"))
+    }
+
     pub(super) fn from_reqwest(error: reqwest::Error) -> Self {
         let error = error.without_url();
         let text = describe(&error);
@@ -76,11 +94,8 @@ impl SendError {
             if cause.is::<NoOpenConnection>() {
                 return Self::NoConnection;
             }
-            if cause.downcast_ref().is_some_and(is_ca_certificate_error) {
-                return Self::Tls(SELF_SIGNED.to_owned());
-            }
-            if cause.is::<rustls::Error>() {
-                return Self::Tls(cause.to_string());
+            if let Some(tls) = cause.downcast_ref() {
+                return Self::Tls(describe_tls_error(tls, "use the scheme http"));
             }
             if let Some(io) = cause.downcast_ref::<io::Error>()
                 && io.kind() == io::ErrorKind::ConnectionRefused
@@ -103,7 +118,7 @@ impl SendError {
 
 /// Rounds to whole seconds, so that attempts with slightly different time left report the same
 /// error.
-fn round_timeout(timeout: Duration) -> Duration {
+pub(in crate::net) fn round_timeout(timeout: Duration) -> Duration {
     if timeout < Duration::from_secs(1) {
         timeout
     } else {
@@ -128,7 +143,9 @@ pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
 
 /// Iterates over an error and its causes, including errors wrapped in `io::Error`, which `source`
 /// skips.
-fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+pub(super) fn causes<'a>(
+    error: &'a (dyn Error + 'static),
+) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     std::iter::successors(Some(error), |&error: &&'a (dyn Error + 'static)| {
         match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
             Some(wrapped) => Some(wrapped as &(dyn Error + 'static)),

@@ -15,14 +15,11 @@ use super::error::SendError;
 use super::oauth2::TokenSource;
 use super::redirect;
 use super::request::{DEFAULT_MAX_BODY_BYTES, Request, Response};
-use super::transmit::{read, read_within, transmit};
+use super::transmit::{read, read_available, transmit, transmit_leniently};
 use super::transport::Transport;
 use crate::config::{Authentication, HttpClientConfig, SigV4Config};
 use crate::net::sigv4::Signer;
 use crate::net::{NetError, Redactor};
-
-/// How long to wait for the body if [`Request::body_is_optional`] is set.
-const OPTIONAL_BODY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Settings of an [`HttpClient`] that are not part of `http_config`.
 #[derive(Debug, Clone)]
@@ -136,12 +133,8 @@ impl HttpClient {
             let started = Instant::now();
             let response = self.0.follow_redirects(request).await?;
             let response = if body_is_optional {
-                read_within(
-                    response,
-                    max,
-                    OPTIONAL_BODY_TIMEOUT.min(timeout.saturating_sub(started.elapsed()) / 2),
-                )
-                .await
+                let left = timeout.saturating_sub(started.elapsed());
+                read_available(response, max, Instant::now() + left / 2).await
             } else {
                 read(response, max).await?
             };
@@ -269,8 +262,14 @@ impl Inner {
         if !trusted {
             redirect::strip_credentials(&mut headers);
         }
-        let sent =
-            transmit(&self.transport, &request.method, &request.url, headers, request.body.clone());
+        let Request { method, url, body, body_is_optional, .. } = &*request;
+        let sent = async {
+            if *body_is_optional {
+                transmit_leniently(&self.transport, method, url, headers, body.clone()).await
+            } else {
+                transmit(&self.transport, method, url, headers, body.clone()).await
+            }
+        };
         let response = connect_guard::run(request.may_connect, sent).await?;
         if response.status() == StatusCode::UNAUTHORIZED
             && let (Some(tokens), Some(token)) = (&self.tokens, &token)

@@ -26,7 +26,7 @@ const MAX_RESPONSE_BYTES: usize = 1 << 20;
 /// Fetches and caches the access token of one `oauth2` block. A changed secret file invalidates the
 /// token.
 #[derive(Debug)]
-pub(super) struct TokenSource {
+pub(crate) struct TokenSource {
     config: OAuth2,
     transport: Transport,
     user_agent: HeaderValue,
@@ -38,7 +38,9 @@ pub(super) struct TokenSource {
 
 #[derive(Debug, Clone)]
 struct Token {
+    access_token: Secret,
     header: HeaderValue,
+    /// The client secret or key that it was fetched with.
     secret: Secret,
 }
 
@@ -57,7 +59,7 @@ struct TokenResponse {
 }
 
 impl TokenSource {
-    pub(super) fn new(config: &OAuth2, user_agent: HeaderValue) -> Result<Self, NetError> {
+    pub(crate) fn new(config: &OAuth2, user_agent: HeaderValue) -> Result<Self, NetError> {
         if let Some(name) = config
             .endpoint_params
             .keys()
@@ -80,18 +82,31 @@ impl TokenSource {
 
     /// Returns the `Authorization` header, fetching a token unless a valid one is cached.
     pub(super) async fn header(&self) -> Result<HeaderValue, SendError> {
+        Ok(self.current().await?.header)
+    }
+
+    /// Like [`Self::header`], but returns the bare token.
+    pub(crate) async fn access_token(&self) -> Result<Secret, SendError> {
+        Ok(self.current().await?.access_token)
+    }
+
+    async fn current(&self) -> Result<Token, SendError> {
         let (what, source) = match &self.config.grant {
             Grant::ClientCredentials { client_secret } => ("oauth2 client secret", client_secret),
             Grant::JwtBearer(jwt) => ("oauth2 client certificate key", &jwt.key),
         };
         let secret = credentials::secret(what, source).await?;
-        let token = self.token.get(|token| token.secret == secret, self.fetch(&secret)).await?;
-        Ok(token.header)
+        self.token.get(|token| token.secret == secret, self.fetch(&secret)).await
     }
 
     /// Drops a token after a server rejected it with 401.
     pub(super) fn forget(&self, header: &HeaderValue) {
         self.token.forget(|token| token.header == *header);
+    }
+
+    /// Drops a token from [`Self::access_token`] after a server rejected it.
+    pub(crate) fn forget_access_token(&self, access_token: &Secret) {
+        self.token.forget(|token| token.access_token == *access_token);
     }
 
     async fn fetch(&self, secret: &Secret) -> Result<(Token, Option<Duration>), SendError> {
@@ -120,7 +135,8 @@ impl TokenSource {
             auth_scheme(&granted.token_type),
             granted.access_token
         ))?;
-        Ok((Token { header, secret: secret.clone() }, lifetime))
+        let access_token = Secret::new(&granted.access_token);
+        Ok((Token { access_token, header, secret: secret.clone() }, lifetime))
     }
 
     async fn client_credentials(&self, secret: &Secret) -> Result<TokenResponse, SendError> {

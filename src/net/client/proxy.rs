@@ -15,6 +15,8 @@ pub(super) struct ProxyRule {
     /// `None` for a `proxy_url` without `no_proxy`, which proxies everything, including loopback.
     exceptions: Option<NoProxy>,
     connect_header: HeaderMap,
+    /// What selects the proxy, for error messages.
+    pub(super) setting: &'static str,
 }
 
 /// A parsed `no_proxy`.
@@ -49,6 +51,7 @@ impl ProxyRule {
                     https: Some(proxy),
                     exceptions,
                     connect_header,
+                    setting: "proxy_url",
                 })
             }
             ProxyAddress::Environment => {
@@ -71,6 +74,7 @@ impl ProxyRule {
                     https: proxy("HTTPS_PROXY")?,
                     exceptions: Some(exceptions),
                     connect_header,
+                    setting: "HTTP_PROXY and HTTPS_PROXY",
                 })
             }
         }

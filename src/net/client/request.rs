@@ -30,8 +30,9 @@ pub struct Request {
     /// Whether the request may open a connection; true by default. If false and none is open, it
     /// fails with [`SendError::NoConnection`](super::SendError::NoConnection).
     pub may_connect: bool,
-    /// Set if only the status matters. An incomplete or slow body is then returned as empty instead
-    /// of failing the request.
+    /// Set for deliveries, which must not be repeated because of a malformed response. A broken or
+    /// stalled body is then returned as [truncated](Response::truncated), and a server whose
+    /// response head is malformed gets a tolerant parser from the next request on.
     pub body_is_optional: bool,
 }
 
@@ -60,7 +61,7 @@ pub struct Response {
     pub headers: HeaderMap,
     /// The body, up to [`Request::max_response_bytes`] bytes.
     pub body: Bytes,
-    /// Whether part of the body was discarded.
+    /// Whether part of the body is missing.
     pub truncated: bool,
 }
 

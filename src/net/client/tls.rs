@@ -4,12 +4,15 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::ClientConfig;
+use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::default_provider;
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, InconsistentKeys};
 
 use super::verify::Verifier;
-use crate::config::{Position, Secret, Source, TlsConfig};
+use crate::config::{Position, Secret, Source, TlsConfig, text_file};
+use crate::net::certificate::version_1_key;
 use crate::net::tls_versions::{self, VersionError};
 use crate::net::{NetError, pem};
 
@@ -72,9 +75,11 @@ fn read<T>(
 ) -> Result<Vec<u8>, ReadError> {
     match source {
         Source::Inline(text) => Ok(inline(text).to_vec()),
-        Source::File(path) => {
-            std::fs::read(path).map_err(|source| ReadError { what, path: path.clone(), source })
-        }
+        Source::File(path) => text_file::read_pem(path).map_err(|source| ReadError {
+            what,
+            path: path.clone(),
+            source,
+        }),
     }
 }
 
@@ -116,7 +121,7 @@ pub(in crate::net) fn client_config(
         (None, true) => Verifier::insecure(Arc::clone(&provider)),
         (None, false) => Verifier::system(Arc::clone(&provider), name),
     };
-    let builder = ClientConfig::builder_with_provider(provider)
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&versions)
         .map_err(|error| error.to_string())?
         .dangerous()
@@ -133,11 +138,12 @@ pub(in crate::net) fn client_config(
             let key = pem::private_key(key).map_err(|error| {
                 format!("unable to use specified client key ({key_name}): {error}")
             })?;
-            builder.with_client_auth_cert(chain, key).map_err(|error| {
+            let pair = certified_key(chain, key, &provider).map_err(|error| {
                 format!(
                     "unable to use specified client cert ({cert_name}) & key ({key_name}): {error}"
                 )
-            })?
+            })?;
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(pair)))
         }
     };
     if http2 {
@@ -146,6 +152,22 @@ pub(in crate::net) fn client_config(
         tls.alpn_protocols = vec![b"http/1.1".to_vec()];
     }
     Ok(tls)
+}
+
+/// Pairs a chain with its key. rustls checks that they match only for X.509 version 3.
+fn certified_key(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, rustls::Error> {
+    let Some(certified) = chain.first().and_then(|leaf| version_1_key(leaf)) else {
+        return CertifiedKey::from_der(chain, key, provider);
+    };
+    let key = provider.key_provider.load_private_key(key)?;
+    if key.public_key().is_some_and(|public| public.as_ref() != certified.der) {
+        return Err(InconsistentKeys::KeyMismatch.into());
+    }
+    Ok(CertifiedKey::new(chain, key))
 }
 
 pub(super) fn server_name(name: &str) -> Result<ServerName<'static>, String> {

@@ -4,24 +4,74 @@ use std::time::Duration;
 
 use ::http::{HeaderMap, Method, header};
 use bytes::{Bytes, BytesMut};
+use tokio::time::Instant;
 use url::Url;
 
-use super::error::SendError;
+use super::error::{SendError, causes};
+use super::lenient;
 use super::request::Response;
-use super::transport::Transport;
+use super::transport::{Transport, authority};
 
 /// How much excess body is discarded to keep a connection reusable. Beyond it, the connection is
 /// closed.
 const MAX_DISCARDED_BYTES: usize = 1 << 20;
+
+/// How long an optional body may stall.
+const BODY_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Sends one request over `transport`.
 pub(in crate::net) async fn transmit(
     transport: &Transport,
     method: &Method,
     url: &Url,
-    mut headers: HeaderMap,
+    headers: HeaderMap,
     body: Bytes,
 ) -> Result<reqwest::Response, SendError> {
+    let (client, request) = prepare(transport, method, url, headers, body).await?;
+    let sent = client.execute(request).await;
+    sent.map_err(|error| blame_proxy(transport, url, SendError::from_reqwest(error)))
+}
+
+/// Like [`transmit`], but learns to read the status from a server whose responses are malformed.
+pub(super) async fn transmit_leniently(
+    transport: &Transport,
+    method: &Method,
+    url: &Url,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<reqwest::Response, SendError> {
+    let (client, request) = prepare(transport, method, url, headers, body).await?;
+    let sent = if transport.malformed.contains(url) {
+        Box::pin(lenient::send(transport.http1_builder(url), request)).await
+    } else {
+        client.execute(request).await.map(|response| (response, true)).map_err(|error| {
+            // An HTTP proxy writes the head of a plaintext response itself.
+            let is_proxied = url.scheme() == "http"
+                && transport
+                    .proxy_for(url)
+                    .is_some_and(|(proxy, _)| proxy.scheme().starts_with("http"));
+            if !is_proxied
+                && let Some(cause) = causes(&error).find_map(|cause| cause.downcast_ref())
+            {
+                transport.malformed.add(url, cause);
+            }
+            SendError::from_reqwest(error)
+        })
+    };
+    let (response, is_well_formed) = sent.map_err(|error| blame_proxy(transport, url, error))?;
+    if is_well_formed {
+        transport.malformed.remove(url);
+    }
+    Ok(response)
+}
+
+async fn prepare(
+    transport: &Transport,
+    method: &Method,
+    url: &Url,
+    mut headers: HeaderMap,
+    body: Bytes,
+) -> Result<(reqwest::Client, reqwest::Request), SendError> {
     if !matches!(url.scheme(), "http" | "https") {
         return Err(SendError::Request(format!("unsupported protocol scheme {:?}", url.scheme())));
     }
@@ -36,7 +86,14 @@ pub(in crate::net) async fn transmit(
     } else {
         request.body(body)
     };
-    request.send().await.map_err(SendError::from_reqwest)
+    Ok((route.client, request.build().map_err(SendError::from_reqwest)?))
+}
+
+fn blame_proxy(transport: &Transport, url: &Url, error: SendError) -> SendError {
+    match transport.proxy_for(url) {
+        Some((proxy, setting)) => error.through_proxy(&authority(&proxy), setting),
+        None => error,
+    }
 }
 
 /// Reads a response, keeping up to `max` bytes of the body and discarding the rest.
@@ -44,32 +101,56 @@ pub(in crate::net) async fn read(
     mut response: reqwest::Response,
     max: usize,
 ) -> Result<Response, SendError> {
-    let status = response.status();
-    let headers = std::mem::take(response.headers_mut());
-    let mut body = BytesMut::new();
-    let mut discarded = 0_usize;
-    while discarded <= MAX_DISCARDED_BYTES {
-        let Some(chunk) = response.chunk().await.map_err(SendError::from_reqwest)? else { break };
-        let kept = chunk.len().min(max.saturating_sub(body.len()));
-        body.extend_from_slice(chunk.get(..kept).unwrap_or_default());
-        discarded = discarded.saturating_add(chunk.len() - kept);
+    let mut body = Body::default();
+    while !body.is_overlong()
+        && let Some(chunk) = response.chunk().await.map_err(SendError::from_reqwest)?
+    {
+        body.push(&chunk, max);
     }
-    Ok(Response { status, headers, body: body.freeze(), truncated: discarded > 0 })
+    Ok(body.into_response(response, true))
 }
 
-/// Like [`read`], but returns an empty body if reading fails or times out.
-pub(super) async fn read_within(
-    response: reqwest::Response,
+/// Like [`read`], but if the body breaks off, stalls or passes `deadline`, returns what arrived.
+pub(super) async fn read_available(
+    mut response: reqwest::Response,
     max: usize,
-    timeout: Duration,
+    deadline: Instant,
 ) -> Response {
-    let status = response.status();
-    let complete =
-        tokio::time::timeout(timeout, read(response, max)).await.ok().and_then(Result::ok);
-    complete.unwrap_or_else(|| Response {
-        status,
-        headers: HeaderMap::new(),
-        body: Bytes::new(),
-        truncated: true,
-    })
+    let mut body = Body::default();
+    while !body.is_overlong() {
+        let deadline = deadline.min(Instant::now() + BODY_IDLE_TIMEOUT);
+        match tokio::time::timeout_at(deadline, response.chunk()).await {
+            Ok(Ok(Some(chunk))) => body.push(&chunk, max),
+            Ok(Ok(None)) => break,
+            Ok(Err(_)) | Err(_) => return body.into_response(response, false),
+        }
+    }
+    body.into_response(response, true)
+}
+
+#[derive(Default)]
+struct Body {
+    kept: BytesMut,
+    discarded: usize,
+}
+
+impl Body {
+    fn push(&mut self, chunk: &[u8], max: usize) {
+        let kept = chunk.len().min(max.saturating_sub(self.kept.len()));
+        self.kept.extend_from_slice(chunk.get(..kept).unwrap_or_default());
+        self.discarded = self.discarded.saturating_add(chunk.len() - kept);
+    }
+
+    fn is_overlong(&self) -> bool {
+        self.discarded > MAX_DISCARDED_BYTES
+    }
+
+    fn into_response(self, mut head: reqwest::Response, is_intact: bool) -> Response {
+        Response {
+            status: head.status(),
+            headers: std::mem::take(head.headers_mut()),
+            body: self.kept.freeze(),
+            truncated: self.discarded > 0 || !is_intact,
+        }
+    }
 }

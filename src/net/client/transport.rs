@@ -11,6 +11,7 @@ use url::{Host, Url};
 use super::connect_guard::ConnectGuard;
 use super::dns::Resolver;
 use super::error::{SendError, describe};
+use super::lenient::{self, MalformedServers};
 use super::proxy::ProxyRule;
 use super::tls::{self, TlsMaterial};
 use crate::config::{Proxy, TlsConfig};
@@ -36,6 +37,7 @@ pub(in crate::net) struct Transport {
     has_files: bool,
     /// Never held across an await.
     current: Mutex<Current>,
+    pub(super) malformed: MalformedServers,
 }
 
 #[derive(Debug)]
@@ -85,6 +87,7 @@ impl Transport {
             unix_socket,
             has_files,
             current: Mutex::new(current),
+            malformed: MalformedServers::default(),
         })
     }
 
@@ -106,6 +109,23 @@ impl Transport {
                 Ok(Route { client, url: renamed, host: Some(host) })
             }
         }
+    }
+
+    /// A builder for HTTP/1.1 connections like those of [`Self::route`].
+    pub(super) fn http1_builder(&self, url: &Url) -> reqwest::ClientBuilder {
+        let mut rustls = self.current.lock().unwrap_or_else(PoisonError::into_inner).rustls.clone();
+        rustls.alpn_protocols = vec![b"http/1.1".to_vec()];
+        let builder = builder(rustls, false);
+        match self.sni_override(url) {
+            Some((host, _)) => pinned_to(builder, &host),
+            None => routed(builder, self.proxy.as_ref(), self.unix_socket.as_ref()),
+        }
+    }
+
+    /// The proxy for `url`, and the setting that selects it.
+    pub(super) fn proxy_for(&self, url: &Url) -> Option<(Url, &'static str)> {
+        let rule = self.proxy.as_ref().filter(|_| self.unix_socket.is_none())?;
+        Some((rule.select(url)?, rule.setting))
     }
 
     /// Returns the real host and `server_name` if the URL must be rewritten for SNI.
@@ -161,15 +181,7 @@ impl Current {
         unix_socket: Option<&PathBuf>,
     ) -> Result<Self, String> {
         let rustls = tls::client_config(tls, &material, http2)?;
-        let mut builder = builder(rustls.clone(), http2);
-        if let Some(rule) = proxy {
-            for proxy in proxies(rule) {
-                builder = builder.proxy(proxy);
-            }
-        }
-        if let Some(path) = unix_socket {
-            builder = builder.unix_socket(path.as_path());
-        }
+        let builder = routed(builder(rustls.clone(), http2), proxy, unix_socket);
         let client = builder.build().map_err(|error| describe(&error))?;
         Ok(Self { material, rustls, client, by_host: HashMap::new() })
     }
@@ -181,8 +193,7 @@ impl Current {
         if self.by_host.len() >= MAX_HOST_CLIENTS {
             self.by_host.clear();
         }
-        let client = builder(self.rustls.clone(), http2)
-            .dns_resolver(Arc::new(Resolver::pinned_to(host.trim_matches(['[', ']']))))
+        let client = pinned_to(builder(self.rustls.clone(), http2), host)
             .build()
             .map_err(|error| SendError::Request(describe(&error)))?;
         self.by_host.insert(host.to_owned(), client.clone());
@@ -205,6 +216,7 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true)
+        .http1_max_headers(lenient::MAX_HEADERS)
         .dns_resolver(Arc::new(Resolver::default()))
         .connector_layer(ConnectGuard);
     if http2 {
@@ -212,6 +224,25 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
     } else {
         builder.http1_only()
     }
+}
+
+fn routed(
+    mut builder: reqwest::ClientBuilder,
+    proxy: Option<&Arc<ProxyRule>>,
+    unix_socket: Option<&PathBuf>,
+) -> reqwest::ClientBuilder {
+    for proxy in proxy.into_iter().flat_map(proxies) {
+        builder = builder.proxy(proxy);
+    }
+    match unix_socket {
+        Some(path) => builder.unix_socket(path.as_path()),
+        None => builder,
+    }
+}
+
+/// Connects to `host`, whatever the URL says.
+fn pinned_to(builder: reqwest::ClientBuilder, host: &str) -> reqwest::ClientBuilder {
+    builder.dns_resolver(Arc::new(Resolver::pinned_to(host.trim_matches(['[', ']']))))
 }
 
 /// Converts the rule to two reqwest proxies, so that CONNECT headers are not added to plain HTTP

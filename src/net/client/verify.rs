@@ -1,13 +1,15 @@
 //! Server certificate verification.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
-use rustls::crypto::CryptoProvider;
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+
+use crate::net::handshake_signature;
 
 /// Verifies server certificates according to a `tls_config`.
 #[derive(Debug)]
@@ -22,15 +24,30 @@ pub(super) struct Verifier {
 enum Trust {
     /// `insecure_skip_verify`.
     Insecure,
-    /// Only the configured CA certificates.
-    Configured { verifier: Arc<WebPkiServerVerifier>, roots: Vec<CertificateDer<'static>> },
+    /// Only the configured certificates.
+    Configured(Roots),
     /// The system's roots. They are loaded at the first handshake, so plain HTTP does not pay for
     /// them.
     System,
 }
 
+/// Trusted certificates. A server may present one of them, or one that they have signed.
+#[derive(Debug)]
+struct Roots {
+    anchors: RootCertStore,
+    certificates: Vec<CertificateDer<'static>>,
+}
+
 /// The system's roots, read once per process as Go does.
-static SYSTEM: OnceLock<Result<rustls_platform_verifier::Verifier, String>> = OnceLock::new();
+static SYSTEM: LazyLock<Roots> = LazyLock::new(|| {
+    let loaded = rustls_native_certs::load_native_certs();
+    for err in &loaded.errors {
+        tracing::warn!(component = "tls", %err, "Failed to load system CA certificates");
+    }
+    let mut anchors = RootCertStore::empty();
+    anchors.add_parsable_certificates(loaded.certs.iter().cloned());
+    Roots { anchors, certificates: loaded.certs }
+});
 
 impl Verifier {
     pub(super) fn insecure(provider: Arc<CryptoProvider>) -> Self {
@@ -46,25 +63,15 @@ impl Verifier {
         name: Option<ServerName<'static>>,
         certificates: Vec<CertificateDer<'static>>,
     ) -> Result<Self, String> {
-        let mut roots = RootCertStore::empty();
+        let mut anchors = RootCertStore::empty();
         for certificate in &certificates {
-            roots.add(certificate.clone()).map_err(|error| error.to_string())?;
+            anchors.add(certificate.clone()).map_err(|error| error.to_string())?;
         }
-        let verifier =
-            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
-                .build()
-                .map_err(|error| error.to_string())?;
-        Ok(Self { trust: Trust::Configured { verifier, roots: certificates }, name, provider })
+        Ok(Self { trust: Trust::Configured(Roots { anchors, certificates }), name, provider })
     }
 
-    fn system_roots(&self) -> Result<&'static rustls_platform_verifier::Verifier, Error> {
-        let loaded = SYSTEM.get_or_init(|| {
-            rustls_platform_verifier::Verifier::new(Arc::clone(&self.provider))
-                .map_err(|error| error.to_string())
-        });
-        loaded.as_ref().map_err(|error| {
-            Error::General(format!("cannot load the system's CA certificates: {error}"))
-        })
+    fn algorithms(&self) -> &WebPkiSupportedAlgorithms {
+        &self.provider.signature_verification_algorithms
     }
 }
 
@@ -74,29 +81,42 @@ impl ServerCertVerifier for Verifier {
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         dialled: &ServerName<'_>,
-        ocsp: &[u8],
+        _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let name = self.name.as_ref().unwrap_or(dialled);
-        match &self.trust {
-            Trust::Insecure => Ok(ServerCertVerified::assertion()),
-            Trust::System => {
-                self.system_roots()?.verify_server_cert(end_entity, intermediates, name, ocsp, now)
+        let roots = match &self.trust {
+            Trust::Insecure => return Ok(ServerCertVerified::assertion()),
+            Trust::Configured(roots) => roots,
+            Trust::System if SYSTEM.anchors.is_empty() => {
+                let problem = "the system has no CA certificates: install them, or set \
+                               tls_config.ca_file";
+                return Err(Error::General(problem.to_owned()));
             }
-            Trust::Configured { verifier, roots } => {
-                let verified =
-                    verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
-                match verified {
-                    // webpki checks validity dates before this error and the name after it, so only
-                    // the name is left to check.
-                    Err(error) if is_known_ca(&error, end_entity, roots) => {
-                        verify_server_name(&ParsedCertificate::try_from(end_entity)?, name)?;
-                        Ok(ServerCertVerified::assertion())
-                    }
-                    verified => verified,
-                }
+            Trust::System => &*SYSTEM,
+        };
+        let parsed = ParsedCertificate::try_from(end_entity)?;
+        let verify_chain = |anchors: &RootCertStore, intermediates: &[CertificateDer<'_>]| {
+            let algorithms = self.algorithms().all;
+            verify_server_cert_signed_by_trust_anchor(
+                &parsed,
+                anchors,
+                intermediates,
+                now,
+                algorithms,
+            )
+        };
+        if contains(&roots.certificates, end_entity) {
+            // A pinned certificate needs no issuer. webpki checks its dates before either error.
+            match verify_chain(&RootCertStore::empty(), &[]) {
+                Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {}
+                Err(error) if is_ca_certificate_error(&error) => {}
+                verified => verified?,
             }
+        } else {
+            verify_chain(&roots.anchors, intermediates)?;
         }
+        verify_server_name(&parsed, self.name.as_ref().unwrap_or(dialled))?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -105,8 +125,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls12_signature(message, certificate, signature, algorithms)
+        handshake_signature::verify_tls12(message, certificate, signature, self.algorithms())
     }
 
     fn verify_tls13_signature(
@@ -115,12 +134,11 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, certificate, signature, algorithms)
+        handshake_signature::verify_tls13(message, certificate, signature, self.algorithms())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        self.algorithms().supported_schemes()
     }
 }
 
@@ -131,12 +149,20 @@ pub(in crate::net) fn is_known_ca(
     certificate: &CertificateDer<'_>,
     configured: &[CertificateDer<'_>],
 ) -> bool {
-    is_ca_certificate_error(error)
-        && configured.iter().any(|known| known.as_ref() == certificate.as_ref())
+    is_ca_certificate_error(error) && contains(configured, certificate)
 }
 
-/// Returns true if a peer presented a CA certificate as its own. rustls has no variant for this.
+fn contains(certificates: &[CertificateDer<'_>], certificate: &CertificateDer<'_>) -> bool {
+    certificates.iter().any(|known| known.as_ref() == certificate.as_ref())
+}
+
+/// Returns true if a peer presented a CA certificate as its own.
 pub(super) fn is_ca_certificate_error(error: &Error) -> bool {
+    is_webpki_error(error, "CaUsedAsEndEntity")
+}
+
+/// Identifies a certificate error for which rustls has no variant.
+pub(super) fn is_webpki_error(error: &Error, name: &str) -> bool {
     let Error::InvalidCertificate(CertificateError::Other(other)) = error else { return false };
-    format!("{other:?}").contains("CaUsedAsEndEntity")
+    format!("{other:?}").contains(name)
 }

@@ -1,4 +1,4 @@
-//! AUTH (RFC 4954): PLAIN, LOGIN and CRAM-MD5.
+//! AUTH (RFC 4954): PLAIN, LOGIN, CRAM-MD5 and XOAUTH2.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -7,21 +7,31 @@ use super::error::SmtpError;
 use super::types::Credentials;
 use crate::config::Secret;
 
+/// The longest command, without CRLF (RFC 5321 4.5.3.1.4).
+const MAX_COMMAND_BYTES: usize = 510;
+
 /// An authentication mechanism with its credentials.
 pub(super) enum Mechanism<'a> {
     Plain { identity: &'a str, username: &'a str, password: &'a Secret },
     Login { username: &'a str, password: &'a Secret },
     CramMd5 { username: &'a str, secret: &'a Secret },
+    XOauth2 { username: &'a str, token: &'a Secret, is_sent: bool },
 }
 
-/// Picks the first offered mechanism that `credentials` supports. The error says why each was
-/// unusable.
+/// Picks XOAUTH2 if possible, or else the first offered mechanism that `credentials` supports. The
+/// error says why each was unusable.
 pub(super) fn choose<'a>(
     offered: &str,
     credentials: &'a Credentials,
 ) -> Result<Mechanism<'a>, String> {
-    let Credentials { username, password, secret, identity } = credentials;
+    let Credentials { username, password, secret, identity, token } = credentials;
     let mut problems = Vec::new();
+    if let Some(token) = token {
+        if offered.split_ascii_whitespace().any(|mechanism| mechanism == "XOAUTH2") {
+            return Ok(Mechanism::XOauth2 { username, token, is_sent: false });
+        }
+        problems.push("auth_xoauth2 is set, but the server does not offer XOAUTH2".to_owned());
+    }
     for mechanism in offered.split_ascii_whitespace() {
         let problem = match (mechanism, password, secret) {
             ("CRAM-MD5", _, Some(secret)) => return Ok(Mechanism::CramMd5 { username, secret }),
@@ -33,6 +43,7 @@ pub(super) fn choose<'a>(
             ("PLAIN" | "LOGIN", None, _) => {
                 format!("missing password for {mechanism} auth mechanism")
             }
+            ("XOAUTH2", ..) => "missing auth_xoauth2 for XOAUTH2 auth mechanism".to_owned(),
             (unknown, ..) => format!("unknown auth mechanism: {unknown}"),
         };
         problems.push(problem);
@@ -46,30 +57,47 @@ impl Mechanism<'_> {
             Self::Plain { .. } => "PLAIN",
             Self::Login { .. } => "LOGIN",
             Self::CramMd5 { .. } => "CRAM-MD5",
+            Self::XOauth2 { .. } => "XOAUTH2",
         }
     }
 
-    /// Builds the AUTH command. As in Go, PLAIN requires TLS or localhost.
-    pub(super) fn start(&self, host: &str, is_tls: bool) -> Result<String, SmtpError> {
+    /// Builds the AUTH command. As in Go, PLAIN requires TLS or localhost. So does XOAUTH2.
+    pub(super) fn start(&mut self, host: &str, is_tls: bool) -> Result<String, SmtpError> {
         let name = self.name();
-        let Self::Plain { identity, username, password } = self else {
-            return Ok(format!("AUTH {name}"));
-        };
-        if !is_tls && !matches!(host, "localhost" | "127.0.0.1" | "::1") {
-            return Err(SmtpError::Auth { mechanism: name, problem: "unencrypted connection" });
+        let is_private = is_tls || matches!(host, "localhost" | "127.0.0.1" | "::1");
+        match self {
+            Self::Login { .. } | Self::CramMd5 { .. } => Ok(format!("AUTH {name}")),
+            _ if !is_private => {
+                Err(SmtpError::Auth { mechanism: name, problem: "unencrypted connection" })
+            }
+            Self::Plain { identity, username, password } => {
+                let response = format!("{identity}\0{username}\0{}", password.expose());
+                Ok(format!("AUTH {name} {}", STANDARD.encode(response)))
+            }
+            Self::XOauth2 { username, token, is_sent } => {
+                // A long token must wait for the server's prompt (RFC 4954 4).
+                let command = format!("AUTH {name} {}", xoauth2_response(username, token));
+                *is_sent = command.len() <= MAX_COMMAND_BYTES;
+                Ok(if *is_sent { command } else { format!("AUTH {name}") })
+            }
         }
-        let response = STANDARD.encode(format!("{identity}\0{username}\0{}", password.expose()));
-        Ok(format!("AUTH {name} {response}"))
     }
 
     pub(super) fn respond(&mut self, challenge: &str) -> Result<String, SmtpError> {
         let mechanism = self.name();
         let problem = |problem| SmtpError::Auth { mechanism, problem };
+        if let Self::XOauth2 { username, token, is_sent } = self {
+            // A challenge after the token describes a failure. An empty line gets the final reply.
+            let was_sent = std::mem::replace(is_sent, true);
+            return Ok(if was_sent { String::new() } else { xoauth2_response(username, token) });
+        }
         let challenge = STANDARD
             .decode(challenge.trim())
             .map_err(|_error| problem("the challenge is not base64"))?;
         let response = match self {
-            Self::Plain { .. } => return Err(problem("unexpected server challenge")),
+            Self::Plain { .. } | Self::XOauth2 { .. } => {
+                return Err(problem("unexpected server challenge"));
+            }
             Self::Login { username, password } => match challenge.to_ascii_lowercase() {
                 // Most servers prompt with `Username:`, some with `User Name`.
                 prompt if prompt.starts_with(b"user") => (*username).to_owned(),
@@ -82,6 +110,11 @@ impl Mechanism<'_> {
         };
         Ok(STANDARD.encode(response))
     }
+}
+
+/// The base64 line that carries an access token.
+pub(crate) fn xoauth2_response(username: &str, token: &Secret) -> String {
+    STANDARD.encode(format!("user={username}\x01auth=Bearer {}\x01\x01", token.expose()))
 }
 
 /// HMAC-MD5 (RFC 2104), only for CRAM-MD5 (RFC 2195). Do not use it elsewhere.
@@ -110,6 +143,7 @@ mod tests {
             password: password.then(|| Secret::new("hunter2")),
             secret: secret.then(|| Secret::new("shared secret")),
             identity: "id".to_owned(),
+            token: None,
         }
     }
 
@@ -122,8 +156,8 @@ mod tests {
         assert_eq!(chosen("CRAM-MD5 PLAIN", true, true), Ok("CRAM-MD5"));
         assert_eq!(chosen("CRAM-MD5 XOAUTH2 PLAIN", true, false), Ok("PLAIN"));
         assert_eq!(
-            chosen("XOAUTH2 LOGIN", false, true),
-            Err("unknown auth mechanism: XOAUTH2; missing password for LOGIN auth mechanism"
+            chosen("NTLM LOGIN", false, true),
+            Err("unknown auth mechanism: NTLM; missing password for LOGIN auth mechanism"
                 .to_owned())
         );
         assert!(chosen("", true, true).is_err());
@@ -144,9 +178,18 @@ mod tests {
     }
 
     #[test]
+    fn xoauth2_is_preferred_and_needs_tls() {
+        let with_token = Credentials { token: Some(Secret::new("t")), ..credentials(true, false) };
+        let mut chosen = choose("LOGIN XOAUTH2", &with_token).unwrap();
+        let error = chosen.start("mail", false).unwrap_err();
+        assert_eq!(error.to_string(), "XOAUTH2 auth: unencrypted connection");
+        assert_eq!(choose("LOGIN", &with_token).unwrap().name(), "LOGIN");
+    }
+
+    #[test]
     fn plain_needs_tls_or_localhost() {
         let credentials = credentials(true, false);
-        let plain = choose("PLAIN", &credentials).unwrap();
+        let mut plain = choose("PLAIN", &credentials).unwrap();
         assert_eq!(plain.start("127.0.0.1", false).unwrap(), "AUTH PLAIN aWQAdGltAGh1bnRlcjI=");
         assert_eq!(plain.start("mail", true).unwrap(), "AUTH PLAIN aWQAdGltAGh1bnRlcjI=");
         assert_eq!(

@@ -17,13 +17,15 @@ pub(crate) struct Behaviour {
     /// Its certificate, for STARTTLS and implicit TLS.
     pub(crate) tls: Option<Arc<rustls::ServerConfig>>,
     pub(crate) implicit_tls: bool,
-    /// Replies by upper-case command verb. `.` is the end of DATA and `greeting` the greeting.
+    /// Replies by whole line or by upper-case command verb. `.` is the end of DATA and `greeting`
+    /// the greeting.
     pub(crate) replies: BTreeMap<&'static str, &'static str>,
     /// Base64 challenges to send before AUTH succeeds.
     pub(crate) challenges: Vec<&'static str>,
 }
 
-/// An SMTP server on loopback that stops when dropped.
+/// An SMTP server on loopback that stops when dropped. It rejects a message with a line over 998
+/// bytes.
 pub(crate) struct MailServer {
     pub(crate) address: SocketAddr,
     heard: Arc<Mutex<Vec<String>>>,
@@ -102,6 +104,7 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
     let mut challenges = behaviour.challenges.iter();
     let mut in_data = false;
     let mut in_auth = false;
+    let mut has_long_line = false;
     loop {
         let mut line = String::new();
         if stream.read_line(&mut line).await.ok()? == 0 {
@@ -111,9 +114,11 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
         heard.lock().expect("the lock is not poisoned").push(line.clone());
         let word = line.split(' ').next().unwrap_or_default().to_ascii_uppercase();
         if in_data {
+            has_long_line |= line.len() > 998;
             if line == "." {
                 in_data = false;
-                write_line(stream, &configured(".", "250 taken")).await?;
+                let default = if has_long_line { "550 line too long" } else { "250 taken" };
+                write_line(stream, &configured(".", default)).await?;
             }
             continue;
         }
@@ -133,7 +138,7 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
             "STARTTLS" => configured("STARTTLS", "220 go on"),
             "DATA" => configured("DATA", "354 go on"),
             "QUIT" => configured("QUIT", "221 bye"),
-            other => configured(other, "250 fine"),
+            other => configured(&line, &configured(other, "250 fine")),
         };
         in_data = word == "DATA" && reply.starts_with("354");
         write_line(stream, &reply).await?;

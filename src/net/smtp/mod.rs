@@ -1,7 +1,7 @@
 //! An SMTP client (RFC 5321) that behaves like Alertmanager's.
 //!
-//! Each email uses its own connection. A reply is limited to 100 lines of 2 KiB each. The caller
-//! sets the timeout: dropping the future closes the connection.
+//! Each email uses its own connection. A reply is limited to 100 lines of 2 KiB each. Each step
+//! has a timeout, and its error names the step.
 
 mod auth;
 mod error;
@@ -13,32 +13,31 @@ mod stream;
 mod tests;
 mod types;
 
-use std::time::Duration;
-
+pub(crate) use self::auth::xoauth2_response;
 pub use self::error::SmtpError;
+use self::error::timed;
 use self::session::Session;
 use self::stream::Stream;
-pub use self::types::{Credentials, Envelope, SmtpServer};
+pub use self::types::{Accepted, Credentials, Envelope, SmtpServer, SmtpTimeouts};
 
-/// Limits the wait for the QUIT reply, so that an accepted email does not time out there and get
-/// sent again.
-const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Delivers an email and returns the server's final reply. Authentication is skipped if there are
-/// no credentials or the server does not offer AUTH.
+/// Delivers an email to the recipients that the server accepts. Authentication is skipped if there
+/// are no credentials or the server does not offer AUTH.
 ///
 /// # Errors
 ///
-/// The server is unreachable or rejects a command, or TLS or authentication fails.
+/// The server is unreachable, times out, or rejects a command or every recipient, or TLS or
+/// authentication fails.
 pub async fn deliver(
     server: &SmtpServer,
     credentials: Option<&Credentials>,
     envelope: Envelope<'_>,
-) -> Result<String, SmtpError> {
-    run_session(Stream::connect(server).await?, server, credentials, envelope).await
+    timeouts: SmtpTimeouts,
+) -> Result<Accepted, SmtpError> {
+    let stream = timed(timeouts, "establish connection to server", Stream::connect(server)).await?;
+    run_session(stream, server, credentials, envelope, timeouts).await
 }
 
-/// Like [`deliver`], but over an existing connection.
+/// Like [`deliver`], but over an existing connection and within a minute.
 ///
 /// # Errors
 ///
@@ -49,8 +48,11 @@ pub async fn deliver_over(
     server: &SmtpServer,
     credentials: Option<&Credentials>,
     envelope: Envelope<'_>,
-) -> Result<String, SmtpError> {
-    run_session(Stream::over(connection), server, credentials, envelope).await
+) -> Result<Accepted, SmtpError> {
+    let minute = std::time::Duration::from_mins(1);
+    let timeouts =
+        SmtpTimeouts { step: minute / 6, deadline: tokio::time::Instant::now() + minute };
+    run_session(Stream::over(connection), server, credentials, envelope, timeouts).await
 }
 
 async fn run_session(
@@ -58,19 +60,16 @@ async fn run_session(
     server: &SmtpServer,
     credentials: Option<&Credentials>,
     envelope: Envelope<'_>,
-) -> Result<String, SmtpError> {
-    let mut session = Session::open(stream, server).await?;
-    match session.send_mail(server, credentials, envelope).await {
-        Ok(reply) => {
-            if let Ok(Err(err)) = tokio::time::timeout(QUIT_TIMEOUT, session.quit()).await {
-                tracing::warn!(component = "smtp", %err, "The server accepted the email, but QUIT failed");
-            }
-            Ok(reply)
-        }
-        Err(error) => {
-            // QUIT is a courtesy. The original error is the one to report.
-            session.quit().await.ok();
-            Err(error)
-        }
+    timeouts: SmtpTimeouts,
+) -> Result<Accepted, SmtpError> {
+    let mut session = Session::open(stream, server, timeouts).await?;
+    let result = session.send_mail(server, credentials, envelope).await;
+    // After a failure, QUIT is a courtesy, and the original error is the one to report.
+    if !result.as_ref().is_err_and(SmtpError::is_timeout)
+        && let Err(err) = session.quit().await
+        && result.is_ok()
+    {
+        tracing::warn!(component = "smtp", %err, "The server accepted the email, but QUIT failed");
     }
+    result
 }

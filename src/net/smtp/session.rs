@@ -1,11 +1,17 @@
 //! The SMTP command sequence.
 
+use std::time::Duration;
+
 use super::auth::{self, Mechanism};
-use super::error::SmtpError;
+use super::error::{AUTH, GREETING, MESSAGE, SmtpError, timed};
 use super::stream::Stream;
-use super::types::{Credentials, Envelope, SmtpServer};
+use super::types::{Accepted, Credentials, Envelope, RejectedRecipient, SmtpServer, SmtpTimeouts};
 
 const MAX_REPLY_LINES: usize = 100;
+/// The outcome is known before QUIT, so its reply is not worth a longer wait.
+const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The reply with which a server closes the connection.
+const CLOSING: u16 = 421;
 
 /// A session with an SMTP server.
 pub(super) struct Session {
@@ -13,6 +19,7 @@ pub(super) struct Session {
     stream: Option<Stream>,
     /// The EHLO extensions: upper-case keyword and parameters.
     extensions: Vec<(String, String)>,
+    timeouts: SmtpTimeouts,
 }
 
 /// A reply code and the text of each line.
@@ -27,27 +34,38 @@ impl Reply {
     }
 }
 
-const GREETING: &str = "create SMTP client";
+const HANDSHAKE: &str = "TLS handshake";
 const STARTTLS: &str = "send STARTTLS command";
 
 impl Session {
     /// Starts a session and reads the greeting.
-    pub(super) async fn open(mut stream: Stream, server: &SmtpServer) -> Result<Self, SmtpError> {
+    pub(super) async fn open(
+        mut stream: Stream,
+        server: &SmtpServer,
+        timeouts: SmtpTimeouts,
+    ) -> Result<Self, SmtpError> {
         if server.implicit_tls {
-            stream = stream.encrypt(server).await?;
+            stream = timed(timeouts, HANDSHAKE, stream.encrypt(server)).await?;
         }
-        let mut session = Self { stream: Some(stream), extensions: Vec::new() };
-        session.expect(GREETING, 220).await?;
-        Ok(session)
+        let mut session = Self { stream: Some(stream), extensions: Vec::new(), timeouts };
+        match session.expect(GREETING, 220).await {
+            Ok(_) => Ok(session),
+            Err(error @ (SmtpError::Timeout { .. } | SmtpError::Io { .. }))
+                if !server.implicit_tls =>
+            {
+                Err(SmtpError::NoGreeting(Box::new(error)))
+            }
+            Err(error) => Err(error),
+        }
     }
 
-    /// Runs every step from EHLO to the end of DATA. Returns the final reply.
+    /// Runs every step from EHLO to the end of DATA.
     pub(super) async fn send_mail(
         &mut self,
         server: &SmtpServer,
         credentials: Option<&Credentials>,
         envelope: Envelope<'_>,
-    ) -> Result<String, SmtpError> {
+    ) -> Result<Accepted, SmtpError> {
         self.hello(server).await?;
         if server.require_tls && !server.implicit_tls {
             self.start_tls(server).await?;
@@ -62,6 +80,7 @@ impl Session {
     }
 
     pub(super) async fn quit(&mut self) -> Result<(), SmtpError> {
+        self.timeouts.step = QUIT_TIMEOUT;
         self.command("QUIT", "send QUIT command", 221).await.map(|_reply| ())
     }
 
@@ -101,7 +120,7 @@ impl Session {
         }
         self.command("STARTTLS", STARTTLS, 220).await?;
         let Some(stream) = self.stream.take() else { return Err(closed(STARTTLS)) };
-        self.stream = Some(stream.encrypt(server).await?);
+        self.stream = Some(timed(self.timeouts, HANDSHAKE, stream.encrypt(server)).await?);
         self.hello(server).await
     }
 
@@ -110,7 +129,6 @@ impl Session {
         server: &SmtpServer,
         mut mechanism: Mechanism<'_>,
     ) -> Result<(), SmtpError> {
-        const AUTH: &str = "authentication failed";
         let is_tls = self.stream.as_ref().is_some_and(|stream| stream.is_tls);
         let mut line = mechanism.start(&server.host, is_tls)?;
         loop {
@@ -132,26 +150,44 @@ impl Session {
         }
     }
 
-    async fn send(&mut self, envelope: Envelope<'_>) -> Result<String, SmtpError> {
+    async fn send(&mut self, envelope: Envelope<'_>) -> Result<Accepted, SmtpError> {
         let mut from = format!("MAIL FROM:<{}>", envelope.from);
-        for (keyword, parameter) in [("8BITMIME", " BODY=8BITMIME"), ("SMTPUTF8", " SMTPUTF8")] {
-            if self.extension(keyword).is_some() {
-                from.push_str(parameter);
-            }
+        if self.extension("8BITMIME").is_some() {
+            from.push_str(" BODY=8BITMIME");
+        }
+        // A later hop without SMTPUTF8 bounces an email that requests it (RFC 6531 3.2).
+        let is_ascii = envelope.from.is_ascii()
+            && envelope.to.iter().all(|to| to.is_ascii())
+            && envelope.message.is_ascii();
+        if !is_ascii && self.extension("SMTPUTF8").is_some() {
+            from.push_str(" SMTPUTF8");
         }
         self.command(&from, "send MAIL command", 250).await?;
-        for to in envelope.to {
-            self.command(&format!("RCPT TO:<{to}>"), "send RCPT command", 25).await?;
-        }
+        let rejected = self.add_recipients(envelope.to).await?;
         self.command("DATA", "send DATA command", 354).await?;
-        let command = "delivery failure";
-        let unconfirmed = |error| match error {
-            SmtpError::Io { error, .. } => SmtpError::Unconfirmed(error),
-            other => other,
-        };
-        self.write(&dot_stuff(envelope.message), command).await.map_err(unconfirmed)?;
-        let reply = self.expect(command, 250).await.map_err(unconfirmed)?;
-        Ok(format!("{} {}", reply.code, reply.text()))
+        self.timeouts.step = Duration::MAX;
+        self.write(&dot_stuff(envelope.message), MESSAGE).await?;
+        let reply = self.expect(MESSAGE, 250).await?;
+        Ok(Accepted { reply: format!("{} {}", reply.code, reply.text()), rejected })
+    }
+
+    /// Returns the rejected recipients. Fails if none is accepted.
+    async fn add_recipients(&mut self, to: &[String]) -> Result<Vec<RejectedRecipient>, SmtpError> {
+        let mut rejected = Vec::new();
+        for address in to {
+            match self.command(&format!("RCPT TO:<{address}>"), "send RCPT command", 25).await {
+                Ok(_) => {}
+                Err(SmtpError::Rejected { code, text, .. }) if code != CLOSING => {
+                    rejected.push(RejectedRecipient { address: address.clone(), code, text });
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if rejected.len() == to.len() {
+            Err(SmtpError::NoRecipients(rejected))
+        } else {
+            Ok(rejected)
+        }
     }
 
     /// Sends a command and expects a reply with `code`, which may be a prefix such as 25.
@@ -186,10 +222,16 @@ impl Session {
 
     async fn write(&mut self, bytes: &[u8], command: &'static str) -> Result<(), SmtpError> {
         let Some(stream) = &mut self.stream else { return Err(closed(command)) };
-        stream.write(bytes).await.map_err(|error| SmtpError::Io { command, error })
+        let write =
+            async { stream.write(bytes).await.map_err(|error| SmtpError::Io { command, error }) };
+        timed(self.timeouts, command, write).await
     }
 
     async fn read(&mut self, command: &'static str) -> Result<Reply, SmtpError> {
+        timed(self.timeouts, command, self.read_reply(command)).await
+    }
+
+    async fn read_reply(&mut self, command: &'static str) -> Result<Reply, SmtpError> {
         let Some(stream) = &mut self.stream else { return Err(closed(command)) };
         let mut lines = Vec::new();
         while lines.len() < MAX_REPLY_LINES {

@@ -1,6 +1,9 @@
 //! SMTP sessions against the mock server.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::AsyncWriteExt as _;
 
 use super::mock::{Behaviour, MailServer};
 use super::*;
@@ -44,6 +47,7 @@ fn credentials() -> Credentials {
         password: Some(Secret::new("hunter2")),
         secret: Some(Secret::new("tanstaaftanstaaf")),
         identity: String::new(),
+        token: None,
     }
 }
 
@@ -51,8 +55,13 @@ const MESSAGE: &[u8] = b"Subject: x\r\n\r\n.dots\r\n..\r\nend";
 
 async fn send(server: &SmtpServer, credentials: Option<&Credentials>) -> Result<String, SmtpError> {
     let to = ["a@example.org".to_owned(), "b@example.org".to_owned()];
-    deliver(server, credentials, Envelope { from: "us@example.org", to: &to, message: MESSAGE })
-        .await
+    let envelope = Envelope { from: "us@example.org", to: &to, message: MESSAGE };
+    deliver(server, credentials, envelope, timeouts()).await.map(|accepted| accepted.reply)
+}
+
+fn timeouts() -> SmtpTimeouts {
+    let step = Duration::from_mins(1);
+    SmtpTimeouts { step, deadline: tokio::time::Instant::now() + step }
 }
 
 #[tokio::test]
@@ -108,7 +117,7 @@ async fn starttls_is_used_only_if_required() {
             "STARTTLS",
             "[TLS]",
             "EHLO us.example",
-            "MAIL FROM:<us@example.org> BODY=8BITMIME SMTPUTF8"
+            "MAIL FROM:<us@example.org> BODY=8BITMIME"
         ]
     );
     let mail = MailServer::start(behaviour.clone()).await;
@@ -121,7 +130,7 @@ async fn starttls_is_used_only_if_required() {
     let error = send(&SmtpServer { require_tls: true, tls: untrusted, ..server(&mail) }, None)
         .await
         .unwrap_err();
-    assert!(matches!(error, SmtpError::Handshake { .. }), "{error}");
+    assert!(error.to_string().ends_with("add it or its CA to tls_config.ca_file"), "{error}");
     assert!(!error.is_permanent());
 }
 
@@ -178,7 +187,10 @@ async fn authentication() {
     let behaviour = Behaviour { extensions: vec!["AUTH XOAUTH2"], ..Behaviour::default() };
     let mail = MailServer::start(behaviour).await;
     let error = send(&server(&mail), Some(&credentials())).await.unwrap_err();
-    assert_eq!(error.to_string(), "find auth mechanism: unknown auth mechanism: XOAUTH2");
+    assert_eq!(
+        error.to_string(),
+        "find auth mechanism: missing auth_xoauth2 for XOAUTH2 auth mechanism"
+    );
     // A challenge that LOGIN does not know.
     let behaviour = Behaviour {
         extensions: vec!["AUTH LOGIN"],
@@ -198,7 +210,6 @@ async fn rejections_are_reported_at_each_step() {
         ("greeting", "create SMTP client"),
         ("AUTH", "authentication failed"),
         ("MAIL", "send MAIL command"),
-        ("RCPT", "send RCPT command"),
         ("DATA", "send DATA command"),
         (".", "delivery failure"),
     ] {
@@ -212,7 +223,7 @@ async fn rejections_are_reported_at_each_step() {
             let error = send(&server(&mail), Some(&credentials())).await.unwrap_err();
             let text = if code == 421 { "later" } else { "never\never" };
             assert_eq!(error.to_string(), format!("{command}: {code} {text}"));
-            assert!(!error.is_permanent());
+            assert_eq!(error.is_permanent(), code == 550, "{error}");
         }
     }
     // Failures at EHLO and STARTTLS, and a malformed reply.
@@ -248,8 +259,46 @@ async fn a_lost_connection_is_unconfirmed_only_after_data() {
         let replies = format!("220 ready\r\n250 hello\r\n250 from\r\n250 to\r\n{last_reply}");
         let connection = tokio::io::join(std::io::Cursor::new(replies), tokio::io::sink());
         let error = deliver_over(connection, &server(&mail), None, envelope).await.unwrap_err();
-        assert_eq!(matches!(error, SmtpError::Unconfirmed(_)), expected, "{error}");
+        assert_eq!(error.is_unconfirmed(), expected, "{error}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_step_times_out_with_its_name() {
+    let mail = MailServer::start(Behaviour::default()).await;
+    let to = ["a@example.org".to_owned()];
+    let envelope = Envelope { from: "us@example.org", to: &to, message: MESSAGE };
+    let steps = [
+        ("create SMTP client: no response within 10s; if this port expects TLS", "220 ready"),
+        ("send EHLO command: no response within 10s", "250 hello"),
+        ("send MAIL command: no response within 10s", "250 from"),
+        ("send RCPT command: no response within 10s", "250 to"),
+        ("send DATA command: no response within 10s", "354 go on"),
+        ("delivery failure: no response within 1m", "250 taken"),
+    ];
+    for count in 0..=steps.len() {
+        let (ours, mut theirs) = tokio::io::duplex(4096);
+        for (_, reply) in &steps[..count] {
+            theirs.write_all(format!("{reply}\r\n").as_bytes()).await.unwrap();
+        }
+        let result = deliver_over(ours, &server(&mail), None, envelope).await;
+        match steps.get(count) {
+            Some((expected, _)) => {
+                let error = result.unwrap_err();
+                assert!(error.to_string().starts_with(expected), "{error}");
+                assert_eq!(error.is_unconfirmed(), count == 5, "{error}");
+            }
+            // Only the reply to QUIT is missing.
+            None => assert_eq!(result.unwrap().reply, "250 taken"),
+        }
+    }
+}
+
+#[tokio::test]
+async fn implicit_tls_to_a_plaintext_port_names_the_setting() {
+    let mail = MailServer::start(Behaviour::default()).await;
+    let error = send(&SmtpServer { implicit_tls: true, ..server(&mail) }, None).await.unwrap_err();
+    assert!(error.to_string().ends_with("set force_implicit_tls: false"), "{error}");
 }
 
 proptest::proptest! {
@@ -267,7 +316,7 @@ proptest::proptest! {
         let connection = tokio::io::join(std::io::Cursor::new(lines.into_bytes()), tokio::io::sink());
         let to = ["a@example.org".to_owned()];
         let envelope = Envelope { from: "us@example.org", to: &to, message: MESSAGE };
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         if let Err(error) = runtime.block_on(deliver_over(connection, &server, Some(&credentials()), envelope)) {
             assert!(!error.to_string().contains("hunter2"));
         }

@@ -1,4 +1,9 @@
-//! The inputs of a delivery.
+//! The inputs and the result of a delivery.
+
+use std::fmt;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use crate::config::{Secret, TlsConfig};
 
@@ -30,14 +35,55 @@ pub struct Credentials {
     pub secret: Option<Secret>,
     /// The authorization identity for PLAIN.
     pub identity: String,
+    /// The OAuth 2 access token for XOAUTH2.
+    pub token: Option<Secret>,
 }
 
 /// An email with its sender and recipients. Addresses have no display name or line break.
 #[derive(Debug, Clone, Copy)]
 pub struct Envelope<'a> {
     pub from: &'a str,
-    /// The first rejected recipient aborts the delivery.
     pub to: &'a [String],
     /// Headers and body, lines ending with CRLF.
     pub message: &'a [u8],
+}
+
+/// The time limits of a delivery.
+#[derive(Debug, Clone, Copy)]
+pub struct SmtpTimeouts {
+    /// Limits each step before the message is sent. The message itself gets all the remaining time,
+    /// because giving up on it can cause a duplicate.
+    pub step: Duration,
+    /// Limits the whole delivery.
+    pub deadline: Instant,
+}
+
+impl SmtpTimeouts {
+    /// The limit of a step that starts now.
+    #[must_use]
+    pub fn next_step(&self) -> Duration {
+        self.step.min(self.deadline.saturating_duration_since(Instant::now()))
+    }
+}
+
+/// An email that the server accepted for at least one recipient.
+#[derive(Debug)]
+pub struct Accepted {
+    /// The server's final reply.
+    pub reply: String,
+    pub rejected: Vec<RejectedRecipient>,
+}
+
+/// A recipient and the server's reply to its RCPT command.
+#[derive(Debug)]
+pub struct RejectedRecipient {
+    pub address: String,
+    pub code: u16,
+    pub text: String,
+}
+
+impl fmt::Display for RejectedRecipient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "<{}>: {} {}", self.address, self.code, self.text)
+    }
 }

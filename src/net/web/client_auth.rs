@@ -11,9 +11,10 @@ use rustls::{
     SignatureScheme,
 };
 
-use super::certificate::alternative_names;
 use crate::config::ClientAuth;
+use crate::net::certificate::alternative_names;
 use crate::net::client::is_known_ca;
+use crate::net::handshake_signature;
 
 /// Builds the verifier for a `client_auth_type`, or `None` if no client certificate is requested.
 ///
@@ -83,7 +84,7 @@ impl ClientCertVerifier for AcceptAnyClient {
         signature: &DigitallySignedStruct,
     ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls12_signature(message, certificate, signature, algorithms)
+        handshake_signature::verify_tls12(message, certificate, signature, algorithms)
     }
 
     fn verify_tls13_signature(
@@ -93,7 +94,7 @@ impl ClientCertVerifier for AcceptAnyClient {
         signature: &DigitallySignedStruct,
     ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, certificate, signature, algorithms)
+        handshake_signature::verify_tls13(message, certificate, signature, algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -2,7 +2,6 @@
 //! response headers. See [`WebSettings`].
 
 mod auth;
-mod certificate;
 mod client_auth;
 mod headers;
 mod rate_limit;
@@ -12,8 +11,6 @@ mod tests;
 mod tls;
 mod user;
 
-#[cfg(feature = "internals")]
-pub use certificate::alternative_names;
 pub use settings::{WebError, WebSettings};
 pub use tls::TlsServer;
 pub use user::UserSource;

@@ -10,6 +10,7 @@ use crate::config::{
     ClientAuth, ClientCertificate, HttpClientConfig, RateLimit, Secret, ServerTls, Source,
     TlsConfig, TlsVersion, WebConfig,
 };
+use crate::net::certificate::alternative_names;
 use crate::net::testing::{Authority, CertifiedKey, Server, ok, self_signed, server_tls};
 use crate::net::{ClientOptions, HttpClient, Request};
 

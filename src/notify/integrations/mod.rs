@@ -1,4 +1,4 @@
-//! One module per notification service. Only the registry imports them.
+//! One module per notification service. Only the registry builds them.
 
 mod discord;
 mod email;
@@ -23,6 +23,7 @@ mod webex;
 mod webhook;
 mod wechat;
 
+pub use email::check_email_addresses;
 pub use registry::KINDS;
 
 #[cfg(test)]

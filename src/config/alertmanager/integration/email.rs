@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::IntegrationContext;
 use crate::config::alertmanager::HostPort;
 use crate::config::alertmanager::settings::template;
-use crate::config::http::{Source, TlsConfig};
+use crate::config::http::{OAuth2, Source, TlsConfig};
 use crate::config::secret::Secret;
 use crate::config::yaml::Fields;
 
@@ -40,6 +40,19 @@ settings! {
         },
         /// For PLAIN. Not a template.
         auth_identity: String => |key| key.text_or(&context.global.smtp_auth_identity),
+        /// For XOAUTH2. Not printed, because Alertmanager rejects it.
+        #[serde(skip)]
+        auth_xoauth2: Option<OAuth2> => |key| {
+            // A receiver with its own password may use another server, which must not get the token.
+            let own = ["auth_password", "auth_password_file", "auth_secret", "auth_secret_file"];
+            let inherits = key.fields.present(&own).is_empty();
+            let oauth2 = key.fields.block(key.name, OAuth2::decode);
+            let oauth2 = oauth2.or_else(|| context.global.smtp_auth_xoauth2.clone().filter(|_| inherits));
+            if oauth2.is_some() && auth_username.as_deref() == Some("") {
+                key.fields.value().error("auth_xoauth2 requires auth_username, the mailbox to log in to");
+            }
+            Some(oauth2)
+        },
         /// Keyed by canonical name. Always contains `Subject`, `To` and `From`.
         headers: BTreeMap<String, String> => |key| {
             let mut headers = decode_headers(key.fields);

@@ -14,6 +14,8 @@ use crate::model::Timestamp;
 use crate::net::testing::{ClosedPort, Server, ok};
 
 mod connect_guard;
+mod handshake;
+mod malformed;
 mod oauth2;
 mod proxy;
 mod sigv4;

@@ -4,9 +4,10 @@ use std::sync::{Arc, Mutex};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
+use super::malformed::RawServer;
 use super::{client, post};
 use crate::config::{HttpClientConfig, Proxy, ProxyAddress, Secret, Source, TlsConfig, Url};
-use crate::net::testing::{Authority, Server, ok, server_tls};
+use crate::net::testing::{Authority, ClosedPort, Server, ok, server_tls};
 use crate::net::web::TlsServer;
 
 fn through(proxy_url: &str, no_proxy: &str) -> HttpClientConfig {
@@ -89,4 +90,29 @@ async fn tls_goes_through_a_tunnel() {
     renamed.tls_config.server_name = Some("am.invalid".to_owned());
     let url = url::Url::parse("https://other.invalid:9093/").unwrap();
     assert_eq!(post(&client(&renamed), &url).await.unwrap().body, "tunnelled");
+}
+
+#[tokio::test]
+async fn errors_name_the_proxy_and_the_setting() {
+    let error = async |proxy: &str| {
+        let url = url::Url::parse("https://am.invalid/").unwrap();
+        let config = through(&format!("http://me:hunter2@{proxy}"), "");
+        post(&client(&config), &url).await.unwrap_err().to_string()
+    };
+    for (status, expected) in [(403, "CONNECT was rejected: allow"), (407, "CONNECT returned 407")]
+    {
+        let proxy = RawServer::start(&format!("HTTP/1.1 {status} No\r\n\r\n"), None).await;
+        let address = format!("127.0.0.1:{}", proxy.port);
+        let error = error(&address).await;
+        assert!(
+            error.starts_with(&format!("cannot connect: proxy {address}: {expected}")),
+            "{error}"
+        );
+    }
+    let closed = ClosedPort::new();
+    let address = closed.url().replace("http://", "");
+    assert_eq!(
+        error(&address).await,
+        format!("cannot connect: proxy {address}: connection refused: check proxy_url")
+    );
 }

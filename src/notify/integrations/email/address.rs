@@ -1,11 +1,27 @@
 //! Parses RFC 5322 address lists: `a@b`, `Name <a@b>` and groups.
 
-/// Returns the addresses in order, without display names.
+/// An address and its display name, which may be empty.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Mailbox {
+    pub(super) name: String,
+    pub(super) address: String,
+}
+
+/// Counts the addresses in a `from` or `to` value.
+///
+/// # Errors
+///
+/// Says why sending would reject the list.
+pub fn check_email_addresses(text: &str) -> Result<usize, String> {
+    parse_list(text).map(|mailboxes| mailboxes.len()).map_err(str::to_owned)
+}
+
+/// Returns the mailboxes in order. Comments and group names are dropped.
 ///
 /// # Errors
 ///
 /// The list is malformed. The message matches Go's `net/mail` where that has one.
-pub(super) fn parse_list(text: &str) -> Result<Vec<String>, &'static str> {
+pub(super) fn parse_list(text: &str) -> Result<Vec<Mailbox>, &'static str> {
     let mut parser = Parser { rest: text };
     let mut addresses = Vec::new();
     loop {
@@ -16,7 +32,7 @@ pub(super) fn parse_list(text: &str) -> Result<Vec<String>, &'static str> {
         if parser.rest.is_empty() {
             break;
         }
-        parser.address_or_group(&mut addresses)?;
+        parser.address_or_group(&mut addresses, true)?;
         parser.skip();
         if !parser.rest.is_empty() && !parser.take(',') {
             return Err("expected comma");
@@ -46,23 +62,27 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn address_or_group(&mut self, addresses: &mut Vec<String>) -> Result<(), &'static str> {
+    fn address_or_group(
+        &mut self,
+        addresses: &mut Vec<Mailbox>,
+        may_be_group: bool,
+    ) -> Result<(), &'static str> {
         let start = self.rest;
         let words = self.phrase()?;
-        if words > 0 && self.take(':') {
+        if may_be_group && !words.is_empty() && self.take(':') {
             return self.group(addresses);
         }
         if self.take('<') {
-            addresses.push(self.bare()?);
+            addresses.push(Mailbox { name: words.join(" "), address: self.bare()? });
             self.skip();
             return if self.take('>') { Ok(()) } else { Err("unclosed angle-addr") };
         }
         self.rest = start;
-        addresses.push(self.bare()?);
+        addresses.push(Mailbox { name: String::new(), address: self.bare()? });
         Ok(())
     }
 
-    fn group(&mut self, addresses: &mut Vec<String>) -> Result<(), &'static str> {
+    fn group(&mut self, addresses: &mut Vec<Mailbox>) -> Result<(), &'static str> {
         loop {
             self.skip();
             if self.take(';') {
@@ -72,22 +92,24 @@ impl<'a> Parser<'a> {
                 return Err("unclosed group");
             }
             if !self.take(',') {
-                self.address_or_group(addresses)?;
+                self.address_or_group(addresses, false)?;
             }
         }
     }
 
-    /// Skips a display name and returns its word count.
-    fn phrase(&mut self) -> Result<usize, &'static str> {
-        let mut words = 0;
+    /// Parses the words of a display name.
+    fn phrase(&mut self) -> Result<Vec<String>, &'static str> {
+        let mut words = Vec::new();
         loop {
             self.skip();
             if self.rest.starts_with('"') {
-                self.quoted()?;
-            } else if self.atom(".").is_empty() {
-                return Ok(words);
+                words.push(self.quoted()?);
+                continue;
             }
-            words += 1;
+            match self.atom(".") {
+                "" => return Ok(words),
+                word => words.push(word.to_owned()),
+            }
         }
     }
 
@@ -170,7 +192,7 @@ fn after_comment(text: &str) -> Option<&str> {
     Some(characters.as_str())
 }
 
-fn is_atom(c: char) -> bool {
+pub(super) fn is_atom(c: char) -> bool {
     c.is_ascii_alphanumeric()
         || "!#$%&'*+-/=?^_`{|}~".contains(c)
         || (!c.is_ascii() && !c.is_control() && !c.is_whitespace())
@@ -180,7 +202,7 @@ fn is_dot_atom(text: &str) -> bool {
     text.split('.').all(|part| !part.is_empty() && part.chars().all(is_atom))
 }
 
-fn quote(text: &str) -> String {
+pub(super) fn quote(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
@@ -205,11 +227,8 @@ mod tests {
             ("ü@exämple.org", &["ü@exämple.org"]),
             ("<a@x.org>", &["a@x.org"]),
         ] {
-            assert_eq!(
-                parse_list(text).as_deref(),
-                Ok(addresses.iter().map(ToString::to_string).collect::<Vec<_>>().as_slice()),
-                "{text}"
-            );
+            let parsed = parse_list(text).unwrap().into_iter().map(|mailbox| mailbox.address);
+            assert_eq!(parsed.collect::<Vec<_>>(), addresses, "{text}");
         }
     }
 
@@ -230,6 +249,7 @@ mod tests {
             ("a@x.org\r\nBcc: b@x.org", "expected comma"),
             ("\"a\r\nb\"@x.org", "bad character in quoted-string"),
             ("(a", "no angle-addr"),
+            (&"a:".repeat(30_000), "missing '@' or angle-addr"),
         ] {
             assert_eq!(parse_list(text), Err(problem), "{text}");
         }

@@ -7,15 +7,30 @@ const MAX_WORD_BYTES: usize = 75 - "=?utf-8?q?".len() - "?=".len();
 
 /// Encodes a header value unless it is printable ASCII. The result never contains a line break.
 pub(super) fn header_value(text: &str) -> String {
-    if text.bytes().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) {
-        return text.to_owned();
-    }
+    if is_printable(text) { text.to_owned() } else { encoded_text(text) }
+}
+
+pub(super) fn is_printable(text: &str) -> bool {
+    text.bytes().all(|byte| matches!(byte, b' '..=b'~' | b'\t'))
+}
+
+/// Encodes unstructured text as words separated by spaces.
+pub(super) fn encoded_text(text: &str) -> String {
+    encoded_words(text, |c| matches!(c, ' '..='~') && !matches!(c, '=' | '?' | '_'))
+}
+
+/// Encodes a display name, which allows fewer literal characters (RFC 2047 5).
+pub(super) fn encoded_name(name: &str) -> String {
+    encoded_words(name, |c| c.is_ascii_alphanumeric() || " !*+-/".contains(c))
+}
+
+fn encoded_words(text: &str, is_literal: fn(char) -> bool) -> String {
     let mut value = String::from("=?utf-8?q?");
     let mut length = 0;
     for character in text.chars() {
         let mut buffer = [0; 4];
         let bytes = character.encode_utf8(&mut buffer).as_bytes();
-        let literal = matches!(character, ' '..='~') && !matches!(character, '=' | '?' | '_');
+        let literal = is_literal(character);
         let size = if literal { 1 } else { 3 * bytes.len() };
         if length + size > MAX_WORD_BYTES {
             value.push_str("?= =?utf-8?q?");

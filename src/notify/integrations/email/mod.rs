@@ -1,22 +1,43 @@
 //! Email: sends a multipart message with text and HTML parts.
 
 mod address;
+mod header;
 mod mime;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
+use ::http::HeaderValue;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+pub use self::address::check_email_addresses;
 use crate::config::Secret;
 use crate::config::alertmanager::{EmailConfig, ThreadByDate};
-use crate::net::{Credentials, Envelope, SmtpError, SmtpServer, deliver, host_name};
+use crate::model::FailureReason;
+use crate::net::{
+    Credentials, Envelope, SendError, SmtpError, SmtpServer, SmtpTimeouts, TokenSource, deliver,
+    host_name, xoauth2_response,
+};
 use crate::notify::attempt::Attempt;
 use crate::notify::data::hex;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
+use crate::notify::limit::Limit;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::plain;
+use crate::notify::service::USER_AGENT;
+use crate::notify::warning::WarningKind;
+
+/// The limit of each SMTP step in a first attempt. It is short, so that a hang is reported soon.
+const FIRST_STEP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The limit in later attempts, so that a slow server still gets the email (RFC 5321 4.5.3.2).
+const STEP_TIMEOUT: Duration = Duration::from_mins(5);
+/// SMTP gives up this long before the attempt's deadline, so that the error names the step.
+const DEADLINE_MARGIN: Duration = Duration::from_millis(100);
+/// What fits on one line in ASCII.
+const SUBJECT_LIMIT: Limit = Limit::Chars(header::MAX_LINE_BYTES - "Subject: ".len());
 
 #[derive(Debug)]
 pub(super) struct Email {
@@ -25,6 +46,7 @@ pub(super) struct Email {
     password: Option<SecretField>,
     secret: Option<SecretField>,
     identity: String,
+    tokens: Option<TokenSource>,
     from: Field,
     to: Field,
     /// Names are in canonical form.
@@ -56,6 +78,9 @@ impl Email {
         let headers = headers.collect();
         let hostname = host_name();
         let hostname = hostname.as_deref().unwrap_or(NO_HOSTNAME);
+        let oauth2 = config.auth_xoauth2.as_ref();
+        let tokens =
+            oauth2.map(|oauth2| TokenSource::new(oauth2, HeaderValue::from_static(USER_AGENT)));
         Ok(Self {
             server,
             username: config.auth_username.clone(),
@@ -68,6 +93,7 @@ impl Email {
                 .as_ref()
                 .map(|source| SecretField::literal("auth_secret", source)),
             identity: config.auth_identity.clone(),
+            tokens: tokens.transpose()?,
             from: build.text("from", &config.from),
             to: build.text("to", &config.to),
             headers,
@@ -100,12 +126,20 @@ impl Email {
         if let Some(secret) = &self.secret {
             credentials.secret = Some(attempt.secret(secret).await?);
         }
+        if let Some(tokens) = &self.tokens {
+            let token = access_token(tokens, timeouts(attempt).next_step()).await?;
+            attempt.add_secret(&token);
+            attempt.add_secret(&Secret::new(&xoauth2_response(&self.username, &token)));
+            credentials.token = Some(token);
+        }
         Ok(Some(credentials))
     }
 
-    fn message(&self, attempt: &mut Attempt) -> String {
-        let boundary = hex(&std::array::from_fn::<u8, 30, _>(|_| fastrand::u8(..)));
-        let head = self.head(attempt, &boundary);
+    /// Renders the text part and the HTML part.
+    fn parts(&self, attempt: &mut Attempt) -> (String, String) {
+        if attempt.is_last_resort() {
+            return (attempt.render_message(&self.text), String::new());
+        }
         let text = attempt.try_render(&self.text);
         let html = attempt.try_render(&self.html);
         let has_text = !self.text.is_empty();
@@ -124,7 +158,13 @@ impl Email {
                 )
             }
         };
-        let mut message = head;
+        (text, html)
+    }
+
+    fn message(&self, attempt: &mut Attempt, from: &str) -> String {
+        let boundary = hex(&std::array::from_fn::<u8, 30, _>(|_| fastrand::u8(..)));
+        let mut message = self.head(attempt, from, &boundary);
+        let (text, html) = self.parts(attempt);
         for (kind, part) in [("text/plain", text), ("text/html", html)] {
             if !part.is_empty() {
                 message.push_str("--");
@@ -144,21 +184,22 @@ impl Email {
     }
 
     /// Builds the headers, including the blank line that ends them.
-    fn head(&self, attempt: &mut Attempt, boundary: &str) -> String {
+    fn head(&self, attempt: &mut Attempt, from: &str, boundary: &str) -> String {
         let mut head = String::new();
-        let mut push = |name: &str, value: &str| {
-            // Strip control characters, so that a name cannot inject another header.
-            head.extend(name.chars().filter(|c| !c.is_control()));
-            head.push_str(": ");
-            head.push_str(value);
-            head.push_str("\r\n");
-        };
+        let mut push = |name: &str, value: &str| header::push(&mut head, name, value);
         for (name, field) in &self.headers {
-            let value =
-                if name == "Subject" { attempt.render_title(field) } else { attempt.render(field) };
-            push(name, &mime::header_value(&value));
+            let value = match name.as_str() {
+                "Subject" => subject(attempt, field),
+                _ if !attempt.is_last_resort() => attempt.render(field),
+                // Any configured header may have caused the rejection.
+                "From" => plain_addresses(attempt, field).unwrap_or_else(|| from.to_owned()),
+                "To" => plain_addresses(attempt, field)
+                    .unwrap_or_else(|| "undisclosed-recipients:;".to_owned()),
+                _ => continue,
+            };
+            push(name, &value);
         }
-        if !self.headers.iter().any(|(name, _)| name == "Message-Id") {
+        if attempt.is_last_resort() || !self.headers.iter().any(|(name, _)| name == "Message-Id") {
             let now = attempt.now();
             let nanos =
                 i128::from(now.unix_seconds()) * 1_000_000_000 + i128::from(now.subsec_nanos());
@@ -187,9 +228,56 @@ impl Email {
 
 /// Parses the addresses in a rendered field.
 fn addresses(name: &str, text: &str) -> Result<Vec<String>, Failure> {
-    address::parse_list(text).map_err(|problem| {
+    let mailboxes = address::parse_list(text).map_err(|problem| {
         Failure::permanent(format!("parse '{name}' addresses {text:?}: {problem}"))
-    })
+    })?;
+    Ok(mailboxes.into_iter().map(|mailbox| mailbox.address).collect())
+}
+
+/// Renders the subject as one line.
+fn subject(attempt: &mut Attempt, field: &Field) -> String {
+    let mut subject = attempt.render_title(field);
+    if subject.contains(['\r', '\n']) {
+        let lines = subject.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty());
+        subject = lines.collect::<Vec<_>>().join(" ");
+        attempt.repaired(field, "has line breaks; sent it as one line");
+    }
+    attempt.truncate(field, subject, SUBJECT_LIMIT)
+}
+
+/// Renders an address header of the last resort. Returns `None` if a server might object to it.
+fn plain_addresses(attempt: &mut Attempt, field: &Field) -> Option<String> {
+    let mailboxes = address::parse_list(&attempt.render(field)).ok()?;
+    let addresses: Vec<_> = mailboxes.into_iter().map(|mailbox| mailbox.address).collect();
+    Some(addresses.join(", ")).filter(|list| list.is_ascii())
+}
+
+fn timeouts(attempt: &Attempt) -> SmtpTimeouts {
+    let step = if attempt.notification().attempt > 1 { STEP_TIMEOUT } else { FIRST_STEP_TIMEOUT };
+    SmtpTimeouts { step, deadline: attempt.deadline() - DEADLINE_MARGIN }
+}
+
+async fn access_token(tokens: &TokenSource, timeout: Duration) -> Result<Secret, Failure> {
+    let problem = match tokio::time::timeout(timeout, Box::pin(tokens.access_token())).await {
+        Ok(Ok(token)) => return Ok(token),
+        Ok(Err(error)) => error.to_string(),
+        Err(_elapsed) => SendError::Timeout(timeout).to_string(),
+    };
+    Err(Failure::retryable(format!("auth_xoauth2: {problem}")))
+}
+
+fn failure(error: &SmtpError) -> Failure {
+    let failure = match error.to_string() {
+        text if error.is_content_rejected() => Failure::permanent(text).content_rejected(),
+        text if error.is_permanent() => Failure::permanent(text),
+        text if error.is_unconfirmed() => Failure::retryable(text).unconfirmed(),
+        text => Failure::retryable(text),
+    };
+    if error.is_timeout() {
+        failure.with_reason(FailureReason::ContextDeadlineExceeded)
+    } else {
+        failure
+    }
 }
 
 impl Notifier for Email {
@@ -206,16 +294,25 @@ impl Notifier for Email {
             };
             let to = addresses("to", &attempt.render_required(&self.to)?)?;
             let credentials = self.credentials(attempt).await?;
-            let message = self.message(attempt);
+            let message = self.message(attempt, &from);
             let envelope = Envelope { from: &from, to: &to, message: message.as_bytes() };
-            match deliver(&self.server, credentials.as_ref(), envelope).await {
-                Ok(response) => Ok(Delivered::with_body(response)),
-                Err(error) if error.is_permanent() => Err(Failure::permanent(error.to_string())),
-                Err(error @ SmtpError::Unconfirmed(_)) => {
-                    Err(Failure::retryable(error.to_string()).unconfirmed())
+            let sent =
+                deliver(&self.server, credentials.as_ref(), envelope, timeouts(attempt)).await;
+            let token = credentials.and_then(|credentials| credentials.token);
+            let accepted = sent.map_err(|error| match (&self.tokens, token) {
+                // The cached token may be revoked, so a new one gets one more attempt.
+                (Some(tokens), Some(token)) if error.is_auth_rejected() => {
+                    tokens.forget_access_token(&token);
+                    let retry = attempt.notification().attempt == 1 || !error.is_permanent();
+                    Failure { retry, ..failure(&error) }
                 }
-                Err(error) => Err(Failure::retryable(error.to_string())),
+                _ => failure(&error),
+            })?;
+            for recipient in &accepted.rejected {
+                let warning = format!("the server rejected the recipient {recipient}");
+                attempt.warn(WarningKind::RecipientRejected, warning);
             }
+            Ok(Delivered::with_body(accepted.reply))
         })
     }
 }

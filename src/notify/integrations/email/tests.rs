@@ -7,10 +7,13 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
-use crate::model::FailureReason;
+use crate::config::Secret;
+use crate::model::{FailureReason, Notification};
 use crate::net::smtp_mock::{Behaviour, MailServer};
 use crate::net::testing::Authority;
-use crate::notify::testing::{attempt, firing, integration, mixed};
+use crate::net::xoauth2_response;
+use crate::notify::testing::{MockService, attempt, firing, integration, mixed};
+use crate::notify::{Delivered, WarningKind};
 
 fn yaml(smarthost: impl std::fmt::Display, more: &str) -> String {
     format!(
@@ -28,7 +31,7 @@ headers: {x-foo: 'bär {{ .Status }}', message-id: '<fixed@example.org>'}
 threading: {enabled: true, thread_by_date: daily}
 "#;
 
-/// The expected email was captured from Alertmanager 0.33.1.
+/// The expected email was captured from Alertmanager 0.33.1, except that it encodes all of `To`.
 #[tokio::test]
 async fn full_email_matches_alertmanager() {
     let mail = MailServer::start(Behaviour::default()).await;
@@ -56,7 +59,7 @@ async fn full_email_matches_alertmanager() {
         text,
         "From: Alerts <alertmanager@example.org>\nMessage-Id: <fixed@example.org>\n\
          Subject: [FIRING:1] HighCPU (<eu> critical)\n\
-         To: =?utf-8?q?a@example.org,_\"B_=C3=96\"_<b@example.org>?=\nX-Foo: =?utf-8?q?b=C3=A4r_firing?=\n\
+         To: a@example.org, =?utf-8?q?B_=C3=96?= <b@example.org>\nX-Foo: =?utf-8?q?b=C3=A4r_firing?=\n\
          References: <alert-9f2a099adf99adbf-2026-11-21@alertmanager>\n\
          In-Reply-To: <alert-9f2a099adf99adbf-2026-11-21@alertmanager>\n\
          Date: Sat, 21 Nov 2026 14:00:10 +0000\n\
@@ -124,9 +127,9 @@ async fn invalid_addresses_fail_permanently() {
     }
 }
 
-/// Both 4xx and 5xx are retried at every step except QUIT, when the email is already accepted.
+/// At QUIT, the email is already accepted.
 #[tokio::test]
-async fn smtp_rejections_are_retried() {
+async fn only_4xx_replies_are_retried() {
     let login = "to: a@example.org\nauth_username: tim\nauth_password: hunter2";
     for step in ["greeting", "EHLO", "STARTTLS", "AUTH", "MAIL", "RCPT", "DATA", ".", "QUIT"] {
         for response in ["451 come again", "550 go away"] {
@@ -153,7 +156,8 @@ async fn smtp_rejections_are_retried() {
                 continue;
             }
             let failure = attempted.unwrap_err();
-            assert_eq!((failure.retry, failure.reason), (true, FailureReason::Other), "{step}");
+            let expected = (response.starts_with('4'), FailureReason::Other);
+            assert_eq!((failure.retry, failure.reason), expected, "{step}");
             assert!(failure.error.ends_with(response), "{step}: {failure:?}");
             assert_eq!(mail.received_lines().iter().any(|line| line == "."), step == ".", "{step}");
         }
@@ -173,6 +177,149 @@ async fn an_unresponsive_server_times_out() {
     let config = yaml(unresponsive.local_addr().unwrap(), "to: a@example.org");
     let failure = attempt(&integration(&config), firing()).await.unwrap_err();
     assert_eq!((failure.retry, failure.reason), (true, FailureReason::ContextDeadlineExceeded));
+    assert!(!failure.unconfirmed && failure.error.contains("within 10s"), "{failure:?}");
+    // A retry waits for a slow server until the deadline, and still names the step.
+    let retry = Notification { attempt: 2, ..firing() };
+    let failure = attempt(&integration(&config), retry).await.unwrap_err();
+    assert!(!failure.unconfirmed && failure.error.contains("within 20s"), "{failure:?}");
+}
+
+fn warnings(delivered: &Delivered) -> Vec<(WarningKind, &str)> {
+    delivered.warnings.iter().map(|warning| (warning.kind, warning.text.as_str())).collect()
+}
+
+#[tokio::test]
+async fn rejected_recipients_do_not_block_the_others() {
+    let replies = [
+        ("RCPT TO:<gone@x>", "550 unknown"),
+        ("RCPT TO:<full@x>", "452 full"),
+        ("RCPT TO:<closing@x>", "421 bye"),
+    ];
+    let mail =
+        MailServer::start(Behaviour { replies: replies.into(), ..Behaviour::default() }).await;
+    let send = async |to: &str| {
+        attempt(&integration(&yaml(mail.address, &format!("to: {to}"))), firing()).await
+    };
+    let kind = WarningKind::RecipientRejected;
+    assert_eq!(
+        warnings(&send("gone@x, a@x, full@x").await.unwrap()),
+        [
+            (kind, "the server rejected the recipient <gone@x>: 550 unknown"),
+            (kind, "the server rejected the recipient <full@x>: 452 full"),
+        ]
+    );
+    for (to, retry, error) in [
+        ("gone@x", false, "<gone@x>: 550 unknown"),
+        ("gone@x, full@x", true, "<gone@x>: 550 unknown; <full@x>: 452 full"),
+        ("a@x, closing@x", true, "421 bye"),
+    ] {
+        let failure = send(to).await.unwrap_err();
+        assert_eq!((failure.retry, failure.error), (retry, format!("send RCPT command: {error}")));
+    }
+    assert_eq!(mail.mails().len(), 1);
+}
+
+#[tokio::test]
+async fn a_subject_is_one_line_of_limited_length() {
+    let mail = MailServer::start(Behaviour::default()).await;
+    let send = async |subject: &str| {
+        let keys = format!("to: a@x\nheaders: {{subject: \"{subject}\"}}");
+        let delivered = attempt(&integration(&yaml(mail.address, &keys)), firing()).await.unwrap();
+        let kinds: Vec<_> = delivered.warnings.iter().map(|warning| warning.kind).collect();
+        (mail.mails().pop().unwrap().join("\n"), kinds)
+    };
+    let (text, kinds) = send(r"\n  Disk\r\n  full\n").await;
+    assert!(text.contains("\nSubject: Disk full\nTo: "), "{text}");
+    assert_eq!(kinds, [WarningKind::Repaired]);
+    let (text, kinds) = send(&"x".repeat(989)).await;
+    assert!(text.contains(&format!("\nSubject: {}\n", "x".repeat(989))) && kinds.is_empty());
+    let (text, kinds) = send(&"汉".repeat(5000)).await;
+    assert_eq!((text.matches("=E6=B1=89").count(), kinds), (988, vec![WarningKind::Truncated]));
+}
+
+#[tokio::test]
+async fn smtputf8_is_requested_only_for_a_non_ascii_address() {
+    for (to, parameter) in [("Jörg <j@x>", ""), ("jörg@x", " SMTPUTF8")] {
+        let behaviour = Behaviour { extensions: vec!["SMTPUTF8"], ..Behaviour::default() };
+        let mail = MailServer::start(behaviour).await;
+        attempt(&integration(&yaml(mail.address, &format!("to: {to}"))), firing()).await.unwrap();
+        let expected = format!("MAIL FROM:<alertmanager@example.org>{parameter}");
+        assert_eq!(mail.received_lines()[1], expected);
+    }
+}
+
+#[tokio::test]
+async fn a_rejected_message_is_followed_by_a_minimal_one() {
+    let replies = [(".", "552 too large")].into();
+    let mail = MailServer::start(Behaviour { replies, ..Behaviour::default() }).await;
+    let failure = attempt(&integration(&yaml(mail.address, EVERYTHING)), firing()).await;
+    assert_eq!(failure.unwrap_err().error, "delivery failure: 552 too large");
+    let [_, minimal] = &mail.mails()[..] else { panic!("{:?}", mail.mails()) };
+    let minimal = minimal.join("\n");
+    for kept in
+        ["To: a@example.org, b@example.org", "References: <alert-9f2a", "severity=3Dcritical"]
+    {
+        assert!(minimal.contains(kept), "{minimal}");
+    }
+    assert!(!minimal.contains("X-Foo") && !minimal.contains("text/html"), "{minimal}");
+}
+
+/// A token server that always issues `token`, and the `global` section that uses it.
+async fn token_server(token: &str) -> (MockService, String) {
+    let body = format!(r#"{{"access_token":"{token}","expires_in":3600}}"#);
+    let json = vec![("content-type", "application/json".to_owned())];
+    let server = MockService::with_handler(move |_| (200, json.clone(), body.clone())).await;
+    let global = format!(
+        "global:\n  smtp_auth_username: tim\n  \
+         smtp_auth_xoauth2: {{client_id: i, client_secret: s, token_url: '{}'}}\n---\n",
+        server.url()
+    );
+    (server, global)
+}
+
+#[tokio::test]
+async fn xoauth2_logs_in_with_a_cached_token() {
+    let long = "t".repeat(1500);
+    let long_response = xoauth2_response("tim", &Secret::new(&long));
+    for (token, challenges, expected) in [
+        ("t0ken", vec![], vec!["AUTH XOAUTH2 dXNlcj10aW0BYXV0aD1CZWFyZXIgdDBrZW4BAQ=="]),
+        (long.as_str(), vec![""], vec!["AUTH XOAUTH2", long_response.as_str()]),
+    ] {
+        let (tokens, global) = token_server(token).await;
+        let extensions = vec!["AUTH PLAIN XOAUTH2"];
+        let mail =
+            MailServer::start(Behaviour { extensions, challenges, ..Behaviour::default() }).await;
+        let email = integration(&(global + &yaml(mail.address, "to: a@x")));
+        for _ in 0..2 {
+            attempt(&email, firing()).await.unwrap();
+        }
+        assert_eq!(mail.received_lines()[1..=expected.len()], expected);
+        assert_eq!(tokens.seen().len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn a_rejected_token_is_renewed_once_and_redacted() {
+    let (tokens, global) = token_server("t0ken").await;
+    let mail = MailServer::start(Behaviour {
+        extensions: vec!["AUTH PLAIN XOAUTH2"],
+        challenges: vec!["e30="],
+        replies: [("AUTH", "535 t0ken dXNlcj10aW0BYXV0aD1CZWFyZXIgdDBrZW4BAQ==")].into(),
+        ..Behaviour::default()
+    })
+    .await;
+    let email = integration(&format!("{global}{}", yaml(mail.address, "to: a@x")));
+    for number in [1, 2] {
+        let failure = attempt(&email, Notification { attempt: number, ..firing() }).await;
+        let failure = failure.unwrap_err();
+        assert_eq!(failure.error, "authentication failed: 535 <redacted> <redacted>");
+        assert_eq!(failure.retry, number == 1);
+    }
+    assert_eq!((tokens.seen().len(), mail.received_lines()[2].as_str()), (2, ""));
+    // A receiver with its own password does not inherit the token.
+    let own = integration(&(global + &yaml(mail.address, "to: a@x\nauth_password: hunter2")));
+    let failure = attempt(&own, firing()).await.unwrap_err();
+    assert!(failure.error.starts_with("PLAIN auth") && tokens.seen().len() == 2, "{failure:?}");
 }
 
 /// Binding port 465 needs privileges, so this inspects the settings instead of connecting.
@@ -320,6 +467,7 @@ async fn delivers_to_aiosmtpd() {
             false => config,
         };
         let failure = attempt(&integration(&config), firing()).await.unwrap_err();
-        assert!(failure.retry && failure.error.contains(error), "{failure:?}");
+        assert!(failure.error.contains(error), "{failure:?}");
+        assert_eq!(failure.retry, mode == "plain", "{failure:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Reads subject alternative names from a DER certificate.
+//! Reads the parts of a DER certificate that rustls does not expose.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -6,6 +6,8 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 const SUBJECT_ALT_NAME: [u8; 3] = [0x55, 0x1d, 0x11];
 
 const BOOLEAN: u8 = 0x01;
+const INTEGER: u8 = 0x02;
+const BIT_STRING: u8 = 0x03;
 const OCTET_STRING: u8 = 0x04;
 const OBJECT_IDENTIFIER: u8 = 0x06;
 const SEQUENCE: u8 = 0x30;
@@ -29,6 +31,29 @@ pub fn alternative_names(certificate: &[u8]) -> Vec<String> {
         }
     }
     names
+}
+
+/// A SubjectPublicKeyInfo (RFC 5280 4.1.2.7).
+pub(super) struct PublicKey<'a> {
+    /// The whole element.
+    pub(super) der: &'a [u8],
+    /// The content of its AlgorithmIdentifier.
+    pub(super) algorithm: &'a [u8],
+    pub(super) bits: &'a [u8],
+}
+
+/// Returns the public key of an X.509 version 1 certificate, and `None` for any other input.
+pub(super) fn version_1_key(certificate: &[u8]) -> Option<PublicKey<'_>> {
+    let fields = expect(SEQUENCE, expect(SEQUENCE, certificate)?.0)?.0;
+    // Later versions start with a version field, before the serial number.
+    let mut fields = expect(INTEGER, fields)?.1;
+    for _skipped in ["signature", "issuer", "validity", "subject"] {
+        fields = expect(SEQUENCE, fields)?.1;
+    }
+    let (key, after) = expect(SEQUENCE, fields)?;
+    let (algorithm, key) = expect(SEQUENCE, key)?;
+    let bits = expect(BIT_STRING, key)?.0.strip_prefix(&[0])?;
+    Some(PublicKey { der: fields.get(..fields.len() - after.len())?, algorithm, bits })
 }
 
 fn address(value: &[u8]) -> Option<String> {
