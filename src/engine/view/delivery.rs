@@ -120,11 +120,11 @@ impl DeliveryView {
     pub fn muted_by(&self, options: &RouteOptions, at: Timestamp) -> Option<Vec<Arc<str>>> {
         let RouteOptions { mute_time_intervals: mute, active_time_intervals: active, .. } = options;
         let intervals = &self.plan.time_intervals;
-        let muting = intervals.containing(mute, at);
-        if !muting.is_empty() {
-            return Some(muting);
+        // In the order of the pipeline's stages.
+        if !active.is_empty() && intervals.containing(active, at).is_empty() {
+            return Some(active.clone());
         }
-        (!active.is_empty() && intervals.containing(active, at).is_empty()).then(|| active.clone())
+        Some(intervals.containing(mute, at)).filter(|muting| !muting.is_empty())
     }
 
     #[must_use]
