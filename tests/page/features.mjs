@@ -118,7 +118,7 @@ const tests = {
     await page.getByText(/Escalates to data at \d\d:\d\d/).waitFor();
     await picture('ack-escalation');
     await page.getByRole('link', { name: 'Details' }).click();
-    await page.locator('.timeline').getByText('Escalates to data').waitFor();
+    await page.locator('.panel .caution').getByText('Escalates to data').waitFor();
     await page.goBack();
     await button(page, 'Acknowledge').click();
     await giveName(page, 'lead');

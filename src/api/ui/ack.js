@@ -1,17 +1,16 @@
 // `#/ack`: the view behind `tocsin.ack_url`. It is made for phones, and opening it changes nothing.
 
 import { html, keyed } from './html.js';
-import { acknowledgementList, acknowledgementsUrl, unacknowledge } from './acknowledgements.js';
+import { acknowledgementList, acknowledgementsUrl, escalationNotice, unacknowledge } from './acknowledgements.js';
 import { acknowledge, openSilenceForm } from './actions.js';
 import { askForAuthor, knownAuthor } from './author.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
 import { matchersFor, printMatchers } from './matchers.js';
-import { age, distance, message, notificationList, number, plural, waitingFor } from './parts.js';
+import { age, message, notificationList, number, plural, waitingFor } from './parts.js';
 import { identifyingFirst, plainLabels } from './row_labels.js';
 import { draw } from './screen.js';
 import { isReadOnly, serverUser } from './settings.js';
-import { clock, now, toMs } from './time.js';
 
 const LABEL_PREFIX = 'label.';
 
@@ -20,7 +19,6 @@ const LABEL_PREFIX = 'label.';
  * @typedef {import('./row_labels.js').Labels} Labels
  * @typedef {{ params: URLSearchParams }} Address
  * @typedef {{ fingerprint: string, labels: Labels, summary: string, severity: string, state: string, since: string }} Alert
- * @typedef {{ to: string, at: string, when: string }} Escalation
  *
  * @typedef {object} Group
  * @property {string} notifies
@@ -31,7 +29,7 @@ const LABEL_PREFIX = 'label.';
  * @property {import('./acknowledgements.js').Acknowledgement[]} acknowledgements
  * @property {number} unacknowledged
  * @property {Labels[]} labelSets What to acknowledge to cover the unacknowledged alerts.
- * @property {Escalation} [escalation] The next one.
+ * @property {import('./acknowledgements.js').Escalation} [escalation] The next one.
  */
 
 export const ack = {
@@ -98,13 +96,6 @@ function content(group, params, feed) {
       </div>
     </div>
   `;
-}
-
-/** @param {Escalation} escalation */
-function escalationNotice({ to, at, when }) {
-  const time = toMs(at) > now() ? html`at ${clock(at, { seconds: false })} (in ${distance(at)})` : 'now';
-  const unless = when === 'undelivered' ? 'delivered or acknowledged' : 'acknowledged';
-  return html`<p class="caution">${icon('pending')}<span>Escalates to <b>${to}</b> ${time} unless ${unless}.</span></p>`;
 }
 
 /**

@@ -1,14 +1,15 @@
-// Shows and removes the acknowledgements that `GET /api/v1/acknowledgements` lists.
+// Shows and removes the acknowledgements that `GET /api/v1/acknowledgements` lists, and the escalation that they would prevent.
 
 import { html } from './html.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
 import { byAuthor, distance, plural } from './parts.js';
 import { attempt, showToast } from './screen.js';
-import { clock } from './time.js';
+import { clock, now, toMs } from './time.js';
 
 /**
  * @typedef {import('./feed.js').Feed} Feed
+ * @typedef {{ to: string, at: string, when: string }} Escalation
  *
  * @typedef {object} Acknowledgement
  * @property {string} id The ID of its silence.
@@ -59,4 +60,11 @@ export function acknowledgementList(acknowledgements) {
     </li>
   `;
   return byPerson.size > 0 && html`<ul class="status-lines">${[...byPerson.values()].map(item)}</ul>`;
+}
+
+/** @param {Escalation} escalation */
+export function escalationNotice({ to, at, when }) {
+  const time = toMs(at) > now() ? html`at ${clock(at, { seconds: false })} (in ${distance(at)})` : 'now';
+  const unless = when === 'undelivered' ? 'delivered or acknowledged' : 'acknowledged';
+  return html`<p class="caution">${icon('pending')}<span>Escalates to <b>${to}</b> ${time} unless ${unless}.</span></p>`;
 }

@@ -1,7 +1,7 @@
 // One alert, beside the list: was anybody notified, and why (not)? First the answer, then what happened, newest first.
 
 import { html } from './html.js';
-import { acknowledgementList, unacknowledge } from './acknowledgements.js';
+import { acknowledgementList, escalationNotice, unacknowledge } from './acknowledgements.js';
 import { acknowledge, copyLink } from './actions.js';
 import { linkTo } from './address.js';
 import { icon } from './icons.js';
@@ -36,7 +36,7 @@ function content({ alert, verdict, events, next, routes = [], firings, notes = [
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(printMatchers(matchersFor([labels])));
   const silenceLink = html`<a class="button main" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
-  const { acknowledgements = [] } = feed.get('acknowledgements').data ?? {};
+  const { acknowledgements = [], escalation } = feed.get('acknowledgements').data ?? {};
   const acknowledgeButton = acknowledgements.length
     ? html`<button @click=${() => unacknowledge([{ fingerprint: alert.fingerprint }], feed)}>Unacknowledge</button>`
     : html`<button @click=${() => acknowledge([labels], feed)}>Acknowledge</button>`;
@@ -49,6 +49,7 @@ function content({ alert, verdict, events, next, routes = [], firings, notes = [
     <p class="summary" dir="auto">${linkify(summary ?? '')}</p>
     ${verdictBox(verdict)}
     ${acknowledgementList(acknowledgements)}
+    ${escalation && escalationNotice(escalation)}
     <div class="buttons">
       ${canSilence && alert.state === 'firing' && html`${silenceLink}${canAcknowledge && acknowledgeButton}`}
       ${links.map(([name, value]) => safeLink(value, linkName(name)))}${safeLink(generatorURL, 'Graph')}
