@@ -172,7 +172,7 @@ impl TestReport {
                 format!("FAILED ({retryability}): {error}")
             }
         };
-        self.line(&format!("{}: {outcome}", integration.id()));
+        self.line(&format!("{}: {outcome}", integration.id().name()));
         for failed in integration.failing_templates() {
             self.line(&format!("  template error in {}: {}", failed.field, failed.error));
         }

@@ -30,6 +30,14 @@ pub struct IntegrationId {
     pub index: u32,
 }
 
+impl IntegrationId {
+    /// The name that users see, such as `team/webhook[0]`.
+    #[must_use]
+    pub fn name(&self) -> String {
+        format!("{}/{}[{}]", self.receiver, self.kind, self.index)
+    }
+}
+
 impl fmt::Display for IntegrationId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}/{}", self.receiver, self.kind, self.index)

@@ -93,7 +93,7 @@ impl Runner {
         let delivery = notification.delivery;
         let Some(integration) = self.integrations.get(&notification.integration).map(Arc::clone)
         else {
-            let error = format!("unknown integration {}", notification.integration);
+            let error = format!("unknown integration {}", notification.integration.name());
             let outcome =
                 DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false };
             self.unstarted.push((delivery, outcome, Receipt::default()));

@@ -118,7 +118,7 @@ async fn every_receiver_of_a_legacy_config_is_notified() {
 
     let arguments = ["--config.file=prometheus.yml", "--receiver=depot-chat"];
     let (code, printed, errors) = notify_test(tocsin.directory(), &arguments).await;
-    let expected = "depot-chat/hipchat/0: delivered: 200 OK: taken\n";
+    let expected = "depot-chat/hipchat[0]: delivered: 200 OK: taken\n";
     assert_eq!((code, printed.as_str(), errors.as_str()), (Some(0), expected, ""));
     let recorded = services.requests();
     let room = recorded.last().expect("a message");

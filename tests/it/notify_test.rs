@@ -49,10 +49,10 @@ async fn the_response_of_every_integration_is_printed() {
     assert_eq!((code, errors.as_str()), (Some(1), ""), "{printed}");
     assert_eq!(
         printed,
-        "team/webhook/0: delivered: 200 OK\n\
-         team/webhook/1: FAILED (permanent): unexpected status code 400: no: <redacted>\n  \"Basic <redacted>\"\n\
-         team/webhook/2: FAILED (retryable): unexpected status code 503: busy\n\
-         team/webhook/3: delivered: 200 OK: taken\n"
+        "team/webhook[0]: delivered: 200 OK\n\
+         team/webhook[1]: FAILED (permanent): unexpected status code 400: no: <redacted>\n  \"Basic <redacted>\"\n\
+         team/webhook[2]: FAILED (retryable): unexpected status code 503: busy\n\
+         team/webhook[3]: delivered: 200 OK: taken\n"
     );
     let body = &good.bodies()[0];
     assert_eq!(body["status"], "firing");
@@ -62,7 +62,7 @@ async fn the_response_of_every_integration_is_printed() {
     );
 
     let (_, printed, _) = notify_test(here, &["--receiver=team", "--state=resolved"]).await;
-    assert!(printed.ends_with("team/webhook/3: skipped: send_resolved is false\n"), "{printed}");
+    assert!(printed.ends_with("team/webhook[3]: skipped: send_resolved is false\n"), "{printed}");
     assert_eq!(good.bodies()[1]["status"], "resolved");
 
     // The receiver needs no route. A template error is reported, and the notification is still
@@ -70,7 +70,7 @@ async fn the_response_of_every_integration_is_printed() {
     let (code, printed, _) = notify_test(here, &["--receiver=unrouted", "--state=mixed"]).await;
     assert_eq!(code, Some(0), "{printed}");
     let mut lines = printed.lines();
-    assert_eq!(lines.next(), Some("unrouted/webhook/0: delivered: 200 OK: taken"));
+    assert_eq!(lines.next(), Some("unrouted/webhook[0]: delivered: 200 OK: taken"));
     let error = lines.next().unwrap_or_default();
     assert!(error.starts_with("  template error in payload.a: template: "), "{error}");
 }

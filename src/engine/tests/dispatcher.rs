@@ -191,7 +191,7 @@ fn a_failed_flush_is_made_again_at_the_next_tick() {
     sim.advance(secs(100));
     assert_eq!(sim.attempts, 1, "an error that cannot be retried ends the flush");
     assert!(matches!(&sim.notices[..], [Notice::NotifyFailed { alerts: 1, errors, .. }]
-        if errors[0] == "team/webhook/0: notify failed after 1 attempts: 400 Bad Request"));
+        if errors[0] == "team/webhook[0]: notify failed after 1 attempts: 400 Bad Request"));
     sim.answers.clear();
     sim.advance(secs(230));
     assert_eq!(sim.take_sent(), [sent(330, &["a"])]);

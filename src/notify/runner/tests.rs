@@ -42,7 +42,7 @@ async fn an_unknown_integration_fails() {
     runner.deliver(notification(7, &integration), ready(()));
     let (delivery, outcome, _) = runner.next().await.unwrap();
     assert_eq!(delivery, DeliveryId(7));
-    let error = "unknown integration team/webhook/0".to_owned();
+    let error = "unknown integration team/webhook[0]".to_owned();
     assert_eq!(
         outcome,
         DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false }
