@@ -161,6 +161,10 @@ impl IntegrationRun {
             .last_error
             .as_ref()
             .map_or("context deadline exceeded", |(error, _)| error.as_str());
-        format!("{}: notify failed after {} attempts: {error}", self.integration.name(), self.attempts)
+        format!(
+            "{}: notify failed after {} attempts: {error}",
+            self.integration.name(),
+            self.attempts
+        )
     }
 }

@@ -132,8 +132,15 @@ impl Sentences<'_> {
         let details = delivery.first.map(|first| {
             let by = if first.is_by_peer() { " by a cluster peer" } else { "" };
             let after = seconds(first.at.since(self.evidence.starts_at()));
-            match first.attempts {
-                ..=1 => format!("{by} after {after}"),
+            // Each flush starts counting again.
+            let failed = self.evidence.while_firing().filter(|earlier| {
+                earlier.has_same_target(first) && earlier.at < first.at && !earlier.omitted
+            });
+            match first.attempts + failed.map(|earlier| earlier.attempts).sum::<u32>() {
+                _ if first.is_by_peer() || self.evidence.past.skipped > 0 => {
+                    format!("{by} after {after}")
+                }
+                ..=1 => format!(" after {after}"),
                 attempts => format!(" after {after} and {attempts} attempts"),
             }
         });

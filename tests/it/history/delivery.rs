@@ -53,13 +53,16 @@ async fn history_shows_the_retries_of_a_delivered_notification() {
 async fn max_alerts_and_a_failed_template_are_reported() {
     let sink = Sink::start().await;
     let tocsin =
-        with_webhook(&sink, r#"max_alerts: 1, headers: {X-A: '{{ index .Alerts 5 }}'}"#).await;
+        with_webhook(&sink, r#"max_alerts: 1, payload: {text: '{{ index .Alerts 5 }}'}"#).await;
     tocsin.push(&json!([firing("A")[0], firing("B")[0]])).await.expect("a response");
     let (text, code) = wait_for_headline(&tocsin, "B", "TRUNCATED").await;
     assert!(text.contains("max_alerts") && code == Some(1), "{text}");
     let (text, _) = wait_for_headline(&tocsin, "A", "NOTIFIED").await;
     let listed = tocsin.printed(&["history"]).await;
-    assert!([&text, &listed].iter().all(|text| text.contains("headers.X-A")), "{text}{listed}");
+    assert!(
+        [&text, &listed].iter().all(|text| text.contains("the template of payload")),
+        "{text}{listed}"
+    );
 }
 
 #[tokio::test]
