@@ -27,7 +27,7 @@ fn a_group_waits_then_flushes_every_interval() {
     sim.resolve(&[("name", "c")]);
     sim.advance(secs(300));
     assert_eq!(sim.take_sent(), [sent(630, &["-a", "-b", "-c"])]);
-    assert!(sim.engine.delivery().dispatcher().is_empty(), "the group is gone with its last alert");
+    assert!(sim.engine.delivery().dispatcher().is_empty(), "the empty group is removed");
     let balance = sim.engine.delivery().balance();
     assert!(balance.is_balanced() && balance.pending == 0 && balance.accepted == 6, "{balance:?}");
 }
@@ -37,7 +37,7 @@ fn an_old_alert_is_notified_at_once() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.push(&[("name", "a")], START - secs(31), START + Duration::from_hours(9));
     assert_eq!(sim.take_sent(), [sent(0, &["a"])]);
-    // Only the creating alert counts.
+    // Only the alert that creates the group can skip `group_wait`.
     sim.push(&[("name", "b")], START - secs(3600), START + Duration::from_hours(9));
     sim.advance(secs(299));
     assert_eq!(sim.take_sent(), []);
@@ -58,7 +58,7 @@ fn with_group_wait_zero_the_first_alert_is_in_the_first_notification() {
 }
 
 #[test]
-fn groups_by_the_labels_that_are_there() {
+fn groups_by_the_labels_that_are_present() {
     let mut route = root(&["cluster", "zone"]);
     let mut sim = Sim::new(plan(vec![route.clone()]));
     sim.fire(&[("name", "a"), ("cluster", "x")]);
@@ -107,7 +107,7 @@ fn an_alert_is_in_a_group_of_every_route_that_it_reaches() {
 }
 
 #[test]
-fn beyond_the_limit_alerts_wait_until_a_group_is_gone() {
+fn alerts_beyond_the_group_limit_wait_until_a_group_is_removed() {
     let mut definition = plan(vec![root(&["name"])]);
     definition.options.max_aggregation_groups = 2;
     let mut sim = Sim::new(definition);
@@ -126,7 +126,7 @@ fn beyond_the_limit_alerts_wait_until_a_group_is_gone() {
     assert_eq!(
         sim.take_sent(),
         [sent(330, &["-a"]), sent(330, &["c"])],
-        "c is older than group_wait when it is let in"
+        "c is older than group_wait when it is admitted"
     );
     assert!(sim.engine.delivery().balance().is_balanced());
 }
@@ -139,14 +139,14 @@ fn an_alert_that_changed_during_the_flush_stays() {
     sim.advance(secs(40));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(292));
-    // The end is on its way; the alert fires again.
+    // The alert fires again while its resolve is in flight.
     sim.fire(&[("name", "a")]);
     sim.advance(secs(600));
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(330, &["-a"]), sent(630, &["a"])]);
 }
 
 #[test]
-fn a_tick_that_finds_a_flush_at_work_waits_for_its_end() {
+fn a_tick_during_a_flush_waits_for_the_flush_to_end() {
     let route = RouteDefinition { group_interval: Some(secs(5)), ..root(&[]) };
     let mut sim = Sim::new(plan(vec![route]));
     sim.latency = secs(8);
@@ -179,17 +179,17 @@ fn repeats_after_the_repeat_interval() {
     sim.latency = Duration::from_millis(20);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(1600));
-    // The log says 30.02 s, so that the tick at 630 s comes too early.
+    // The log entry is from 30.02s, so the tick at 630s is too early.
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(930, &["a"])]);
 }
 
 #[test]
-fn a_failed_flush_is_made_again_at_the_next_tick() {
+fn a_failed_flush_is_retried_at_the_next_tick() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.answers.insert("team".to_owned(), Answer::Refuse);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(100));
-    assert_eq!(sim.attempts, 1, "an error that cannot be retried ends the flush");
+    assert_eq!(sim.attempts, 1, "a permanent error ends the flush");
     assert!(matches!(&sim.notices[..], [Notice::NotifyFailed { alerts: 1, errors, .. }]
         if errors[0] == "team/webhook[0]: notify failed after 1 attempts: 400 Bad Request"));
     sim.answers.clear();
@@ -198,7 +198,7 @@ fn a_failed_flush_is_made_again_at_the_next_tick() {
 }
 
 #[test]
-fn what_is_over_leaves_though_its_group_never_had_room() {
+fn a_resolved_alert_is_removed_even_if_the_group_limit_kept_it_out() {
     let mut definition = plan(vec![root(&["name"])]);
     definition.options.max_aggregation_groups = 1;
     let mut sim = Sim::new(definition);
@@ -212,12 +212,12 @@ fn what_is_over_leaves_though_its_group_never_had_room() {
 }
 
 #[test]
-fn a_clock_that_is_set_back_moves_the_timers_along() {
+fn setting_the_clock_back_shifts_the_timers() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(10));
     sim.set_clock_back(Duration::from_hours(1));
-    assert!(sim.engine.ran_until() <= sim.now, "a start would take it for another step back");
+    assert!(sim.engine.ran_until() <= sim.now, "a restart would see another clock step");
     let began = sim.now;
     sim.advance(secs(60));
     assert_eq!(sim.sent.len(), 1);
