@@ -36,7 +36,7 @@ fn silence(number: usize) -> Entry {
         comment: "maintenance of a rack".into(),
         ..Silence::default()
     };
-    let silence = silence.upgraded().for_the_wire();
+    let silence = silence.upgraded().with_legacy_matchers();
     let mesh = MeshSilence {
         silence: Some(silence),
         expires_at: Some((now() + Duration::from_hours(122)).into()),

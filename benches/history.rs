@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use support::Server;
 use tocsin::engine::{GroupOrigin, NotifyRequest, Report, RequestStatus};
-use tocsin::history::{Copied, Fact, History, Rules, Settings, recorded_until};
+use tocsin::history::{ExportWriter, History, HistoryEvent, Rules, Settings, recorded_until};
 use tocsin::model::{
     Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome,
     Receipt, Timestamp, hash_labels,
@@ -61,11 +61,11 @@ fn main() {
     commands(&server, count);
     let copy = server.directory.join("copy.db");
     let began = Instant::now();
-    let (mut rows, mut copied) = (history.rows(), Copied::create(&copy).expect("a copy"));
-    while let Some(piece) = rows.next_piece().expect("a piece") {
-        copied.write_chunk(&piece).expect("rows");
+    let (mut rows, mut export) = (history.rows(), ExportWriter::create(&copy).expect("a copy"));
+    while let Some(chunk) = rows.next_chunk().expect("a chunk") {
+        export.write_chunk(&chunk).expect("rows");
     }
-    copied.finish().expect("a copy");
+    export.finish().expect("a copy");
     println!("{:<28} {:>8.1?}", "export", began.elapsed());
     let copy = rusqlite::Connection::open(copy).expect("the copy");
     let markdown =
@@ -143,9 +143,9 @@ fn record(directory: &Path, count: u64, instances: u64) -> History {
     let clock = || Timestamp::from_unix_millis(jiff::Timestamp::now().as_millisecond());
     let settings = Settings {
         directory: directory.to_owned(),
-        time: Duration::MAX,
-        bytes: u64::MAX,
-        memory: 0,
+        retention_time: Duration::MAX,
+        retention_bytes: u64::MAX,
+        rebuild_memory_bytes: 0,
         clock,
     };
     let history = History::start(&settings, Rules::default(), false).expect("a thread");
@@ -153,7 +153,7 @@ fn record(directory: &Path, count: u64, instances: u64) -> History {
     for number in 0..count {
         let at = begin
             + Duration::from_hours(24 * DAYS) * u32::try_from(number).unwrap_or(0) / count as u32;
-        history.record(facts(number, at, instances));
+        history.record(events(number, at, instances));
         // Wait for the writer, so that its queue does not overflow. The upper limit excludes the
         // server's startup event, which has the current time.
         let (before, after) = (at - Duration::from_hours(1), at + Duration::from_hours(24));
@@ -169,7 +169,7 @@ fn record(directory: &Path, count: u64, instances: u64) -> History {
 }
 
 /// The events of one alert, from firing to the notification of its resolve.
-fn facts(number: u64, at: Timestamp, instances: u64) -> [Fact; 6] {
+fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 6] {
     // 50 rules, each with `instances` instances.
     let (name, instance) =
         (format!("Alert{}", number % 50), format!("node-{:04}:9100", number * 7 / 50 % instances));
@@ -197,7 +197,7 @@ fn facts(number: u64, at: Timestamp, instances: u64) -> [Fact; 6] {
     };
     let resolved = Alert { ends_at: at + Duration::from_mins(9), ..firing.clone() };
     let (firing, resolved) = (Arc::new(firing), Arc::new(resolved));
-    let fact = |seconds, report| Fact {
+    let event = |seconds, report| HistoryEvent {
         at: at + Duration::from_secs(seconds),
         report,
         receipt: Some(Box::new(Receipt::new("200 OK".to_owned(), Duration::from_millis(7)))),
@@ -238,11 +238,11 @@ fn facts(number: u64, at: Timestamp, instances: u64) -> [Fact; 6] {
         answer: RequestStatus::Accepted,
     };
     [
-        fact(0, changed(&firing, Change::Firing)),
-        fact(1, forwarded(&firing, Change::Firing)),
-        fact(31, notified(number * 2, 30, &firing)),
-        fact(540, changed(&resolved, Change::Resolved)),
-        fact(541, forwarded(&resolved, Change::Resolved)),
-        fact(571, notified(number * 2 + 1, 570, &resolved)),
+        event(0, changed(&firing, Change::Firing)),
+        event(1, forwarded(&firing, Change::Firing)),
+        event(31, notified(number * 2, 30, &firing)),
+        event(540, changed(&resolved, Change::Resolved)),
+        event(541, forwarded(&resolved, Change::Resolved)),
+        event(571, notified(number * 2 + 1, 570, &resolved)),
     ]
 }

@@ -24,7 +24,7 @@ fuzz_target!(|text: &str| {
             assert!(file.route.receiver.is_some());
         }
         Err(error) => {
-            assert!(!error.faults().is_empty());
+            assert!(!error.diagnostics().is_empty());
             assert!(error.to_string().starts_with("fuzz.yml:"));
             assert!(!error.render(false).is_empty());
         }

@@ -31,7 +31,7 @@ fuzz_target!(|text: &str| {
 });
 
 fn show(error: &ConfigError) {
-    assert!(!error.faults().is_empty());
+    assert!(!error.diagnostics().is_empty());
     assert!(error.to_string().starts_with("fuzz.yml:"));
     assert!(!error.render(false).is_empty());
 }

@@ -7,17 +7,19 @@ use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
 use tocsin::gossip::membership::{Config, Membership};
-use tocsin::gossip::wire::{FrameDecoder, Message, lzw, open, seal};
+use tocsin::gossip::wire::{FrameDecoder, Message, decode_packet, encode_packets, lzw};
 
 fuzz_target!(|data: &[u8]| {
     for label in ["", "a"] {
-        let Ok(opened) = open(data, label) else { continue };
-        let encoded: Vec<Vec<u8>> = opened.messages.iter().map(Message::encode).collect();
-        let again: Vec<Message> = seal(&encoded, true, label)
+        let Ok(decoded) = decode_packet(data, label) else { continue };
+        let encoded: Vec<Vec<u8>> = decoded.messages.iter().map(Message::encode).collect();
+        let again: Vec<Message> = encode_packets(&encoded, true, label)
             .iter()
-            .flat_map(|packet| open(packet, label).expect("a sealed packet opens").messages)
+            .flat_map(|packet| {
+                decode_packet(packet, label).expect("an encoded packet decodes").messages
+            })
             .collect();
-        assert_eq!(again, opened.messages);
+        assert_eq!(again, decoded.messages);
     }
     // A node must handle the packet and the timers that it starts.
     let addr: SocketAddr = ([127, 0, 0, 1], 9094).into();

@@ -20,7 +20,7 @@ fuzz_target!(|data: &[u8]| {
     if engine.replay(record).is_ok() {
         engine.poll(engine.ran_until() + Duration::from_hours(1));
     }
-    assert!(engine.ledger().balance().holds());
+    assert!(engine.ledger().balance().is_balanced());
     let bytes = engine.snapshot().into_bytes();
     assert!(Engine::restore(StoreLimits::default(), &bytes[..]).is_ok());
 });
