@@ -61,7 +61,7 @@ pub(super) fn parse_api_time(text: &str) -> Result<ApiTime, String> {
 pub(super) fn parse_fixed_time(text: &str) -> Result<model::Timestamp, String> {
     let text = normalize(text);
     let typed = GRAMMAR.captures(&text);
-    if !typed.is_some_and(|typed| typed.name("year").and(typed.name("zone")).is_some()) {
+    if typed.is_none_or(|typed| typed.name("year").is_none() || typed.name("zone").is_none()) {
         return Err("expected a date, time and zone, such as 2026-12-17T03:00:00+01:00".to_owned());
     }
     let now = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::UTC);

@@ -315,7 +315,11 @@ async fn assert_redacted_before_truncation(yaml: &str, secret: &str) {
             "errcode": 1, "errmsg": text, "code": 1, "msg": text,
         });
         let json = vec![("content-type", "application/json".to_owned())];
-        if index % 2 == 0 { (400, Vec::new(), text) } else { (200, json, rejection.to_string()) }
+        if index.is_multiple_of(2) {
+            (400, Vec::new(), text)
+        } else {
+            (200, json, rejection.to_string())
+        }
     };
     let service = MockService::with_handler(handler).await;
     let integration = integration(&yaml.replace("$URL", &service.url()));

@@ -119,6 +119,9 @@ impl Query {
     }
 }
 
+/// How long one request may spend matching labels.
+pub(crate) const MATCH_TIMEOUT: Duration = Duration::from_secs(5);
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -141,6 +144,3 @@ mod tests {
         assert!(!query.boolean("e", false));
     }
 }
-
-/// How long one request may spend matching labels.
-pub(crate) const MATCH_TIMEOUT: Duration = Duration::from_secs(5);

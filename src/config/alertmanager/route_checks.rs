@@ -61,6 +61,7 @@ fn check_repeat(value: &Value<'_>, route: &RouteConfig, intervals: Intervals) {
 /// Warns about each route that follows a sibling with the same matchers, or with none.
 fn check_siblings(values: &[Value<'_>], routes: &[RouteConfig]) {
     let none = Matchers::default();
+    #[expect(clippy::mutable_key_type, reason = "a regex's cache is not part of the hash")]
     let mut lines: HashMap<&Matchers, u32> = HashMap::new();
     for (value, route) in values.iter().zip(routes) {
         let earlier = [(&route.matchers, "the same matchers"), (&none, "no matchers")];

@@ -160,7 +160,7 @@ impl RuleEngines {
                 .is_some_and(|known| alert.ends_at > known.last_push_at)
             {
                 let (count, last) = fired.entry(name).or_insert((0, Timestamp::ZERO));
-                *count = *count + 1;
+                *count += 1;
                 *last = alert.ends_at.max(*last);
             }
         }

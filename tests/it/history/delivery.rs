@@ -18,7 +18,7 @@ async fn with_webhook(sink: &Sink, settings: &str) -> Tocsin {
 async fn wait_for_headline(tocsin: &Tocsin, alert: &str, headline: &str) -> (String, Option<i32>) {
     eventually(&format!("{alert} is {headline}"), || async {
         let output = tocsin.command(&["explain", alert]).await;
-        let text = String::from_utf8(output.stdout).unwrap();
+        let text = String::from_utf8(output.stdout).expect("UTF-8");
         text.starts_with(headline).then_some((text, output.status.code()))
     })
     .await

@@ -1,6 +1,8 @@
 //! What escalation rules cost with many groups.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::*;
 use crate::engine::tests::sim::labels;
