@@ -41,6 +41,7 @@ codes! {
     NoDelivery "no-delivery",
     BrokenIntegration "broken-integration",
     InvalidValue "invalid-value",
+    InvalidAddress "invalid-address",
     CopyHeader "copy-header",
     SettingNotInherited "setting-not-inherited",
     NoEffect "no-effect",

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use super::referenced_files;
 use super::reloader::NO_DELIVERY_WARNING;
+use crate::config::alertmanager::Integration as Settings;
 use crate::config::{AlertmanagerFile, Config, Position, Warning, WarningCode, glob};
-use crate::notify::Integration;
+use crate::notify::{Integration, check_email_addresses};
 use crate::template::{self, Template, TemplateSet, WarningKind};
 
 /// `templates` and `integrations` are those that were built from `config`.
@@ -25,6 +26,7 @@ pub(super) fn collect(
     if let Some((file, templates)) = config.alertmanager.as_deref().zip(templates) {
         let mut checker = Checker { warnings: &mut warnings, in_files: BTreeSet::new() };
         checker.route_labels(file, templates);
+        checker.email_addresses(file);
         integrations.iter().for_each(|integration| checker.integration(integration));
         checker.template_files(file, templates);
     }
@@ -55,6 +57,31 @@ impl Checker<'_> {
                     Err(error) => {
                         self.warn(WarningCode::InvalidTemplate, &route.position, &key, &error);
                     }
+                }
+            }
+        }
+    }
+
+    /// Checks each `from` and `to` that is not a template.
+    fn email_addresses(&mut self, file: &AlertmanagerFile) {
+        for receiver in &file.receivers {
+            for config in &receiver.integrations {
+                let Settings::Email(email) = &config.settings else { continue };
+                for (field, text, max, fix) in [
+                    ("from", &email.from, 1, "write one address, such as Name <a@example.org>"),
+                    ("to", &email.to, usize::MAX, "write a@example.org, b@example.org"),
+                ] {
+                    let problem = match check_email_addresses(text) {
+                        _ if text.contains("{{") => continue,
+                        Ok(count) if count <= max => continue,
+                        Ok(count) => format!("{count} addresses"),
+                        Err(problem) => problem,
+                    };
+                    let key = format!("receiver {}/email/{}: {field}", receiver.name, config.index);
+                    let problem = format!(
+                        "every email will fail, because {text:?} is invalid ({problem}); {fix}"
+                    );
+                    self.warn(WarningCode::InvalidAddress, &config.position, &key, &problem);
                 }
             }
         }
