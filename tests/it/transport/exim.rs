@@ -96,7 +96,7 @@ async fn exim_accepts_every_email() {
     let cases = [
         ("Long", ann, "select 1 or ".repeat(100), "or=E2=80=A6?=\n"),
         ("Unbroken", ann, "x".repeat(5000), "xxx?=\n =?utf-8?q?xxx"),
-        ("Chinese", ann, "磁".repeat(84), "=E7=A3=81?=\n =?utf-8?q?=E7"),
+        ("Chinese", ann, "磁".repeat(120), "=E7=A3=81?=\n =?utf-8?q?=E7"),
         ("Lines", ann, "first\r\n  second\n".to_owned(), "(first second "),
         ("Team", &team.join(","), String::new(), "\n60\nengineer-0@example.org\n"),
         ("Name", "Jörg <j@example.org>", String::new(), "To: =?utf-8?q?J=C3=B6rg?= <j@"),
