@@ -10,7 +10,7 @@ use prometheus::{
 
 use super::http::response::{self, Response};
 use super::http::route::Route;
-use crate::metrics::register;
+use crate::metrics::{Instruments, register};
 
 /// Metrics about HTTP requests and the alerts that they carry.
 #[derive(Debug, Clone)]
@@ -86,30 +86,12 @@ impl AlertmanagerMetrics {
 impl ApiMetrics {
     /// Registers the metrics. Fails if a name is already registered.
     pub fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let counters = |name: &str, help: &str, labels: &[&str]| {
-            register(registry, IntCounterVec::new(Opts::new(name, help), labels)?)
-        };
+        let instruments = Instruments(registry);
         let buckets = vec![0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10.0];
         let durations = HistogramOpts::new(
             "tocsin_http_request_duration_seconds",
             "Time to handle an HTTP request, including the wait for the journal.",
         );
-        let received = counters(
-            "tocsin_alerts_received_total",
-            "Alerts pushed to the API, by status. Includes invalid alerts.",
-            &["status"],
-        )?;
-        for status in ["firing", "resolved"] {
-            received.with_label_values(&[status]);
-        }
-        let rejected = counters(
-            "tocsin_pushes_rejected_total",
-            "Pushes that were rejected in whole or in part, by status code.",
-            &["code"],
-        )?;
-        for code in ["400", "410", "413", "415", "422", "503"] {
-            rejected.with_label_values(&[code]);
-        }
         let in_flight = Opts::new(
             "alertmanager_http_requests_in_flight",
             "GET requests in progress that count towards --web.get-concurrency.",
@@ -120,16 +102,10 @@ impl ApiMetrics {
         );
         Ok(Self {
             alertmanager: AlertmanagerMetrics::new(registry)?,
-            connections: register(
-                registry,
-                IntGauge::new("tocsin_http_connections", "Open HTTP connections.")?,
-            )?,
-            displaced: register(
-                registry,
-                IntCounter::new(
-                    "tocsin_http_connections_displaced_total",
-                    "Idle or slow connections closed to admit new ones at --web.max-connections.",
-                )?,
+            connections: instruments.gauge("tocsin_http_connections", "Open HTTP connections.")?,
+            displaced: instruments.counter(
+                "tocsin_http_connections_displaced_total",
+                "Idle or slow connections closed to admit new ones at --web.max-connections.",
             )?,
             in_flight: register(
                 registry,
@@ -139,7 +115,7 @@ impl ApiMetrics {
                 registry,
                 IntCounter::with_opts(over_limit.const_label("method", "get"))?,
             )?,
-            requests: counters(
+            requests: instruments.counters(
                 "tocsin_http_requests_total",
                 "HTTP requests handled, by handler, method and status code.",
                 &["handler", "method", "code"],
@@ -148,26 +124,18 @@ impl ApiMetrics {
                 registry,
                 HistogramVec::new(durations.buckets(buckets), &["handler"])?,
             )?,
-            received,
-            rejected,
-            invalid: register(
-                registry,
-                IntCounter::new(
-                    "tocsin_alerts_invalid_total",
-                    "Pushed alerts that failed validation.",
-                )?,
-            )?,
-            relabel_dropped: counters(
+            received: received_counters(instruments)?,
+            rejected: rejected_counters(instruments)?,
+            invalid: instruments
+                .counter("tocsin_alerts_invalid_total", "Pushed alerts that failed validation.")?,
+            relabel_dropped: instruments.counters(
                 "tocsin_alerts_relabel_dropped_total",
                 "Received alerts dropped by alert_relabel_configs, by the index of the rule.",
                 &["rule"],
             )?,
-            looped: register(
-                registry,
-                IntCounter::new(
-                    "tocsin_requests_looped_total",
-                    "Pushes rejected because they had already passed through this tocsin.",
-                )?,
+            looped: instruments.counter(
+                "tocsin_requests_looped_total",
+                "Pushes rejected because they had already passed through this tocsin.",
             )?,
         })
     }
@@ -210,6 +178,30 @@ impl ApiMetrics {
             }
         }
     }
+}
+
+fn received_counters(instruments: Instruments<'_>) -> Result<IntCounterVec, prometheus::Error> {
+    let received = instruments.counters(
+        "tocsin_alerts_received_total",
+        "Alerts pushed to the API, by status. Includes invalid alerts.",
+        &["status"],
+    )?;
+    for status in ["firing", "resolved"] {
+        received.with_label_values(&[status]);
+    }
+    Ok(received)
+}
+
+fn rejected_counters(instruments: Instruments<'_>) -> Result<IntCounterVec, prometheus::Error> {
+    let rejected = instruments.counters(
+        "tocsin_pushes_rejected_total",
+        "Pushes that were rejected in whole or in part, by status code.",
+        &["code"],
+    )?;
+    for code in ["400", "410", "413", "415", "422", "503"] {
+        rejected.with_label_values(&[code]);
+    }
+    Ok(rejected)
 }
 
 /// Renders all registered metrics in the text exposition format.

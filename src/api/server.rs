@@ -207,124 +207,88 @@ impl Api {
         B: Body<Data = Bytes> + Unpin + Send,
         B::Error: std::fmt::Display,
     {
-        let daemon = &self.config.daemon;
-        let checks_accept = matches!(
-            route,
-            Route::Status
-                | Route::Receivers
-                | Route::GetAlerts
-                | Route::Groups
-                | Route::GetSilences
-                | Route::GetSilence
-                | Route::DeleteSilence
-        );
-        if checks_accept && let Some(rejection) = response::check_accept(request.headers()) {
+        let ApiConfig { daemon, intake, limits, metrics, page, .. } = &self.config;
+        let (tables, uri, headers) = (&self.tables, request.uri(), request.headers());
+        if checks_accept(route)
+            && let Some(rejection) = response::check_accept(headers)
+        {
             return rejection;
         }
-        let mode = self.config.intake.mode();
+        let (query, mode) = (uri.query(), intake.mode());
         match route {
-            Route::Root if accepts_html(request.headers()) => {
-                let settings = self.ui_settings(request.headers());
-                self.config.page.page(request.uri().path(), request.headers(), &settings).await
+            Route::Root if accepts_html(headers) => {
+                let settings = self.ui_settings(headers);
+                page.page(uri.path(), headers, &settings).await
             }
             Route::Root => operations::root(),
-            Route::UiFile => self.config.page.file(request.uri().path(), request.headers()).await,
+            Route::UiFile => page.file(uri.path(), headers).await,
             Route::Healthy => operations::healthy(),
-            Route::Ready => operations::ready(daemon, request.uri().query()).await,
+            Route::Ready => operations::ready(daemon, query).await,
             Route::Reload => operations::reload(daemon).await,
             Route::Metrics => {
                 daemon.update_metrics().await;
                 metrics::render(&self.config.registry)
             }
             Route::Alertmanagers => operations::alertmanagers(daemon),
-            Route::Queues => operations::queues(daemon, self.config.intake.drops()).await,
-            Route::RetryRejected => {
-                operations::retry_rejected(daemon, request.uri().query(), mode).await
-            }
-            Route::History => {
-                v1::history::list(daemon, request.uri().query(), request.headers(), mode).await
-            }
+            Route::Queues => operations::queues(daemon, intake.drops()).await,
+            Route::RetryRejected => operations::retry_rejected(daemon, query, mode).await,
+            Route::History => v1::history::list(daemon, query, headers, mode).await,
             Route::HistoryCopy => v1::history_copy::stream(daemon),
             Route::HistoryNotification => {
-                v1::history_notification::get(daemon, request.uri().path(), request.headers()).await
+                v1::history_notification::get(daemon, uri.path(), headers).await
             }
             Route::Explain => {
-                v1::explain::get(
-                    daemon,
-                    self.config.intake.drops().list(),
-                    request.uri(),
-                    request.headers(),
-                    mode,
-                )
-                .await
+                v1::explain::get(daemon, intake.drops().list(), uri, headers, mode).await
             }
-            Route::UiGroups => {
-                v1::groups::list(
-                    daemon,
-                    &self.tables,
-                    request.uri().query(),
-                    request.headers(),
-                    mode,
-                )
-                .await
-            }
+            Route::UiGroups => v1::groups::list(daemon, tables, query, headers, mode).await,
             Route::Acknowledgements => {
-                let query = request.uri().query();
-                v1::acknowledgements::list(daemon, &self.tables, query, request.headers(), mode)
-                    .await
+                v1::acknowledgements::list(daemon, tables, query, headers, mode).await
             }
-            Route::Silenced => {
-                v1::silences::silenced(daemon, &self.tables, request.headers()).await
-            }
+            Route::Silenced => v1::silences::silenced(daemon, tables, headers).await,
             Route::PreviewSilence => {
-                v1::silences::preview(
-                    daemon,
-                    &self.tables,
-                    request.uri().query(),
-                    request.headers(),
-                    mode,
-                )
-                .await
+                v1::silences::preview(daemon, tables, query, headers, mode).await
             }
-            Route::PreviewConfig => {
-                v1::config_preview::post(daemon, &self.config.limits, request, mode).await
-            }
-            Route::Routes => {
-                v1::routes::show(daemon, request.uri().query(), request.headers(), mode).await
-            }
+            Route::PreviewConfig => v1::config_preview::post(daemon, limits, request, mode).await,
+            Route::Routes => v1::routes::show(daemon, query, headers, mode).await,
             Route::Status => status::show(daemon),
-            Route::Receivers => receivers::list(daemon, request.uri().query(), mode).await,
+            Route::Receivers => receivers::list(daemon, query, mode).await,
             Route::GetAlerts => {
-                let list = alerts::list(daemon, request.uri().query(), mode);
-                self.lists.get_or_build(daemon, request.uri(), accepts_gzip(&request), list).await
+                let list = alerts::list(daemon, query, mode);
+                self.lists.get_or_build(daemon, uri, accepts_gzip(&request), list).await
             }
             Route::Groups => {
-                let list = groups::list(daemon, request.uri().query(), mode);
-                self.lists.get_or_build(daemon, request.uri(), accepts_gzip(&request), list).await
+                let list = groups::list(daemon, query, mode);
+                self.lists.get_or_build(daemon, uri, accepts_gzip(&request), list).await
             }
-            Route::GetSilences => silences::list(daemon, request.uri().query(), mode).await,
+            Route::GetSilences => silences::list(daemon, query, mode).await,
             Route::PostSilences => {
-                let user = self.user(request.headers());
-                silences::post(daemon, &self.config.limits, request, user).await
+                let user = self.user(headers);
+                silences::post(daemon, limits, request, user).await
             }
-            Route::GetSilence => silences::get(daemon, silence_id(request.uri().path())).await,
-            Route::DeleteSilence => {
-                silences::delete(daemon, silence_id(request.uri().path())).await
-            }
+            Route::GetSilence => silences::get(daemon, silence_id(uri.path())).await,
+            Route::DeleteSilence => silences::delete(daemon, silence_id(uri.path())).await,
             Route::OpenApi => openapi::document(&self.config.route_prefix),
-            Route::PostAlerts => {
-                self.config
-                    .intake
-                    .post(daemon, &self.config.limits, &self.config.metrics, request)
-                    .await
-            }
+            Route::PostAlerts => intake.post(daemon, limits, metrics, request).await,
             Route::RemovedV1 => {
-                let ApiConfig { intake, limits, metrics, .. } = &self.config;
                 intake.record_v1(daemon, limits, metrics, request).await;
                 operations::removed_v1()
             }
         }
     }
+}
+
+/// Returns true if the route rejects a request whose `Accept` header excludes JSON.
+fn checks_accept(route: Route) -> bool {
+    matches!(
+        route,
+        Route::Status
+            | Route::Receivers
+            | Route::GetAlerts
+            | Route::Groups
+            | Route::GetSilences
+            | Route::GetSilence
+            | Route::DeleteSilence
+    )
 }
 
 fn accepts_gzip<B>(request: &Request<B>) -> bool {

@@ -38,27 +38,7 @@ fn render(queues: &Value) -> String {
     let none = Vec::new();
     let mut lines = Vec::new();
     let alertmanagers = queues["alertmanagers"].as_array().unwrap_or(&none);
-    let waiting = queues["undiscovered"].as_u64().unwrap_or(0);
-    if queues["forwards"] == false && queues["shadow"] == true {
-        lines.push(
-            "No queues: tocsin runs in shadow mode and neither forwards nor notifies. `tocsin \
-             history` shows what it would have sent."
-                .to_owned(),
-        );
-    } else if queues["forwards"] == false {
-        lines.push(
-            "No queues: tocsin notifies receivers itself and forwards nothing. `tocsin history` \
-             lists the notifications."
-                .to_owned(),
-        );
-    } else if alertmanagers.is_empty() || waiting > 0 {
-        let problem = if alertmanagers.is_empty() {
-            "No Alertmanager discovered"
-        } else {
-            "An entry of alerting.alertmanagers has no discovered Alertmanager"
-        };
-        lines.push(format!("{problem}. {waiting} alert changes are pending."));
-    }
+    lines.extend(notice(queues, alertmanagers));
     for failure in queues["discoveryErrors"].as_array().unwrap_or(&none) {
         lines.push(format!(
             "Discovery error: {}: {}",
@@ -67,42 +47,7 @@ fn render(queues: &Value) -> String {
         ));
     }
     for queue in alertmanagers {
-        lines.push(text(&queue["alertmanager"]));
-        let behind = if queue["behind"] == true { ", more pending in the store" } else { "" };
-        lines.push(format!(
-            "  queued     {} of {}, {} in flight{behind}",
-            queue["length"], queue["capacity"], queue["inFlight"]
-        ));
-        if let Some(oldest) = queue["oldest"].as_str() {
-            lines.push(format!("  oldest     {oldest}"));
-        }
-        let response = &queue["lastAnswer"];
-        if response.is_object() {
-            let at = text(&response["at"]);
-            lines.push(match response["delivered"] == true {
-                true => format!("  response   delivered at {at}"),
-                false => format!("  response   failed at {at}: {}", text(&response["error"])),
-            });
-        }
-        if let Some(until) = queue["backOffUntil"].as_str() {
-            lines.push(format!("  next retry {until}"));
-        }
-        if let Some(dropped) =
-            queue["outcomes"]["suppressed"].as_u64().filter(|dropped| *dropped > 0)
-        {
-            lines.push(format!(
-                "  dropped    {dropped} changes, by this entry's alert_relabel_configs"
-            ));
-        }
-        for rejected in queue["rejected"].as_array().unwrap_or(&none) {
-            lines.push(format!(
-                "  rejected   {} ({} times, last at {}): {}",
-                rejected["labels"],
-                rejected["times"],
-                text(&rejected["at"]),
-                text(&rejected["reason"])
-            ));
-        }
+        lines.extend(queue_lines(queue));
     }
     for drop in queues["relabelDrops"].as_array().unwrap_or(&none) {
         lines.push(format!(
@@ -114,6 +59,70 @@ fn render(queues: &Value) -> String {
         ));
     }
     lines.iter().map(|line| printable_line(line) + "\n").collect()
+}
+
+/// Explains why there are no queues, or why some are missing.
+fn notice(queues: &Value, alertmanagers: &[Value]) -> Option<String> {
+    let waiting = queues["undiscovered"].as_u64().unwrap_or(0);
+    if queues["forwards"] == false && queues["shadow"] == true {
+        Some(
+            "No queues: tocsin runs in shadow mode and neither forwards nor notifies. `tocsin \
+             history` shows what it would have sent."
+                .to_owned(),
+        )
+    } else if queues["forwards"] == false {
+        Some(
+            "No queues: tocsin notifies receivers itself and forwards nothing. `tocsin history` \
+             lists the notifications."
+                .to_owned(),
+        )
+    } else if alertmanagers.is_empty() || waiting > 0 {
+        let problem = if alertmanagers.is_empty() {
+            "No Alertmanager discovered"
+        } else {
+            "An entry of alerting.alertmanagers has no discovered Alertmanager"
+        };
+        Some(format!("{problem}. {waiting} alert changes are pending."))
+    } else {
+        None
+    }
+}
+
+fn queue_lines(queue: &Value) -> Vec<String> {
+    let mut lines = vec![text(&queue["alertmanager"])];
+    let behind = if queue["behind"] == true { ", more pending in the store" } else { "" };
+    lines.push(format!(
+        "  queued     {} of {}, {} in flight{behind}",
+        queue["length"], queue["capacity"], queue["inFlight"]
+    ));
+    if let Some(oldest) = queue["oldest"].as_str() {
+        lines.push(format!("  oldest     {oldest}"));
+    }
+    let response = &queue["lastAnswer"];
+    if response.is_object() {
+        let at = text(&response["at"]);
+        lines.push(match response["delivered"] == true {
+            true => format!("  response   delivered at {at}"),
+            false => format!("  response   failed at {at}: {}", text(&response["error"])),
+        });
+    }
+    if let Some(until) = queue["backOffUntil"].as_str() {
+        lines.push(format!("  next retry {until}"));
+    }
+    if let Some(dropped) = queue["outcomes"]["suppressed"].as_u64().filter(|dropped| *dropped > 0) {
+        lines
+            .push(format!("  dropped    {dropped} changes, by this entry's alert_relabel_configs"));
+    }
+    for rejected in queue["rejected"].as_array().into_iter().flatten() {
+        lines.push(format!(
+            "  rejected   {} ({} times, last at {}): {}",
+            rejected["labels"],
+            rejected["times"],
+            text(&rejected["at"]),
+            text(&rejected["reason"])
+        ));
+    }
+    lines
 }
 
 fn text(value: &Value) -> String {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use prometheus::Registry;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -31,6 +31,7 @@ use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::discovery_log;
 use super::telemetry::metrics::DaemonMetrics;
 use super::{DeliveryMode, Options, clock};
+use crate::discovery::{ManagerTask, TargetSets};
 use crate::engine::{Cluster, Engine, WorkBudget};
 use crate::events::Recorder;
 use crate::history::{self, History};
@@ -74,62 +75,18 @@ impl Daemon {
         external_url: &str,
         registry: &Registry,
     ) -> anyhow::Result<Self> {
-        let started = clock::now();
-
-        // The configuration comes first, so that a bad one fails before any state is touched.
-        let (engine, commands) = EngineHandle::new();
-        let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
-        let reloader = Reloader::start(
-            wiring.coordinator,
-            options.auto_reload,
-            options.web_config_file.as_ref(),
-        )?;
-
-        // Recover the last run's state and open the cluster sockets.
-        let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
-            recover(options, files).await?;
-        if options.local == DeliveryMode::Fallback {
-            wiring
-                .upstream
-                .edits
-                .restore(Arc::clone(recovered.delivery().silences().table()), started)
-                .await;
-        }
-        let comes_last = wiring.delivery.borrow().comes_last();
-        let cluster = ClusterPeer::start(options, comes_last, registry).await?;
-        let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
-        let (heartbeat_states, heartbeats) =
-            watch::channel(state_file::load(&options.storage_path).await);
-        let storage = options.storage_path.as_path().into();
-        let saving_heartbeats = tokio::spawn(state_file::save_changes(storage, heartbeats.clone()));
-        let handle = Arc::new(Handle {
-            id: wiring.id,
-            rules: wiring.rules,
-            configuration: wiring.status_text,
-            prepared: wiring.delivery,
-            manager: wiring.manager,
-            discovery_failures: wiring.discovery_failures,
-            upstream: wiring.upstream,
-            metrics: DaemonMetrics::new(registry)?,
-            delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),
-            ready: AtomicBool::new(true),
-            metrics_lock: Semaphore::new(1),
-            metrics_updated_at: Mutex::default(),
+        let Components {
+            handle,
             engine,
-            live: LiveCache::new(),
-            unreadable: UnreadableFiles::watch(&options.storage_path)?,
-            heartbeats,
-            journal,
-            history,
-            events: options
-                .features
-                .event_recorder
-                .then(|| start_event_recorder(registry))
-                .transpose()?,
-            reloader,
-            cluster,
-            started,
-        });
+            commands,
+            state_files,
+            merged,
+            heartbeat_states,
+            saving_heartbeats,
+            copies_silences,
+            discovery,
+            targets,
+        } = assemble(options, files, listeners, external_url, registry).await?;
 
         // The engine needs all of the above for its first decisions, and the cluster is joined with
         // the engine's state.
@@ -137,7 +94,7 @@ impl Daemon {
             Runner::new(Arc::new(NotifyMetrics::registered(registry, options.features.series)?));
         let position_task = start_engine(
             &handle,
-            recovered,
+            engine,
             state_files,
             runner,
             heartbeat_states,
@@ -149,7 +106,7 @@ impl Daemon {
             background
                 .push(peer.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
         }
-        if wiring.copies_silences {
+        if copies_silences {
             background.push(spawn(
                 Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention),
             ));
@@ -170,9 +127,8 @@ impl Daemon {
 
         // Forwarding starts last.
         let discovering = CancellationToken::new();
-        tokio::spawn(wiring.discovery.run(discovering.clone()));
+        tokio::spawn(discovery.run(discovering.clone()));
         let manager = handle.manager.clone();
-        let targets = wiring.targets;
         let forwarding = tokio::spawn(async move { manager.run(targets).await });
         Ok(Self { handle, maintenance, forwarding, saving_heartbeats, discovering, background })
     }
@@ -230,6 +186,95 @@ impl Daemon {
             drop(tokio::task::spawn_blocking(move || events.stop(clock::now())).await);
         }
     }
+}
+
+/// The handle, and what the remaining startup steps consume.
+struct Components {
+    handle: Arc<Handle>,
+    engine: Engine,
+    commands: Mailbox,
+    state_files: SharedState,
+    merged: Vec<SetAside>,
+    heartbeat_states: watch::Sender<States>,
+    saving_heartbeats: JoinHandle<()>,
+    copies_silences: bool,
+    discovery: ManagerTask,
+    targets: mpsc::Receiver<TargetSets>,
+}
+
+/// Loads the configuration, recovers the stored state and builds the handle. Sends no alerts.
+async fn assemble(
+    options: &Options,
+    files: impl Files,
+    listeners: Vec<SocketAddr>,
+    external_url: &str,
+    registry: &Registry,
+) -> anyhow::Result<Components> {
+    let started = clock::now();
+
+    // The configuration comes first, so that a bad one fails before any state is touched.
+    let (engine, commands) = EngineHandle::new();
+    let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
+    let reloader =
+        Reloader::start(wiring.coordinator, options.auto_reload, options.web_config_file.as_ref())?;
+
+    // Recover the last run's state and open the cluster sockets.
+    let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
+        recover(options, files).await?;
+    if options.local == DeliveryMode::Fallback {
+        wiring
+            .upstream
+            .edits
+            .restore(Arc::clone(recovered.delivery().silences().table()), started)
+            .await;
+    }
+    let comes_last = wiring.delivery.borrow().comes_last();
+    let cluster = ClusterPeer::start(options, comes_last, registry).await?;
+    let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
+    let (heartbeat_states, heartbeats) =
+        watch::channel(state_file::load(&options.storage_path).await);
+    let storage = options.storage_path.as_path().into();
+    let saving_heartbeats = tokio::spawn(state_file::save_changes(storage, heartbeats.clone()));
+    let handle = Arc::new(Handle {
+        id: wiring.id,
+        rules: wiring.rules,
+        configuration: wiring.status_text,
+        prepared: wiring.delivery,
+        manager: wiring.manager,
+        discovery_failures: wiring.discovery_failures,
+        upstream: wiring.upstream,
+        metrics: DaemonMetrics::new(registry)?,
+        delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),
+        ready: AtomicBool::new(true),
+        metrics_lock: Semaphore::new(1),
+        metrics_updated_at: Mutex::default(),
+        engine,
+        live: LiveCache::new(),
+        unreadable: UnreadableFiles::watch(&options.storage_path)?,
+        heartbeats,
+        journal,
+        history,
+        events: options
+            .features
+            .event_recorder
+            .then(|| start_event_recorder(registry))
+            .transpose()?,
+        reloader,
+        cluster,
+        started,
+    });
+    Ok(Components {
+        handle,
+        engine: recovered,
+        commands,
+        state_files,
+        merged,
+        heartbeat_states,
+        saving_heartbeats,
+        copies_silences: wiring.copies_silences,
+        discovery: wiring.discovery,
+        targets: wiring.targets,
+    })
 }
 
 /// Starts the history writer. A failure is not fatal: notifications do not depend on it.

@@ -64,7 +64,7 @@ impl FileDiscovery {
     /// Creates a watcher that signals `changed`. If that fails, files are still read every
     /// `refresh_interval`.
     fn watcher(&self, changed: &Arc<Notify>) -> Option<RecommendedWatcher> {
-        let (changed, errors) = (Arc::clone(changed), self.metrics.file_watcher_errors.clone());
+        let (changed, errors) = (Arc::clone(changed), self.metrics.file.watcher_errors.clone());
         let watcher =
             ::notify::recommended_watcher(move |event: ::notify::Result<::notify::Event>| {
                 match event {
@@ -83,7 +83,7 @@ impl FileDiscovery {
             });
         watcher
             .inspect_err(|error| {
-                self.metrics.file_watcher_errors.inc();
+                self.metrics.file.watcher_errors.inc();
                 tracing::error!(
                     component = "discovery manager notify",
                     err = %error,
@@ -127,7 +127,7 @@ impl FileDiscovery {
             }
         };
         let groups = self.apply_scan(scan);
-        self.metrics.file_scan_duration.observe(&[], begin.elapsed().as_secs_f64());
+        self.metrics.file.scan_duration.observe(&[], begin.elapsed().as_secs_f64());
         groups
     }
 
@@ -155,7 +155,7 @@ impl FileDiscovery {
                     self.known.insert(path, found);
                 }
                 Err(error) => {
-                    self.metrics.file_read_errors.inc();
+                    self.metrics.file.read_errors.inc();
                     if errors.get(&path).is_none_or(|(logged, _)| *logged != error) {
                         tracing::error!(
                             component = "discovery manager notify",
@@ -176,7 +176,7 @@ impl FileDiscovery {
             let name = path.display().to_string();
             updates.extend((0..known).map(|index| TargetGroup::gone(format!("{name}:{index}"))));
             // Removal fails only if the series does not exist.
-            let _ = self.metrics.file_mtime.remove_label_values(&[&name]);
+            let _ = self.metrics.file.mtime.remove_label_values(&[&name]);
         }
         updates
     }
@@ -185,7 +185,7 @@ impl FileDiscovery {
 impl Drop for FileDiscovery {
     fn drop(&mut self) {
         for path in self.known.keys() {
-            let _ = self.metrics.file_mtime.remove_label_values(&[&path.display().to_string()]);
+            let _ = self.metrics.file.mtime.remove_label_values(&[&path.display().to_string()]);
         }
     }
 }

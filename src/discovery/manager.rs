@@ -127,7 +127,7 @@ impl Manager {
                 }
             }
         }
-        self.0.metrics.failed_configs.set(failed);
+        self.0.metrics.manager.failed_configs.set(failed);
         first.map_or(Ok(Prepared { sets, built }), Err)
     }
 
@@ -177,7 +177,7 @@ impl ManagerTask {
                     }
                 }
                 Some(update) = self.updates.recv() => {
-                    shared.metrics.received_updates.inc();
+                    shared.metrics.manager.received_updates.inc();
                     self.state.update(update.provider, update.groups);
                     due = due.or_else(|| Some(self.next_round()));
                 }
@@ -232,17 +232,17 @@ impl ManagerTask {
         let time = net::now().unix_seconds_f64();
         match self.targets.try_send(self.state.all()) {
             Ok(()) => {
-                metrics.sent_updates.inc();
+                metrics.manager.sent_updates.inc();
                 for (config, count) in self.state.counts() {
                     let count = i64::try_from(count).unwrap_or(i64::MAX);
-                    metrics.discovered_targets.with_label_values(&[config]).set(count);
-                    metrics.last_update.with_label_values(&[config]).set(time);
+                    metrics.manager.discovered_targets.with_label_values(&[config]).set(count);
+                    metrics.manager.last_update.with_label_values(&[config]).set(time);
                 }
                 self.last_emission = Some(Instant::now());
                 true
             }
             Err(TrySendError::Full(_)) => {
-                metrics.delayed_updates.inc();
+                metrics.manager.delayed_updates.inc();
                 false
             }
             // The receiver is gone, so retrying is pointless.

@@ -12,16 +12,8 @@ use crate::metrics::SummaryVec;
 #[derive(Debug, Clone)]
 pub struct Metrics {
     pub(super) failures: Failures,
-    pub(super) failed_configs: IntGauge,
-    pub(super) discovered_targets: IntGaugeVec,
-    pub(super) received_updates: IntCounter,
-    pub(super) delayed_updates: IntCounter,
-    pub(super) sent_updates: IntCounter,
-    pub(super) last_update: GaugeVec,
-    pub(super) file_read_errors: IntCounter,
-    pub(super) file_watcher_errors: IntCounter,
-    pub(super) file_scan_duration: SummaryVec,
-    pub(super) file_mtime: GaugeVec,
+    pub(super) manager: ManagerMetrics,
+    pub(super) file: FileMetrics,
     pub(super) http_failures: IntCounter,
     pub(super) dns_lookups: IntCounter,
     pub(super) dns_lookup_failures: IntCounter,
@@ -29,9 +21,7 @@ pub struct Metrics {
     pub(super) consul_duration: SummaryVec,
     pub(super) kubernetes_events: IntCounterVec,
     pub(super) kubernetes_failures: IntCounter,
-    refresh_failures: IntCounterVec,
-    refresh_duration: SummaryVec,
-    refresh_duration_histogram: HistogramVec,
+    refresh: RefreshVecs,
 }
 
 impl Metrics {
@@ -41,59 +31,10 @@ impl Metrics {
     ///
     /// Fails if a name is already registered.
     pub fn new(registry: &Registry) -> prometheus::Result<Self> {
-        let manager = |name: &str, help: &str| Opts::new(name, help).const_label("name", "notify");
         let metrics = Self {
             failures: Failures::default(),
-            failed_configs: IntGauge::with_opts(manager(
-                "prometheus_sd_failed_configs",
-                "Discovery sections that could not be set up in the last config load.",
-            ))?,
-            discovered_targets: IntGaugeVec::new(
-                manager(
-                    "prometheus_sd_discovered_targets",
-                    "Targets of each Alertmanager entry, before relabeling.",
-                ),
-                &["config"],
-            )?,
-            received_updates: IntCounter::with_opts(manager(
-                "prometheus_sd_received_updates_total",
-                "Batches of target groups that discovery providers have reported.",
-            ))?,
-            delayed_updates: IntCounter::with_opts(manager(
-                "prometheus_sd_updates_delayed_total",
-                "Times that publishing targets was postponed because the notifier was busy.",
-            ))?,
-            sent_updates: IntCounter::with_opts(manager(
-                "prometheus_sd_updates_total",
-                "Times that the discovered targets were published to the notifier.",
-            ))?,
-            last_update: GaugeVec::new(
-                manager(
-                    "prometheus_sd_last_update_timestamp_seconds",
-                    "Unix time at which the targets were last published to the notifier.",
-                ),
-                &["config"],
-            )?,
-            file_read_errors: IntCounter::new(
-                "prometheus_sd_file_read_errors_total",
-                "Attempts to read or parse a file_sd file that failed.",
-            )?,
-            file_watcher_errors: IntCounter::new(
-                "prometheus_sd_file_watcher_errors_total",
-                "Errors from the file system watcher of file_sd.",
-            )?,
-            file_scan_duration: SummaryVec::new(
-                "prometheus_sd_file_scan_duration_seconds",
-                "Time taken to read all files of a file_sd section.",
-                &[],
-            )?,
-            file_mtime: GaugeVec::new(
-                Opts::new(
-                    "prometheus_sd_file_mtime_seconds",
-                    "Unix modification time of each file_sd file at its last successful read.",
-                ),
-                &["filename"],
-            )?,
+            manager: ManagerMetrics::new()?,
+            file: FileMetrics::new()?,
             http_failures: IntCounter::new(
                 "prometheus_sd_http_failures_total",
                 "http_sd requests that failed or returned an invalid target list.",
@@ -126,43 +67,24 @@ impl Metrics {
                 "prometheus_sd_kubernetes_failures_total",
                 "Kubernetes list and watch requests that ended in an error.",
             )?,
-            refresh_failures: IntCounterVec::new(
-                Opts::new(
-                    "prometheus_sd_refresh_failures_total",
-                    "Polls of a discovery source that ended in an error.",
-                ),
-                &["mechanism", "config"],
-            )?,
-            refresh_duration: SummaryVec::new(
-                "prometheus_sd_refresh_duration_seconds",
-                "Time taken to poll a discovery source, as quantiles.",
-                &["mechanism", "config"],
-            )?,
-            refresh_duration_histogram: HistogramVec::new(
-                HistogramOpts::new(
-                    "prometheus_sd_refresh_duration_histogram_seconds",
-                    "Time taken to poll a discovery source, in buckets.",
-                )
-                .buckets(vec![0.01, 0.1, 1.0, 10.0]),
-                &["mechanism"],
-            )?,
+            refresh: RefreshVecs::new()?,
         };
         metrics.register(registry)?;
-        metrics.file_scan_duration.init(&[]);
+        metrics.file.scan_duration.init(&[]);
         Ok(metrics)
     }
 
     fn register(&self, registry: &Registry) -> prometheus::Result<()> {
-        registry.register(Box::new(self.failed_configs.clone()))?;
-        registry.register(Box::new(self.discovered_targets.clone()))?;
-        registry.register(Box::new(self.received_updates.clone()))?;
-        registry.register(Box::new(self.delayed_updates.clone()))?;
-        registry.register(Box::new(self.sent_updates.clone()))?;
-        registry.register(Box::new(self.last_update.clone()))?;
-        registry.register(Box::new(self.file_read_errors.clone()))?;
-        registry.register(Box::new(self.file_watcher_errors.clone()))?;
-        registry.register(Box::new(self.file_scan_duration.clone()))?;
-        registry.register(Box::new(self.file_mtime.clone()))?;
+        registry.register(Box::new(self.manager.failed_configs.clone()))?;
+        registry.register(Box::new(self.manager.discovered_targets.clone()))?;
+        registry.register(Box::new(self.manager.received_updates.clone()))?;
+        registry.register(Box::new(self.manager.delayed_updates.clone()))?;
+        registry.register(Box::new(self.manager.sent_updates.clone()))?;
+        registry.register(Box::new(self.manager.last_update.clone()))?;
+        registry.register(Box::new(self.file.read_errors.clone()))?;
+        registry.register(Box::new(self.file.watcher_errors.clone()))?;
+        registry.register(Box::new(self.file.scan_duration.clone()))?;
+        registry.register(Box::new(self.file.mtime.clone()))?;
         registry.register(Box::new(self.http_failures.clone()))?;
         registry.register(Box::new(self.dns_lookups.clone()))?;
         registry.register(Box::new(self.dns_lookup_failures.clone()))?;
@@ -170,34 +92,154 @@ impl Metrics {
         registry.register(Box::new(self.consul_duration.clone()))?;
         registry.register(Box::new(self.kubernetes_events.clone()))?;
         registry.register(Box::new(self.kubernetes_failures.clone()))?;
-        registry.register(Box::new(self.refresh_failures.clone()))?;
-        registry.register(Box::new(self.refresh_duration.clone()))?;
-        registry.register(Box::new(self.refresh_duration_histogram.clone()))
+        registry.register(Box::new(self.refresh.failures.clone()))?;
+        registry.register(Box::new(self.refresh.duration.clone()))?;
+        registry.register(Box::new(self.refresh.duration_histogram.clone()))
     }
 
     /// Returns the metrics of one polling provider.
     pub(super) fn refresh(&self, mechanism: &'static str, config: &str) -> RefreshMetrics {
-        self.refresh_duration.init(&[mechanism, config]);
+        self.refresh.duration.init(&[mechanism, config]);
         // Create both series, so that they are exported from the start.
-        self.refresh_failures.with_label_values(&[mechanism, config]);
-        self.refresh_duration_histogram.with_label_values(&[mechanism]);
+        self.refresh.failures.with_label_values(&[mechanism, config]);
+        self.refresh.duration_histogram.with_label_values(&[mechanism]);
         RefreshMetrics { metrics: self.clone(), mechanism, config: config.to_owned() }
     }
 
     /// The gauge of a file's modification time.
     pub(super) fn mtime(&self, file: &str) -> Gauge {
-        self.file_mtime.with_label_values(&[file])
+        self.file.mtime.with_label_values(&[file])
     }
 
     /// Removes the series of a set.
     pub(super) fn forget_set(&self, config: &str) {
         // Removal fails only if the series does not exist.
-        let _ = self.discovered_targets.remove_label_values(&[config]);
-        let _ = self.last_update.remove_label_values(&[config]);
+        let _ = self.manager.discovered_targets.remove_label_values(&[config]);
+        let _ = self.manager.last_update.remove_label_values(&[config]);
         for mechanism in ["dns", "http"] {
-            let _ = self.refresh_failures.remove_label_values(&[mechanism, config]);
-            self.refresh_duration.remove(&[mechanism, config]);
+            let _ = self.refresh.failures.remove_label_values(&[mechanism, config]);
+            self.refresh.duration.remove(&[mechanism, config]);
         }
+    }
+}
+
+/// The metrics of the discovery manager.
+#[derive(Debug, Clone)]
+pub(super) struct ManagerMetrics {
+    pub(super) failed_configs: IntGauge,
+    pub(super) discovered_targets: IntGaugeVec,
+    pub(super) received_updates: IntCounter,
+    pub(super) delayed_updates: IntCounter,
+    pub(super) sent_updates: IntCounter,
+    pub(super) last_update: GaugeVec,
+}
+
+impl ManagerMetrics {
+    fn new() -> prometheus::Result<Self> {
+        let opts = |name: &str, help: &str| Opts::new(name, help).const_label("name", "notify");
+        Ok(Self {
+            failed_configs: IntGauge::with_opts(opts(
+                "prometheus_sd_failed_configs",
+                "Discovery sections that could not be set up in the last config load.",
+            ))?,
+            discovered_targets: IntGaugeVec::new(
+                opts(
+                    "prometheus_sd_discovered_targets",
+                    "Targets of each Alertmanager entry, before relabeling.",
+                ),
+                &["config"],
+            )?,
+            received_updates: IntCounter::with_opts(opts(
+                "prometheus_sd_received_updates_total",
+                "Batches of target groups that discovery providers have reported.",
+            ))?,
+            delayed_updates: IntCounter::with_opts(opts(
+                "prometheus_sd_updates_delayed_total",
+                "Times that publishing targets was postponed because the notifier was busy.",
+            ))?,
+            sent_updates: IntCounter::with_opts(opts(
+                "prometheus_sd_updates_total",
+                "Times that the discovered targets were published to the notifier.",
+            ))?,
+            last_update: GaugeVec::new(
+                opts(
+                    "prometheus_sd_last_update_timestamp_seconds",
+                    "Unix time at which the targets were last published to the notifier.",
+                ),
+                &["config"],
+            )?,
+        })
+    }
+}
+
+/// The metrics of `file_sd`.
+#[derive(Debug, Clone)]
+pub(super) struct FileMetrics {
+    pub(super) read_errors: IntCounter,
+    pub(super) watcher_errors: IntCounter,
+    pub(super) scan_duration: SummaryVec,
+    pub(super) mtime: GaugeVec,
+}
+
+impl FileMetrics {
+    fn new() -> prometheus::Result<Self> {
+        Ok(Self {
+            read_errors: IntCounter::new(
+                "prometheus_sd_file_read_errors_total",
+                "Attempts to read or parse a file_sd file that failed.",
+            )?,
+            watcher_errors: IntCounter::new(
+                "prometheus_sd_file_watcher_errors_total",
+                "Errors from the file system watcher of file_sd.",
+            )?,
+            scan_duration: SummaryVec::new(
+                "prometheus_sd_file_scan_duration_seconds",
+                "Time taken to read all files of a file_sd section.",
+                &[],
+            )?,
+            mtime: GaugeVec::new(
+                Opts::new(
+                    "prometheus_sd_file_mtime_seconds",
+                    "Unix modification time of each file_sd file at its last successful read.",
+                ),
+                &["filename"],
+            )?,
+        })
+    }
+}
+
+/// The metrics that all polling providers share.
+#[derive(Debug, Clone)]
+struct RefreshVecs {
+    failures: IntCounterVec,
+    duration: SummaryVec,
+    duration_histogram: HistogramVec,
+}
+
+impl RefreshVecs {
+    fn new() -> prometheus::Result<Self> {
+        Ok(Self {
+            failures: IntCounterVec::new(
+                Opts::new(
+                    "prometheus_sd_refresh_failures_total",
+                    "Polls of a discovery source that ended in an error.",
+                ),
+                &["mechanism", "config"],
+            )?,
+            duration: SummaryVec::new(
+                "prometheus_sd_refresh_duration_seconds",
+                "Time taken to poll a discovery source, as quantiles.",
+                &["mechanism", "config"],
+            )?,
+            duration_histogram: HistogramVec::new(
+                HistogramOpts::new(
+                    "prometheus_sd_refresh_duration_histogram_seconds",
+                    "Time taken to poll a discovery source, in buckets.",
+                )
+                .buckets(vec![0.01, 0.1, 1.0, 10.0]),
+                &["mechanism"],
+            )?,
+        })
     }
 }
 
@@ -217,13 +259,14 @@ impl RefreshMetrics {
 
     pub(super) fn observe(&self, took: Duration, succeeded: bool) {
         let labels = [self.mechanism, self.config.as_str()];
-        self.metrics.refresh_duration.observe(&labels, took.as_secs_f64());
+        self.metrics.refresh.duration.observe(&labels, took.as_secs_f64());
         self.metrics
-            .refresh_duration_histogram
+            .refresh
+            .duration_histogram
             .with_label_values(&[self.mechanism])
             .observe(took.as_secs_f64());
         if !succeeded {
-            self.metrics.refresh_failures.with_label_values(&labels).inc();
+            self.metrics.refresh.failures.with_label_values(&labels).inc();
         }
     }
 }

@@ -102,13 +102,7 @@ impl Intake {
         }
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
-        let accept = || accept(body.as_ref(), push, &rules, now, metrics, &self.drops);
-        let batch = if body.as_ref().len() >= BLOCKING_THRESHOLD_BYTES {
-            run_blocking(accept)
-        } else {
-            accept()
-        };
-        let batch = match batch {
+        let batch = match self.decode(body.as_ref(), push, &rules, now, metrics) {
             Ok(batch) => batch,
             Err(error) => {
                 let response = response::undecodable(&error);
@@ -129,6 +123,19 @@ impl Intake {
         let errors: Vec<String> = batch.invalid.iter().map(|(_, error)| error.clone()).collect();
         self.rejections.record(daemon, metrics, &client, Rejection::of_alerts(batch.invalid));
         push_response(pushed, &errors)
+    }
+
+    /// Decodes, validates and relabels a body. A large one is handled as blocking work.
+    fn decode(
+        &self,
+        body: &[u8],
+        push: PushOrigin,
+        rules: &IntakeRules,
+        now: Timestamp,
+        metrics: &ApiMetrics,
+    ) -> Result<Batch, RequestError> {
+        let accept = || accept(body, push, rules, now, metrics, &self.drops);
+        if body.len() >= BLOCKING_THRESHOLD_BYTES { run_blocking(accept) } else { accept() }
     }
 
     /// Records a push to Alertmanager's removed API v1. Ignores its other requests.

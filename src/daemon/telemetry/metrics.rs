@@ -21,6 +21,19 @@ pub const ALERTMANAGER_VERSION: &str = "0.35.0";
 #[derive(Debug)]
 pub(crate) struct DaemonMetrics {
     journal: JournalMetrics,
+    store: StoreMetrics,
+    history_dropped: IntCounter,
+    silent: IntGaugeVec,
+    heartbeats: IntGaugeVec,
+    receivers_failing: IntGaugeVec,
+    unreadable: IntGaugeVec,
+    reload: ReloadMetrics,
+    ready: IntGauge,
+}
+
+/// The stored alerts, and the outcomes of their changes.
+#[derive(Debug)]
+struct StoreMetrics {
     changes_accepted: IntCounter,
     changes: IntCounterVec,
     changes_pending: IntGauge,
@@ -28,15 +41,13 @@ pub(crate) struct DaemonMetrics {
     alerts_bytes: IntGauge,
     alerts_bytes_max: IntGauge,
     refused: IntCounter,
-    history_dropped: IntCounter,
-    silent: IntGaugeVec,
-    heartbeats: IntGaugeVec,
-    receivers_failing: IntGaugeVec,
-    unreadable: IntGaugeVec,
-    reload_successful: [IntGauge; 2],
-    reload_seconds: [Gauge; 2],
+}
+
+#[derive(Debug)]
+struct ReloadMetrics {
+    successful: [IntGauge; 2],
+    success_seconds: [Gauge; 2],
     config_hash: Gauge,
-    ready: IntGauge,
 }
 
 #[derive(Debug)]
@@ -53,38 +64,9 @@ impl DaemonMetrics {
         let instruments = Instruments(registry);
         registry.register(Box::new(ProcessMetrics::new()?))?;
         register_build_info(instruments)?;
-        let success = "1 if the latest reload succeeded, 0 if it failed and the previous \
-                       configuration is active.";
-        let success_time = "Unix time at which the active configuration was loaded.";
         Ok(Self {
             journal: JournalMetrics::new(instruments)?,
-            changes_accepted: instruments.counter(
-                "tocsin_changes_accepted_total",
-                "Accepted changes (an alert firing or resolving), counted once per Alertmanager \
-                 and integration.",
-            )?,
-            changes: instruments.counters(
-                "tocsin_changes_total",
-                "Changes with a final outcome, counted once per Alertmanager and integration.",
-                &["outcome", "reason"],
-            )?,
-            changes_pending: instruments.gauge(
-                "tocsin_changes_pending",
-                "Changes that await delivery, counted once per Alertmanager and integration.",
-            )?,
-            alerts: instruments
-                .gauge("tocsin_alerts", "Alerts in the store, including resolved ones.")?,
-            alerts_bytes: instruments
-                .gauge("tocsin_alerts_bytes", "Estimated memory used by the alert store.")?,
-            alerts_bytes_max: instruments.gauge(
-                "tocsin_alerts_bytes_max",
-                "Memory limit of the alert store (--alerts.max-bytes). New alerts are rejected \
-                 above it.",
-            )?,
-            refused: instruments.counter(
-                "tocsin_alerts_refused_total",
-                "New alerts rejected because the store was full.",
-            )?,
+            store: StoreMetrics::new(instruments)?,
             history_dropped: instruments.counter(
                 "tocsin_history_dropped_total",
                 "Events missing from the history because its database could not be written in \
@@ -112,24 +94,7 @@ impl DaemonMetrics {
                  until you delete them.",
                 &["store"],
             )?,
-            reload_successful: [
-                instruments.gauge("prometheus_config_last_reload_successful", success)?,
-                instruments.gauge("alertmanager_config_last_reload_successful", success)?,
-            ],
-            reload_seconds: [
-                instruments.float(
-                    "prometheus_config_last_reload_success_timestamp_seconds",
-                    success_time,
-                )?,
-                instruments.float(
-                    "alertmanager_config_last_reload_success_timestamp_seconds",
-                    success_time,
-                )?,
-            ],
-            config_hash: instruments.float(
-                "alertmanager_config_hash",
-                "Checksum of the active configuration, for comparing instances.",
-            )?,
+            reload: ReloadMetrics::new(instruments)?,
             ready: instruments
                 .gauge("prometheus_ready", "1 from the end of startup until shutdown begins.")?,
         })
@@ -151,15 +116,7 @@ impl DaemonMetrics {
     }
 
     pub(crate) fn set_reload(&self, successful: bool, last_success: Option<Timestamp>, hash: f64) {
-        for gauge in &self.reload_successful {
-            gauge.set(i64::from(successful));
-        }
-        if let Some(time) = last_success {
-            for gauge in &self.reload_seconds {
-                gauge.set(time.unix_seconds_f64().floor());
-            }
-        }
-        self.config_hash.set(hash);
+        self.reload.set(successful, last_success, hash);
     }
 
     pub(crate) fn set_ready(&self, ready: bool) {
@@ -184,6 +141,52 @@ impl DaemonMetrics {
     }
 
     pub(crate) fn set_engine(&self, stats: &EngineStats) {
+        self.store.set(stats);
+        let mut failing = BTreeMap::<[&str; 2], bool>::new();
+        for (id, counts) in &stats.delivery.pipeline.integrations {
+            *failing.entry([&id.receiver, &id.kind]).or_default() |=
+                counts.failure_streak.is_some();
+        }
+        for (labels, is_failing) in failing {
+            self.receivers_failing.with_label_values(&labels).set(i64::from(is_failing));
+        }
+    }
+}
+
+impl StoreMetrics {
+    fn new(instruments: Instruments<'_>) -> Result<Self, prometheus::Error> {
+        Ok(Self {
+            changes_accepted: instruments.counter(
+                "tocsin_changes_accepted_total",
+                "Accepted changes (an alert firing or resolving), counted once per Alertmanager \
+                 and integration.",
+            )?,
+            changes: instruments.counters(
+                "tocsin_changes_total",
+                "Changes with a final outcome, counted once per Alertmanager and integration.",
+                &["outcome", "reason"],
+            )?,
+            changes_pending: instruments.gauge(
+                "tocsin_changes_pending",
+                "Changes that await delivery, counted once per Alertmanager and integration.",
+            )?,
+            alerts: instruments
+                .gauge("tocsin_alerts", "Alerts in the store, including resolved ones.")?,
+            alerts_bytes: instruments
+                .gauge("tocsin_alerts_bytes", "Estimated memory used by the alert store.")?,
+            alerts_bytes_max: instruments.gauge(
+                "tocsin_alerts_bytes_max",
+                "Memory limit of the alert store (--alerts.max-bytes). New alerts are rejected \
+                 above it.",
+            )?,
+            refused: instruments.counter(
+                "tocsin_alerts_refused_total",
+                "New alerts rejected because the store was full.",
+            )?,
+        })
+    }
+
+    fn set(&self, stats: &EngineStats) {
         let balance = &stats.balance;
         set_counter(&self.changes_accepted, balance.accepted);
         self.changes_pending.set(i64::try_from(balance.pending).unwrap_or(i64::MAX));
@@ -197,14 +200,46 @@ impl DaemonMetrics {
         self.alerts_bytes.set(i64::try_from(stats.bytes).unwrap_or(i64::MAX));
         self.alerts_bytes_max.set(i64::try_from(stats.max_bytes).unwrap_or(i64::MAX));
         set_counter(&self.refused, stats.counters.refused);
-        let mut failing = BTreeMap::<[&str; 2], bool>::new();
-        for (id, counts) in &stats.delivery.pipeline.integrations {
-            *failing.entry([&id.receiver, &id.kind]).or_default() |=
-                counts.failure_streak.is_some();
+    }
+}
+
+impl ReloadMetrics {
+    fn new(instruments: Instruments<'_>) -> Result<Self, prometheus::Error> {
+        let success = "1 if the latest reload succeeded, 0 if it failed and the previous \
+                       configuration is active.";
+        let success_time = "Unix time at which the active configuration was loaded.";
+        Ok(Self {
+            successful: [
+                instruments.gauge("prometheus_config_last_reload_successful", success)?,
+                instruments.gauge("alertmanager_config_last_reload_successful", success)?,
+            ],
+            success_seconds: [
+                instruments.float(
+                    "prometheus_config_last_reload_success_timestamp_seconds",
+                    success_time,
+                )?,
+                instruments.float(
+                    "alertmanager_config_last_reload_success_timestamp_seconds",
+                    success_time,
+                )?,
+            ],
+            config_hash: instruments.float(
+                "alertmanager_config_hash",
+                "Checksum of the active configuration, for comparing instances.",
+            )?,
+        })
+    }
+
+    fn set(&self, successful: bool, last_success: Option<Timestamp>, hash: f64) {
+        for gauge in &self.successful {
+            gauge.set(i64::from(successful));
         }
-        for (labels, is_failing) in failing {
-            self.receivers_failing.with_label_values(&labels).set(i64::from(is_failing));
+        if let Some(time) = last_success {
+            for gauge in &self.success_seconds {
+                gauge.set(time.unix_seconds_f64().floor());
+            }
         }
+        self.config_hash.set(hash);
     }
 }
 

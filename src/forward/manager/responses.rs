@@ -10,9 +10,9 @@ use tracing::{error, warn};
 use super::Manager;
 use super::state::{SendResult, State, TaskResult};
 use crate::config::ConfigHash;
-use crate::forward::alertmanager::{LastResponse, RejectedAlert};
+use crate::forward::alertmanager::{Batch, LastResponse, RejectedAlert};
 use crate::forward::post::PostVerdict;
-use crate::model::{Destination, ForwardOutcome, Outcome};
+use crate::model::{AlertId, Destination, ForwardOutcome, Outcome, Timestamp};
 
 impl Manager {
     /// Applies the result of a finished task to its Alertmanager.
@@ -31,50 +31,7 @@ impl Manager {
                 }
             }
             Ok(TaskResult::Posted { destination, batch, later, sent }) => {
-                if let SendResult::Responded { tocsin: Some(tocsin), .. } = &sent
-                    && tocsin.id == self.0.options.id
-                {
-                    drop_self(state, &destination);
-                    self.0.metrics.remove(&destination.url);
-                }
-                let jitter = state.random.f64();
-                let Some(alertmanager) = state.find(&destination) else { return };
-                alertmanager.in_flight = None;
-                alertmanager.put_back(later, now, instant);
-                match sent {
-                    SendResult::Nothing => alertmanager.skip(&batch.ids),
-                    SendResult::Outdated => alertmanager.put_back(batch.ids, now, instant),
-                    SendResult::Connected => alertmanager.mark_healthy(now),
-                    SendResult::Restarted(at) => alertmanager.restarted(at, now),
-                    SendResult::Unreachable(reason) => {
-                        let verdict = PostVerdict::Failed {
-                            reason,
-                            is_server_error: true,
-                            retry_after: None,
-                        };
-                        // Count the alerts that the request would have carried.
-                        let count = alertmanager
-                            .len()
-                            .max(batch.ids.len())
-                            .min(self.0.options.max_batch_size);
-                        let response =
-                            self.record_response(&destination, count, &verdict, Duration::ZERO);
-                        alertmanager.last_response = Some(response);
-                        alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
-                        alertmanager.needs_handshake = true;
-                    }
-                    SendResult::Responded { verdict, tocsin, took } => {
-                        alertmanager.tocsin = tocsin.or_else(|| alertmanager.tocsin.take());
-                        let count = batch.ids.len();
-                        alertmanager.last_response =
-                            Some(self.record_response(&destination, count, &verdict, took));
-                        let rejected =
-                            alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
-                        if let Some(rejected) = rejected {
-                            self.reject(destination, rejected).await;
-                        }
-                    }
-                }
+                self.finish_post(state, destination, batch, later, sent, (now, instant)).await;
             }
             Err(err) => {
                 error!(
@@ -87,6 +44,55 @@ impl Manager {
                     state.active_mut().find(|am| am.in_flight.is_some_and(is_same_task))
                 {
                     alertmanager.task_panicked(instant);
+                }
+            }
+        }
+    }
+
+    /// Applies the result of sending `batch`, and requeues the alerts in `later`.
+    async fn finish_post(
+        &self,
+        state: &mut State,
+        destination: Destination,
+        batch: Batch,
+        later: Vec<AlertId>,
+        sent: SendResult,
+        (now, instant): (Timestamp, Instant),
+    ) {
+        if let SendResult::Responded { tocsin: Some(tocsin), .. } = &sent
+            && tocsin.id == self.0.options.id
+        {
+            drop_self(state, &destination);
+            self.0.metrics.remove(&destination.url);
+        }
+        let jitter = state.random.f64();
+        let Some(alertmanager) = state.find(&destination) else { return };
+        alertmanager.in_flight = None;
+        alertmanager.put_back(later, now, instant);
+        match sent {
+            SendResult::Nothing => alertmanager.skip(&batch.ids),
+            SendResult::Outdated => alertmanager.put_back(batch.ids, now, instant),
+            SendResult::Connected => alertmanager.mark_healthy(now),
+            SendResult::Restarted(at) => alertmanager.restarted(at, now),
+            SendResult::Unreachable(reason) => {
+                let verdict =
+                    PostVerdict::Failed { reason, is_server_error: true, retry_after: None };
+                // Count the alerts that the request would have carried.
+                let count =
+                    alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
+                let response = self.record_response(&destination, count, &verdict, Duration::ZERO);
+                alertmanager.last_response = Some(response);
+                alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
+                alertmanager.needs_handshake = true;
+            }
+            SendResult::Responded { verdict, tocsin, took } => {
+                alertmanager.tocsin = tocsin.or_else(|| alertmanager.tocsin.take());
+                let count = batch.ids.len();
+                alertmanager.last_response =
+                    Some(self.record_response(&destination, count, &verdict, took));
+                let rejected = alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
+                if let Some(rejected) = rejected {
+                    self.reject(destination, rejected).await;
                 }
             }
         }
