@@ -5,16 +5,16 @@
 
 use libfuzzer_sys::fuzz_target;
 use tocsin::config::yaml::reinterpret;
-use tocsin::model::{Allowance, LabelSet, MatcherMode, printable};
+use tocsin::model::{LabelSet, MatcherMode, RegexBudget, printable};
 
 fuzz_target!(|text: &str| {
     let read = serde_json::to_string(&reinterpret(text.to_owned())).expect("JSON");
     assert!(read.len() <= 64 * (text.len() + 1), "{} bytes became {}", text.len(), read.len());
 
-    let mut allowance = Allowance::default();
+    let mut budget = RegexBudget::default();
     let labels = LabelSet::from_iter([("a", text.repeat(10))]);
     for filter in text.split('&') {
-        if let Ok(matcher) = MatcherMode::Fallback.parse_filter(filter, &mut allowance) {
+        if let Ok(matcher) = MatcherMode::Fallback.parse_filter(filter, &mut budget) {
             let _passes = matcher.passes_filter(&labels);
         }
     }

@@ -29,7 +29,7 @@ impl Engine {
         let mut exhausted = Exhausted::default();
         let hashed = |alert| self.alerts.hashed(Alert { updated_at: now, ..alert });
         let alerts: Vec<HashedAlert> = alerts.into_iter().map(hashed).collect();
-        self.alerts.read_ahead(&alerts);
+        self.alerts.prefetch(&alerts);
         for hashed in alerts {
             if !self.is_within_alertname_limit(&hashed.alert, now) {
                 handled.limited += 1;

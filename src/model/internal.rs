@@ -38,7 +38,7 @@ pub use super::notification::{
 };
 pub use super::printable::{printable, printable_line, truncate_for_display};
 pub use super::quote::{Unit, quote, quote_with, unquote, unquote_bytes, unquote_unit};
-pub use super::regex::{Allowance, Regex, RegexError, Replacement};
+pub use super::regex::{Regex, RegexBudget, RegexError, Replacement};
 pub use super::relabel::{
     NameValidation, RelabelAction, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
     relabel_builder,

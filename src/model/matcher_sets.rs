@@ -9,7 +9,7 @@ use smol_str::SmolStr;
 
 use super::matcher::write_matcher;
 use super::{
-    Allowance, MatchType, Matcher, Regex, RegexError, is_legacy_label_name, quote,
+    MatchType, Matcher, Regex, RegexBudget, RegexError, is_legacy_label_name, quote,
     truncate_for_display,
 };
 
@@ -64,7 +64,7 @@ pub struct MatcherSets {
 pub struct CompiledSets {
     /// One result per set, in order. A set with an unusable regex is an error.
     pub sets: Vec<Result<Vec<Matcher>, RegexError>>,
-    /// The total compilation cost, in the units of [`Allowance`].
+    /// The total compilation cost, in the units of [`RegexBudget`].
     pub steps: u64,
     /// The cached result of [`MatcherSets::check`].
     pub(super) checked: Result<(), String>,
@@ -76,12 +76,12 @@ impl MatcherSets {
         if self.sets.iter().map(|set| set.len().max(1)).sum::<usize>() > MAX_MATCHERS {
             return Err(format!("more than {MAX_MATCHERS} matchers"));
         }
-        let mut allowance = Allowance::default();
+        let mut budget = RegexBudget::default();
         for (index, set) in self.sets.iter().enumerate() {
             for (number, matcher) in
                 set.iter().enumerate().filter(|(_, matcher)| matcher.kind.is_regex())
             {
-                if let Err(error) = Regex::check(&matcher.value, &mut allowance) {
+                if let Err(error) = Regex::check(&matcher.value, &mut budget) {
                     let what = format!(
                         "invalid regular expression {}: {error}",
                         quote(&*truncate_for_display(&matcher.value))
@@ -93,16 +93,16 @@ impl MatcherSets {
         Ok(())
     }
 
-    /// Returns the compiled sets. All regexes of a silence share one [`Allowance`].
+    /// Returns the compiled sets. All regexes of a silence share one [`RegexBudget`].
     pub fn compiled(&self) -> &CompiledSets {
         self.compiled.get_or_init(|| {
-            let mut allowance = Allowance::default();
+            let mut budget = RegexBudget::default();
             let mut compile = |matcher: &SilenceMatcher| {
-                Matcher::new_untrusted(matcher.kind, &matcher.name, &matcher.value, &mut allowance)
+                Matcher::new_untrusted(matcher.kind, &matcher.name, &matcher.value, &mut budget)
             };
             let sets: Vec<Result<Vec<_>, _>> =
                 self.sets.iter().map(|set| set.iter().map(&mut compile).collect()).collect();
-            Arc::new(CompiledSets { sets, steps: allowance.spent(), checked: self.check() })
+            Arc::new(CompiledSets { sets, steps: budget.spent(), checked: self.check() })
         })
     }
 }

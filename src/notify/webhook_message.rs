@@ -11,7 +11,7 @@ pub(super) fn json(attempt: &Attempt, version: &str, metadata: &BTreeMap<&str, S
     let notification = attempt.notification();
     let mut json = Vec::with_capacity(4096);
     json.push(b'{');
-    attempt.shown_data().push_members(&mut json);
+    attempt.shown_data().push_json_fields(&mut json);
     json.extend_from_slice(br#","version":"#);
     push_json(version, &mut json);
     json.extend_from_slice(br#","groupKey":"#);

@@ -15,7 +15,7 @@ use crate::model::LabelSet;
 pub struct Kv(Option<Arc<Pairs>>);
 
 /// A label set is unpacked only when a template reads it. Webhooks write the packed form directly,
-/// in [`Data::push_members`].
+/// in [`Data::push_json_fields`].
 #[derive(Debug)]
 struct Pairs {
     labels: Option<LabelSet>,

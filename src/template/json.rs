@@ -19,7 +19,7 @@ pub(super) fn encode(value: &Value, limit: usize) -> Result<Vec<u8>, String> {
 impl Data {
     /// Appends the fields that `toJson` writes, without the braces. Bypassing serde and leaving
     /// label sets packed saves an eighth of a webhook notification's instructions.
-    pub fn push_members(&self, json: &mut Vec<u8>) {
+    pub fn push_json_fields(&self, json: &mut Vec<u8>) {
         self.receiver.push_field(r#""receiver":"#, json);
         self.status.push_field(r#","status":"#, json);
         json.extend_from_slice(br#","alerts":["#);

@@ -7,7 +7,7 @@ use http::StatusCode;
 use tokio::sync::{Semaphore, oneshot};
 
 use super::response::{self, Response};
-use crate::model::{Allowance, MatcherMode, Matchers, Regex, RegexError};
+use crate::model::{MatcherMode, Matchers, Regex, RegexBudget, RegexError};
 
 /// Limits the requests that compile and match regexes concurrently.
 static REGEX_QUERIES: Semaphore = Semaphore::const_new(2);
@@ -99,10 +99,9 @@ impl Query {
         &self,
         name: &str,
         mode: MatcherMode,
-        allowance: &mut Allowance,
+        budget: &mut RegexBudget,
     ) -> Result<Matchers, String> {
-        let parse =
-            |text: &str| mode.parse_filter(text, allowance).map_err(|error| error.to_string());
+        let parse = |text: &str| mode.parse_filter(text, budget).map_err(|error| error.to_string());
         self.values(name).map(parse).collect()
     }
 
@@ -110,11 +109,11 @@ impl Query {
     pub(crate) fn regex(
         &self,
         name: &str,
-        allowance: &mut Allowance,
+        budget: &mut RegexBudget,
     ) -> Result<Option<Regex>, RegexError> {
         match self.last(name) {
             None | Some("") => Ok(None),
-            Some(text) => Regex::from_outside(text, allowance).map(Some),
+            Some(text) => Regex::untrusted_matcher(text, budget).map(Some),
         }
     }
 }

@@ -6,7 +6,7 @@ use super::error::error_response;
 use crate::api::http::query::Query;
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
-use crate::model::{Allowance, MatcherMode, Matchers, Timestamp};
+use crate::model::{MatcherMode, Matchers, RegexBudget, Timestamp};
 
 /// Parses the `filter` parameter as a list of matchers.
 pub(crate) fn filter(query: &Query, mode: MatcherMode) -> Result<Matchers, Box<Response>> {
@@ -14,7 +14,7 @@ pub(crate) fn filter(query: &Query, mode: MatcherMode) -> Result<Matchers, Box<R
     if filter.trim().is_empty() {
         return Ok(Matchers::default());
     }
-    let matchers = mode.parse_filters(filter, &mut Allowance::default());
+    let matchers = mode.parse_filters(filter, &mut RegexBudget::default());
     matchers.map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))
 }
 

@@ -9,7 +9,7 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
 use crate::engine::{Plan, Route};
-use crate::model::{Allowance, GroupBy, LabelSet, MatchType, MatcherMode, format_duration};
+use crate::model::{GroupBy, LabelSet, MatchType, MatcherMode, RegexBudget, format_duration};
 
 pub(crate) async fn show(
     daemon: &Handle,
@@ -43,7 +43,7 @@ fn labels(filter: &str, mode: MatcherMode) -> Result<LabelSet, Box<Response>> {
     if filter.trim().is_empty() {
         return Ok(LabelSet::default());
     }
-    let matchers = mode.parse_filters(filter, &mut Allowance::default());
+    let matchers = mode.parse_filters(filter, &mut RegexBudget::default());
     let matchers =
         matchers.map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
     if let Some(other) = matchers.iter().find(|matcher| matcher.kind() != MatchType::Equal) {

@@ -10,7 +10,7 @@ use crate::api::http::query::{MATCH_TIMEOUT, Query};
 use crate::api::http::response::{self, Response};
 use crate::config::AlertmanagerFile;
 use crate::engine::{AlertStatus, AlertView, DeliveryView};
-use crate::model::{Allowance, Fingerprint, LabelSet, MatcherMode, Matchers, Timestamp};
+use crate::model::{Fingerprint, LabelSet, MatcherMode, Matchers, RegexBudget, Timestamp};
 
 #[derive(Debug)]
 pub(crate) struct AlertFilter {
@@ -36,16 +36,15 @@ impl AlertFilter {
         mode: MatcherMode,
         file: Option<&AlertmanagerFile>,
     ) -> Result<Self, Box<Response>> {
-        let mut allowance = Allowance::default();
+        let mut budget = RegexBudget::default();
         let labels =
-            query.matchers("filter", mode, &mut allowance).map_err(|error| bad_request(&error))?;
+            query.matchers("filter", mode, &mut budget).map_err(|error| bad_request(&error))?;
         let receiver = query
-            .regex("receiver", &mut allowance)
+            .regex("receiver", &mut budget)
             .map_err(|error| bad_request(&format!("failed to parse receiver param: {error}")))?;
-        let matchers =
-            query.matchers("receiver_matchers", mode, &mut allowance).map_err(|error| {
-                bad_request(&format!("failed to parse receiver_matchers param: {error}"))
-            })?;
+        let matchers = query.matchers("receiver_matchers", mode, &mut budget).map_err(|error| {
+            bad_request(&format!("failed to parse receiver_matchers param: {error}"))
+        })?;
         let all = file.map(|file| file.receivers.as_slice()).unwrap_or_default().iter();
         let named = receiver.map(|receiver| {
             let names = all.clone().map(|receiver| receiver.name.clone());

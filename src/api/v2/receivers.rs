@@ -9,7 +9,7 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
 use crate::config::AlertmanagerFile;
 use crate::daemon::Handle;
-use crate::model::{Allowance, LabelSet, MatcherMode};
+use crate::model::{LabelSet, MatcherMode, RegexBudget};
 
 /// Lists the receivers whose labels pass `receiver_matchers`, in configuration order. Receivers
 /// that no route uses are included.
@@ -29,7 +29,7 @@ pub async fn list_from(
     let query = Query::new(query);
     let list = run_query(move || {
         let matchers = query
-            .matchers("receiver_matchers", mode, &mut Allowance::default())
+            .matchers("receiver_matchers", mode, &mut RegexBudget::default())
             .map_err(|error| {
                 let message = format!("failed to parse receiver_matchers param: {error}");
                 Box::new(response::json_string(StatusCode::BAD_REQUEST, &message))

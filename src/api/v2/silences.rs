@@ -14,7 +14,7 @@ use crate::blocking::run_blocking_if_large;
 use crate::daemon::{Handle, SilenceEditError, clock};
 use crate::engine::{DeliveryView, SilenceError, SilenceQuery};
 use crate::model::{
-    Allowance, GettableSilence, MatcherMode, Silence, SilenceMatcher, SilenceState, Timestamp,
+    GettableSilence, MatcherMode, RegexBudget, Silence, SilenceMatcher, SilenceState, Timestamp,
     decode_silence, push_json, quote,
 };
 
@@ -35,7 +35,7 @@ pub async fn list_from(
 ) -> Response {
     let query = Query::new(query);
     let (query, matchers) = match run_query(move || {
-        let matchers = query.matchers("filter", mode, &mut Allowance::default());
+        let matchers = query.matchers("filter", mode, &mut RegexBudget::default());
         let bad_request =
             |error: String| Box::new(response::json_string(StatusCode::BAD_REQUEST, &error));
         matchers.map(|matchers| (query, matchers)).map_err(bad_request)

@@ -16,7 +16,7 @@ use crate::config::glob::is_valid;
 use crate::config::http::TlsConfig;
 use crate::config::warning::{Remarks, WarningCode};
 use crate::config::yaml::{Decode, Fields, Value, read_with_remarks};
-use crate::model::{Allowance, MatcherMode, NamedTimeInterval};
+use crate::model::{MatcherMode, NamedTimeInterval, RegexBudget};
 
 /// An `alertmanager.yml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -63,16 +63,16 @@ impl AlertmanagerFile {
         text: &str,
         mode: MatcherMode,
     ) -> Result<Self, ConfigError> {
-        Self::parse_within(path, text, mode, Some(Allowance::of_file()))
+        Self::parse_within(path, text, mode, Some(RegexBudget::for_file()))
     }
 
     fn parse_within(
         path: &Path,
         text: &str,
         mode: MatcherMode,
-        allowance: Option<Allowance>,
+        budget: Option<RegexBudget>,
     ) -> Result<Self, ConfigError> {
-        let (file, remarks) = read_with_remarks(path, text, allowance, |root| {
+        let (file, remarks) = read_with_remarks(path, text, budget, |root| {
             // Alertmanager resolves only a few relative paths against the file's directory.
             let file =
                 root.resolving_paths(false).fields(|fields| Self::decode(fields, mode))??;

@@ -100,8 +100,8 @@ fn decode_regex(name: &str, value: &Value<'_>) -> Option<(String, Matcher)> {
         value.error(format!("invalid regexp value for {name:?}"));
         return None;
     }
-    let compiled = match value.allowance() {
-        Some(mut allowance) => Regex::from_outside(&text, &mut allowance),
+    let compiled = match value.budget() {
+        Some(mut budget) => Regex::untrusted_matcher(&text, &mut budget),
         None => Regex::matcher(&text),
     };
     if let Err(error) = compiled {
@@ -115,8 +115,8 @@ fn decode_regex(name: &str, value: &Value<'_>) -> Option<(String, Matcher)> {
 /// Decodes an element of `matchers`, which may contain several matchers.
 fn decode_list(item: &Value<'_>, mode: MatcherMode) -> Option<Matchers> {
     let text = if item.is_null() { String::new() } else { String::decode(item)? };
-    let parsed = match item.allowance() {
-        Some(mut allowance) => mode.parse_list_within(&text, &mut allowance),
+    let parsed = match item.budget() {
+        Some(mut budget) => mode.parse_list_within(&text, &mut budget),
         None => mode.parse_list(&text),
     };
     let parsed = parsed.map_err(|error| item.error(error.to_string())).ok()?;

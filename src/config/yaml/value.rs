@@ -15,7 +15,7 @@ use super::scalar::Scalar;
 use crate::config::error::{ConfigError, Diagnostic, SourceLine};
 use crate::config::position::Position;
 use crate::config::warning::{FileReference, FileRole, Remarks, Warning, WarningCode};
-use crate::model::Allowance;
+use crate::model::RegexBudget;
 
 /// Parses `text` and decodes its root with `decode`. The error lists all diagnostics in file order.
 ///
@@ -28,12 +28,12 @@ pub fn read<T>(
     read_with_remarks(file, text, None, decode).map(|(value, _)| value)
 }
 
-/// Like [`read`], but also returns warnings and file references. For untrusted input, `allowance`
+/// Like [`read`], but also returns warnings and file references. For untrusted input, `budget`
 /// limits the cost of regular expressions.
 pub fn read_with_remarks<T>(
     file: &Path,
     text: &str,
-    allowance: Option<Allowance>,
+    budget: Option<RegexBudget>,
     decode: impl FnOnce(&Value<'_>) -> Option<T>,
 ) -> Result<(T, Remarks), ConfigError> {
     let context = FileContext {
@@ -42,7 +42,7 @@ pub fn read_with_remarks<T>(
         text,
         errors: RefCell::default(),
         remarks: RefCell::default(),
-        allowance: allowance.map(RefCell::new),
+        budget: budget.map(RefCell::new),
     };
     let decoded = match parse(text) {
         Ok(root) => {
@@ -81,7 +81,7 @@ pub(super) struct FileContext<'a> {
     text: &'a str,
     errors: RefCell<Vec<Diagnostic>>,
     remarks: RefCell<Remarks>,
-    allowance: Option<RefCell<Allowance>>,
+    budget: Option<RefCell<RegexBudget>>,
 }
 
 /// Further diagnostics are dropped.
@@ -299,8 +299,8 @@ impl<'a> Value<'a> {
     }
 
     /// The remaining regex budget of an untrusted file, or `None` for a trusted one.
-    pub fn allowance(&self) -> Option<RefMut<'_, Allowance>> {
-        self.context.allowance.as_ref().map(RefCell::borrow_mut)
+    pub fn budget(&self) -> Option<RefMut<'_, RegexBudget>> {
+        self.context.budget.as_ref().map(RefCell::borrow_mut)
     }
 
     /// The directory for relative paths, if they are resolved here.

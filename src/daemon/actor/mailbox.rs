@@ -26,7 +26,7 @@ pub(crate) struct PushResult {
     /// The journal position to wait for; `None` if nothing was accepted.
     pub(crate) position: Option<Position>,
     /// New alerts rejected because the store was full.
-    pub(crate) refused: usize,
+    pub(crate) rejected: usize,
     /// Nothing was accepted, because the request may have waited in a socket during a clock gap.
     pub(crate) is_stale: bool,
 }

@@ -50,7 +50,7 @@ impl Handle {
         let path = (!path.is_empty()).then_some(path);
         let push = Arc::new(push);
         let mut last = None;
-        let mut refused = 0;
+        let mut rejected = 0;
         for chunk in chunks(alerts) {
             let Some(result) = self.engine.push(chunk, path.clone(), Arc::clone(&push)).await
             else {
@@ -60,13 +60,13 @@ impl Handle {
                 return PushOutcome::Stale;
             }
             last = result.position.or(last);
-            refused += result.refused;
+            rejected += result.rejected;
         }
         if let Some(position) = last {
             // The alerts are accepted even if the disk has failed and they are only in memory.
             self.journal.durable(position).await;
         }
-        if refused > 0 { PushOutcome::Full(refused) } else { PushOutcome::Accepted }
+        if rejected > 0 { PushOutcome::Full(rejected) } else { PushOutcome::Accepted }
     }
 
     /// Records in the history the alerts that relabelling dropped, each with its rule's index.

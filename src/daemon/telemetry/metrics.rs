@@ -40,7 +40,7 @@ struct StoreMetrics {
     alerts: IntGauge,
     alerts_bytes: IntGauge,
     alerts_bytes_max: IntGauge,
-    refused: IntCounter,
+    rejected: IntCounter,
 }
 
 #[derive(Debug)]
@@ -179,7 +179,7 @@ impl StoreMetrics {
                 "Memory limit of the alert store (--alerts.max-bytes). New alerts are rejected \
                  above it.",
             )?,
-            refused: instruments.counter(
+            rejected: instruments.counter(
                 "tocsin_alerts_refused_total",
                 "New alerts rejected because the store was full.",
             )?,
@@ -199,7 +199,7 @@ impl StoreMetrics {
         self.alerts.set(i64::try_from(stats.alerts).unwrap_or(i64::MAX));
         self.alerts_bytes.set(i64::try_from(stats.bytes).unwrap_or(i64::MAX));
         self.alerts_bytes_max.set(i64::try_from(stats.max_bytes).unwrap_or(i64::MAX));
-        set_counter(&self.refused, stats.counters.refused);
+        set_counter(&self.rejected, stats.counters.rejected);
     }
 }
 

@@ -10,7 +10,7 @@ use crate::model::{Balance, Timestamp};
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct TaskCounters {
     /// New alerts rejected because the store was full.
-    pub(crate) refused: u64,
+    pub(crate) rejected: u64,
     /// Alerts dropped by `--alerts.per-alertname-limit`.
     pub(crate) limited: u64,
     /// Alerts accepted, and the total time spent routing and grouping them.

@@ -232,7 +232,7 @@ fn keys(matcher: &Matcher) -> Option<Keys> {
 
 fn regex_keys(matcher: &Matcher) -> Option<Keys> {
     let regex = matcher.regex()?;
-    if let Some(texts) = regex.texts()
+    if let Some(texts) = regex.literals()
         && (1..=MAX_ALTERNATIVES).contains(&texts.len())
     {
         return Some(Keys::Equal(texts.iter().map(SmolStr::new).collect()));

@@ -207,7 +207,7 @@ impl Alerts {
 
     /// Prefetches the stored states of alerts that are about to be put. With a million alerts, this
     /// makes a resend 5% cheaper.
-    pub(in crate::engine) fn read_ahead(&self, alerts: &[HashedAlert]) {
+    pub(in crate::engine) fn prefetch(&self, alerts: &[HashedAlert]) {
         let slots: Vec<AlertSlot> =
             alerts.iter().filter_map(|alert| self.by_hash.get(&alert.hash).copied()).collect();
         prefetch(slots.iter().filter_map(|slot| Some(&*self.at(*slot)?.alert)));

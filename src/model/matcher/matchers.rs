@@ -6,7 +6,7 @@ use std::fmt;
 use smol_str::SmolStr;
 
 use super::syntax::{MatchType, is_reserved};
-use crate::model::{Allowance, LabelSet, Regex, RegexError, quote};
+use crate::model::{LabelSet, Regex, RegexBudget, RegexError, quote};
 
 /// A condition on the value of one label. Sorts by name, value, then type.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -24,14 +24,14 @@ impl Matcher {
         Ok(Self { kind, name: SmolStr::new(name), value: SmolStr::new(value), regex })
     }
 
-    /// Like [`Self::new`], for untrusted input. Compiling the regex is charged to `allowance`.
+    /// Like [`Self::new`], for untrusted input. Compiling the regex is charged to `budget`.
     pub fn new_untrusted(
         kind: MatchType,
         name: &str,
         value: &str,
-        allowance: &mut Allowance,
+        budget: &mut RegexBudget,
     ) -> Result<Self, RegexError> {
-        let regex = kind.is_regex().then(|| Regex::from_outside(value, allowance)).transpose()?;
+        let regex = kind.is_regex().then(|| Regex::untrusted_matcher(value, budget)).transpose()?;
         Ok(Self { kind, name: SmolStr::new(name), value: SmolStr::new(value), regex })
     }
 

@@ -3,7 +3,7 @@
 use super::matchers::{Matcher, Matchers};
 use super::syntax::{MatcherError, RawMatcher};
 use super::{classic, utf8};
-use crate::model::{Allowance, RegexError, is_legacy_label_name};
+use crate::model::{RegexBudget, RegexError, is_legacy_label_name};
 
 /// Selects the matcher grammar and the valid label names (`--enable-feature`).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -54,14 +54,14 @@ impl MatcherMode {
         self.parse_list_by(input, &mut compile_trusted)
     }
 
-    /// Like [`Self::parse_list`], for untrusted input. Compiling regexes is charged to `allowance`.
+    /// Like [`Self::parse_list`], for untrusted input. Compiling regexes is charged to `budget`.
     pub fn parse_list_within(
         self,
         input: &str,
-        allowance: &mut Allowance,
+        budget: &mut RegexBudget,
     ) -> Result<Parsed<Matchers>, MatcherError> {
         let mut compile =
-            |raw: &RawMatcher| Matcher::new_untrusted(raw.kind, &raw.name, &raw.value, allowance);
+            |raw: &RawMatcher| Matcher::new_untrusted(raw.kind, &raw.name, &raw.value, budget);
         self.parse_list_by(input, &mut compile)
     }
 
@@ -70,14 +70,14 @@ impl MatcherMode {
         self.parse_one_by(input, &mut compile_trusted)
     }
 
-    /// Parses one matcher from an API request. Compiling its regex is charged to `allowance`.
+    /// Parses one matcher from an API request. Compiling its regex is charged to `budget`.
     pub fn parse_filter(
         self,
         input: &str,
-        allowance: &mut Allowance,
+        budget: &mut RegexBudget,
     ) -> Result<Matcher, MatcherError> {
         let mut compile =
-            |raw: &RawMatcher| Matcher::new_untrusted(raw.kind, &raw.name, &raw.value, allowance);
+            |raw: &RawMatcher| Matcher::new_untrusted(raw.kind, &raw.name, &raw.value, budget);
         self.parse_one_by(input, &mut compile).map(|parsed| parsed.value)
     }
 
@@ -85,9 +85,9 @@ impl MatcherMode {
     pub fn parse_filters(
         self,
         input: &str,
-        allowance: &mut Allowance,
+        budget: &mut RegexBudget,
     ) -> Result<Matchers, MatcherError> {
-        self.parse_list_within(input, allowance).map(|parsed| parsed.value)
+        self.parse_list_within(input, budget).map(|parsed| parsed.value)
     }
 
     fn parse_list_by(

@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-use super::allowance::Allowance;
+use super::budget::RegexBudget;
 use super::error::RegexError;
 use super::lazy_dfa::{LazyDfa, MAX_WORK, SIZE_LIMIT};
 use super::rewrite::{NEST_LIMIT, rewrite};
@@ -47,8 +47,8 @@ impl Regex {
     }
 
     /// Validates `source` without the cost of compiling it.
-    pub fn check(source: &str, allowance: &mut Allowance) -> Result<(), RegexError> {
-        allowance.parse(source).map(drop)
+    pub fn check(source: &str, budget: &mut RegexBudget) -> Result<(), RegexError> {
+        budget.parse(source).map(drop)
     }
 
     /// Compiles a regex for a matcher, as `^(?:…)$`. A dot does not match a newline.
@@ -56,9 +56,9 @@ impl Regex {
         Self::anchored("^(?:", source, ")$", None)
     }
 
-    /// Like [`Self::matcher`], for an untrusted pattern, whose cost is charged to `allowance`.
-    pub fn from_outside(source: &str, allowance: &mut Allowance) -> Result<Self, RegexError> {
-        Self::anchored("^(?:", source, ")$", Some(allowance))
+    /// Like [`Self::matcher`], for an untrusted pattern, whose cost is charged to `budget`.
+    pub fn untrusted_matcher(source: &str, budget: &mut RegexBudget) -> Result<Self, RegexError> {
+        Self::anchored("^(?:", source, ")$", Some(budget))
     }
 
     /// Compiles a regex for relabeling, as `^(?s:…)$`. A dot also matches a newline.
@@ -72,14 +72,14 @@ impl Regex {
         prefix: &str,
         source: &str,
         suffix: &str,
-        allowance: Option<&mut Allowance>,
+        budget: Option<&mut RegexBudget>,
     ) -> Result<Self, RegexError> {
         let anchored = [prefix, source, suffix].concat();
         let too_large = || RegexError::too_large(&anchored);
-        let (steps, rewritten) = match allowance {
-            Some(allowance) => {
-                let rewritten = allowance.parse(&anchored)?;
-                (allowance.compile(&rewritten).ok_or_else(too_large)?, rewritten)
+        let (steps, rewritten) = match budget {
+            Some(budget) => {
+                let rewritten = budget.parse(&anchored)?;
+                (budget.compile(&rewritten).ok_or_else(too_large)?, rewritten)
             }
             None => (0, rewrite(&anchored, u64::MAX)?),
         };
@@ -157,7 +157,7 @@ impl Regex {
 
     /// All matching strings of a pattern such as `a|b|c`, for building indexes.
     #[must_use]
-    pub fn texts(&self) -> Option<&[String]> {
+    pub fn literals(&self) -> Option<&[String]> {
         match &self.0.fast_path {
             FastPath::Literals(literals) => Some(literals),
             FastPath::Everything | FastPath::None => None,

@@ -54,7 +54,7 @@ fn build(pattern: &str) -> Option<Box<DFA>> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Allowance, Regex};
+    use super::super::{Regex, RegexBudget};
 
     #[test]
     fn matching_a_long_string_is_cheap_or_gives_up() {
@@ -67,7 +67,7 @@ mod tests {
             })
             .collect();
         let try_match = |source: &str, text: &str| {
-            Regex::from_outside(source, &mut Allowance::default()).unwrap().try_match(text)
+            Regex::untrusted_matcher(source, &mut RegexBudget::default()).unwrap().try_match(text)
         };
         let worst = format!("{}d.*", ".*a[abc]{990}".repeat(20));
         assert_eq!(try_match(&worst, &text), None);

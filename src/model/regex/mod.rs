@@ -4,7 +4,7 @@
 //! `[a&&b]` is an intersection, and `a**` and `x{1001}` are valid. So every pattern is validated as
 //! RE2, with Go's error texts, and rewritten for the crate.
 
-mod allowance;
+mod budget;
 mod class;
 mod compiled;
 mod error;
@@ -16,7 +16,7 @@ mod rewrite;
 #[cfg(test)]
 mod tests;
 
-pub use allowance::Allowance;
+pub use budget::RegexBudget;
 pub use compiled::Regex;
 pub use error::RegexError;
 pub use replacement::Replacement;

@@ -123,7 +123,7 @@ fn relabeling_lets_the_dot_match_everything() {
 
 #[test]
 fn enumerates_literal_patterns() {
-    let texts = |source: &str| Regex::matcher(source).unwrap().texts().map(<[String]>::to_vec);
+    let texts = |source: &str| Regex::matcher(source).unwrap().literals().map(<[String]>::to_vec);
     assert_eq!(texts("a|b|c"), Some(vec!["a".to_owned(), "b".to_owned(), "c".to_owned()]));
     assert_eq!(texts("web(1|2)"), Some(vec!["web1".to_owned(), "web2".to_owned()]));
     assert_eq!(texts("^(?:bar)$"), Some(vec!["bar".to_owned()]));
@@ -196,7 +196,7 @@ fn size_and_depth_are_limited() {
 
 #[test]
 fn literal_enumeration_respects_anchors_and_limits() {
-    let count = |source: &str| Regex::search(source).unwrap().texts().map(<[String]>::len);
+    let count = |source: &str| Regex::search(source).unwrap().literals().map(<[String]>::len);
     assert_eq!(count(r"^up$|\Adown\z|^(up)$"), Some(2));
     assert_eq!(count(&format!("^{}$", "(0|1)".repeat(8))), Some(256));
     assert_eq!(count(&format!("^{}$", "(0|1)".repeat(9))), None);

@@ -35,8 +35,8 @@ impl EngineTask {
         let changed = handled.accepted.iter().filter(|state| state.change.is_some());
         self.push = Some(Arc::new(push.restricted_to(changed.map(|state| &*state.alert))));
         self.report();
-        self.counters.refused += handled.rejected as u64;
-        PushResult { position, refused: handled.rejected, is_stale: false }
+        self.counters.rejected += handled.rejected as u64;
+        PushResult { position, rejected: handled.rejected, is_stale: false }
     }
 
     /// Accepts an alert that tocsin raised itself. It is relabelled like a pushed alert.

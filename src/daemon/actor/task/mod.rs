@@ -221,7 +221,7 @@ impl EngineTask {
             Command::Push { alerts, path, push, reply } => {
                 let now = self.now();
                 let result = if self.clock.is_stale() {
-                    PushResult { position: None, refused: 0, is_stale: true }
+                    PushResult { position: None, rejected: 0, is_stale: true }
                 } else {
                     let resolved = self.deps.heartbeats.receive(now, &alerts);
                     let result = self.push(now, alerts, path, &push);

@@ -19,18 +19,18 @@ const MAX_PATTERN_BYTES: usize = 64 << 10;
 /// message. A pattern of a dozen characters can have millions of steps. Each costs memory while the
 /// regex exists, and time for every character matched.
 #[derive(Debug, Clone)]
-pub struct Allowance(u64);
+pub struct RegexBudget(u64);
 
-impl Default for Allowance {
+impl Default for RegexBudget {
     fn default() -> Self {
         Self(STEPS)
     }
 }
 
-impl Allowance {
+impl RegexBudget {
     /// The budget for all regexes of a config file.
     #[must_use]
-    pub fn of_file() -> Self {
+    pub fn for_file() -> Self {
         Self(FILE_STEPS)
     }
 
@@ -109,12 +109,15 @@ mod tests {
             format!("[{}a]", "[:".repeat(20_000)),
             texts.repeat(100),
         ] {
-            let error = Regex::check(&slow, &mut Allowance::default()).unwrap_err();
+            let error = Regex::check(&slow, &mut RegexBudget::default()).unwrap_err();
             assert!(error.to_string().contains("expression too large"), "{error}");
         }
         assert!(
-            Regex::from_outside(r"(?i)[\s\S]*disk[^/]+\S\pL[\s\S]*", &mut Allowance::default())
-                .is_ok()
+            Regex::untrusted_matcher(
+                r"(?i)[\s\S]*disk[^/]+\S\pL[\s\S]*",
+                &mut RegexBudget::default()
+            )
+            .is_ok()
         );
     }
 
@@ -123,15 +126,16 @@ mod tests {
         let hosts: Vec<String> =
             (0..500).map(|number| format!("host-{number}.example.org:9100")).collect();
         for fits in [&hosts.join("|"), ".*disk.*", r"(?i)[a-z\d]+-\w{1,50}", r"\pL{10}"] {
-            assert!(Regex::from_outside(fits, &mut Allowance::default()).is_ok(), "{fits}");
+            assert!(Regex::untrusted_matcher(fits, &mut RegexBudget::default()).is_ok(), "{fits}");
         }
         for too_large in [r"\pL{450}", "(a{100}){10}(b{100}){10}.{1000}.{1000}.{1000}"] {
-            let error = Regex::from_outside(too_large, &mut Allowance::default()).unwrap_err();
+            let error =
+                Regex::untrusted_matcher(too_large, &mut RegexBudget::default()).unwrap_err();
             assert!(error.to_string().contains("expression too large"), "{error}");
         }
-        let mut allowance = Allowance::default();
+        let mut budget = RegexBudget::default();
         let accepted = (0..100)
-            .take_while(|_| Regex::from_outside(r"\pL{10}", &mut allowance).is_ok())
+            .take_while(|_| Regex::untrusted_matcher(r"\pL{10}", &mut budget).is_ok())
             .count();
         assert!((1..10).contains(&accepted), "{accepted}");
     }
