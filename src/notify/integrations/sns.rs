@@ -198,11 +198,18 @@ fn error_message(response: &Response) -> String {
     xml_element(&body, "Message").unwrap_or_default()
 }
 
-/// AWS also reports throttling with status 400, and its SDK retries that.
+/// AWS also reports throttling with status 400, and its SDK retries that. A body without a message
+/// ID comes from something else, such as a proxy's login page.
 fn check_body(response: &Response) -> Result<(), Failure> {
-    let code = xml_element(&String::from_utf8_lossy(&response.body), "Code").unwrap_or_default();
-    let is_throttled = code.contains("Throttl") || code == "RequestLimitExceeded";
-    if is_throttled { Err(Failure::retryable(code)) } else { Ok(()) }
+    let body = String::from_utf8_lossy(&response.body);
+    let code = xml_element(&body, "Code").unwrap_or_default();
+    if code.contains("Throttl") || code == "RequestLimitExceeded" {
+        Err(Failure::retryable(code))
+    } else if !body.is_empty() && xml_element(&body, "MessageId").is_none() {
+        Err(Failure::unreadable("the response has no MessageId"))
+    } else {
+        Ok(())
+    }
 }
 
 #[cfg(test)]

@@ -2,11 +2,16 @@
 
 use crate::config::{HttpClientConfig, Source, TlsConfig};
 use crate::model::{Alert, FailureReason, Notification};
+use crate::net::testing::ok;
 use crate::notify::testing::{self, firing, mixed, with_long_text};
 
 const MINIMAL_CONFIG: &str = "sns_configs: [{api_url: '$URL/', topic_arn: 'arn:aws:sns:us-east-1:1:ops', \
     sigv4: {region: us-east-1, access_key: AKID, secret_key: hunter2}}]";
 const FORM: &str = "application/x-www-form-urlencoded";
+
+async fn send(yaml: &str, notification: Notification) -> testing::Sent {
+    testing::send_with_handler(yaml, notification, |_| ok("<MessageId>1</MessageId>")).await
+}
 
 /// The decoded `name=value` parameters of the request, in order.
 fn parameters(sent: &testing::Sent) -> Vec<String> {
@@ -17,7 +22,7 @@ fn parameters(sent: &testing::Sent) -> Vec<String> {
 
 #[tokio::test]
 async fn publishes_to_a_topic() {
-    let sent = testing::send(MINIMAL_CONFIG, firing()).await;
+    let sent = send(MINIMAL_CONFIG, firing()).await;
     sent.post("/", FORM);
     assert_eq!(
         sent.body(),
@@ -42,7 +47,7 @@ async fn publishes_to_a_topic() {
 #[tokio::test]
 async fn a_fifo_topic_gets_the_groups_hash() {
     let yaml = MINIMAL_CONFIG.replace(":ops'", ":{{ .Status }}.fifo', message: m, subject: ''");
-    let sent = testing::send(&yaml, firing()).await;
+    let sent = send(&yaml, firing()).await;
     let hash = crate::notify::data::key_hash(&firing().group_key);
     let mut parameters = parameters(&sent);
     assert!(parameters.remove(2).starts_with("MessageDeduplicationId="));
@@ -66,7 +71,7 @@ async fn a_fifo_topic_deduplicates_only_retries() {
     let again = testing::notification(vec![restarted.into()]);
     let mut ids = Vec::new();
     for notification in [firing(), retry, mixed(), testing::resolved(), again] {
-        ids.push(parameters(&testing::send(&yaml, notification).await).remove(2));
+        ids.push(parameters(&send(&yaml, notification).await).remove(2));
     }
     assert_eq!(ids[0], ids[1]);
     assert_eq!(ids.iter().collect::<std::collections::BTreeSet<_>>().len(), 4, "{ids:?}");
@@ -79,13 +84,13 @@ async fn phones_and_other_targets_with_attributes() {
         .replace(topic, "phone_number: '+1{{ len .Alerts }}', message: m, subject: s");
     let expected =
         ["Action=Publish", "Message=m", "PhoneNumber=+12", "Subject=s", "Version=2010-03-31"];
-    assert_eq!(parameters(&testing::send(&yaml, mixed()).await), expected);
+    assert_eq!(parameters(&send(&yaml, mixed()).await), expected);
     let yaml = MINIMAL_CONFIG.replace(
         topic,
         "target_arn: 'arn:t', message: m, subject: '', attributes: {'b{{ .Status }}': '{{ .Receiver }}', a: x}",
     );
     assert_eq!(
-        parameters(&testing::send(&yaml, firing()).await),
+        parameters(&send(&yaml, firing()).await),
         [
             "Action=Publish",
             "Message=m",
@@ -112,9 +117,9 @@ async fn long_messages_are_truncated_at_a_character_boundary() {
     ] {
         let yaml = MINIMAL_CONFIG
             .replace("topic_arn: 'arn:aws:sns:us-east-1:1:ops'", &format!("{target}, {message}"));
-        let sent = testing::send(&yaml, with_long_text(whole)).await;
+        let sent = send(&yaml, with_long_text(whole)).await;
         assert_eq!(parameters(&sent)[1].len(), "Message=".len() + whole * 3);
-        let sent = testing::send(&yaml, with_long_text(whole + 1)).await;
+        let sent = send(&yaml, with_long_text(whole + 1)).await;
         let parameters = parameters(&sent);
         assert_eq!(parameters[1], format!("Message={}…", "汉".repeat(cut)));
         assert_eq!(parameters[2], "MessageAttributes.entry.1.Name=truncated");
@@ -126,13 +131,13 @@ async fn long_messages_are_truncated_at_a_character_boundary() {
 async fn failing_templates_are_handled() {
     let yaml = MINIMAL_CONFIG
         .replace("api_url:", "subject: '{{ .Nope }}', attributes: {a: '{{ .Nope }}'}, api_url:");
-    let parameters = parameters(&testing::send(&yaml, firing()).await);
+    let parameters = parameters(&send(&yaml, firing()).await);
     assert!(
         parameters[1].contains("subject failed") && parameters[1].contains("attributes.a failed")
     );
     assert_eq!(parameters[2], "Subject=[FIRING:1] HighCPU");
     let yaml = MINIMAL_CONFIG.replace(":ops'", ":{{ .Nope }}'");
-    assert!(!testing::send(&yaml, firing()).await.result.unwrap_err().retry);
+    assert!(!send(&yaml, firing()).await.result.unwrap_err().retry);
 }
 
 #[tokio::test]

@@ -113,7 +113,8 @@ async fn transient_errors_are_retried() {
 
 #[tokio::test]
 async fn an_unreadable_2xx_response_is_retried_once() {
-    for name in ["slack", "telegram", "rocketchat", "wechat", "dingtalk", "feishu", "wecom"] {
+    for name in ["slack", "sns", "telegram", "rocketchat", "wechat", "dingtalk", "feishu", "wecom"]
+    {
         let service = Service::intercepted(name, "", |_| Some(json(200, "<html>"))).await;
         let first = service.send(firing()).await.outcome;
         assert!(

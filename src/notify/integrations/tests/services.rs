@@ -153,7 +153,10 @@ fn respond(
         return json(400, "invalid");
     }
     log.accepted.push(fields);
-    json(200, r#"{"ok":true,"success":true,"errcode":0,"code":0}"#)
+    match name {
+        "sns" => json(200, "<PublishResult><MessageId>1</MessageId></PublishResult>"),
+        _ => json(200, r#"{"ok":true,"success":true,"errcode":0,"code":0}"#),
+    }
 }
 
 /// A rule for the request, or for the field at a JSON pointer.
