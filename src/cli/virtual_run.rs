@@ -1,43 +1,60 @@
 //! Runs the real engine on a virtual clock, for `tocsin test` and `tocsin replay`. Every
-//! notification succeeds instantly.
+//! notification ends instantly, and succeeds unless its receiver has an outage.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::AlertmanagerFile;
+use crate::config::{AlertmanagerFile, TocsinFile};
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, Report,
     ReportLevel, StoreLimits,
 };
-use crate::model::{Alert, DeliveryOutcome, LabelSet, MatcherMode, Silence, Timestamp};
+use crate::model::{
+    Alert, DeliveryOutcome, FailureReason, LabelSet, MatcherMode, Silence, Timestamp,
+};
 
 /// The duration of an alert or a silence that has no known end.
 pub(super) const FOREVER: Duration = Duration::from_hours(24 * 365);
 /// How long a silence is kept after it ends.
 const SILENCE_RETENTION: Duration = Duration::from_hours(1);
 
-/// Loads an `alertmanager.yml` and compiles its plan.
-pub(super) fn load(path: &Path) -> anyhow::Result<(AlertmanagerFile, Arc<Plan>)> {
-    let file = AlertmanagerFile::load(path, MatcherMode::default())?;
-    let plan = Plan::new(PlanDefinition::from_config(&file, Options::default()))?;
-    Ok((file, Arc::new(plan)))
+/// Loads an `alertmanager.yml` and a `tocsin.yml`, and compiles their plan. The returned file's
+/// receivers include the extra ones.
+pub(super) fn load(
+    path: &Path,
+    tocsin: Option<&Path>,
+) -> anyhow::Result<(AlertmanagerFile, Arc<Plan>)> {
+    let mut file = AlertmanagerFile::load(path, MatcherMode::default())?;
+    let mut definition = PlanDefinition::from_config(&file, Options::default());
+    if let Some(path) = tocsin {
+        let tocsin = TocsinFile::load(path, MatcherMode::default(), &file)?;
+        definition.extend(&tocsin);
+        file.receivers.extend(tocsin.extra_receivers);
+    }
+    Ok((file, Arc::new(Plan::new(definition)?)))
 }
 
-/// The longest that any route can delay the notification of a change.
+/// The longest that a route and an escalation rule can delay the notification of a change.
 pub(super) fn max_notify_delay(plan: &Plan) -> Duration {
     let options = plan.routes.iter().map(|route| &route.options);
-    options.map(|options| options.group_wait + options.group_interval).max().unwrap_or_default()
+    let route = options.map(|options| options.group_wait + options.group_interval).max();
+    let escalation = plan.escalations().map(|rule| rule.after).max();
+    route.unwrap_or_default() + escalation.unwrap_or_default()
 }
 
 pub(super) struct VirtualRun {
     pub(super) engine: Engine,
     pub(super) now: Timestamp,
+    /// When receivers reject every notification.
+    pub(super) outages: Vec<(String, Range<Timestamp>)>,
 }
 
 impl VirtualRun {
     pub(super) fn new(plan: &Arc<Plan>, start: Timestamp) -> Self {
-        let mut run = Self { engine: Engine::new(StoreLimits::default()), now: start };
+        let mut run =
+            Self { engine: Engine::new(StoreLimits::default()), now: start, outages: Vec::new() };
         run.engine.set_report_level(ReportLevel::Changes);
         run.handle(Event::PlanApplied(Arc::clone(plan)));
         run.handle(Event::Delivery(DeliveryEvent::Started {
@@ -95,6 +112,16 @@ impl VirtualRun {
         self.run_actions();
     }
 
+    /// A failure is permanent, so the next attempt is at the next flush instead of a random time.
+    fn outcome(&self, receiver: &str) -> DeliveryOutcome {
+        if self.outages.iter().any(|(name, times)| name == receiver && times.contains(&self.now)) {
+            let error = "simulated failure".to_owned();
+            DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false }
+        } else {
+            DeliveryOutcome::Delivered(None)
+        }
+    }
+
     fn run_actions(&mut self) {
         while self.engine.is_behind() {
             self.engine.compare_silences();
@@ -102,7 +129,7 @@ impl VirtualRun {
         while let Some(action) = self.engine.next_action() {
             if let Action::Deliver(notification) = action {
                 let delivery = notification.delivery;
-                let outcome = DeliveryOutcome::Delivered(None);
+                let outcome = self.outcome(&notification.integration.receiver);
                 self.engine.handle(
                     self.now,
                     Event::Delivery(DeliveryEvent::Finished { delivery, outcome }),

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use xxhash_rust::xxh64::xxh64;
 
+use super::records::Escalation;
 use crate::config::alertmanager::{Located, RouteConfig};
 use crate::config::{AlertmanagerConfig, AlertmanagerFile, Config, ConfigHash, FileKind, Position};
 use crate::engine::{Plan, PlanDefinition};
@@ -182,10 +183,28 @@ impl Rules {
         Self(Arc::new(RuleTables::new(file)))
     }
 
+    /// Returns the escalation rule behind the route at `index`, if that route is derived.
+    pub(super) fn escalation(&self, index: Option<usize>) -> Option<Escalation> {
+        let rule = self.plan()?.routes.get(index?)?.options.escalation.as_ref()?;
+        Some(Escalation {
+            from: rule.from.to_string(),
+            when: rule.when.as_str().to_owned(),
+            file: rule.file.to_string(),
+            line: rule.line,
+        })
+    }
+
+    /// Returns the index of a derived route's source, and any other index unchanged.
+    fn defined(&self, index: usize) -> usize {
+        self.plan().and_then(|plan| plan.routes.get(index)?.source).unwrap_or(index)
+    }
+
     /// Returns the route at `index`, or an empty rule if it is unknown.
     #[must_use]
     pub fn route(&self, index: Option<usize>) -> &Rule {
-        index.and_then(|index| self.0.routes.get(index)).map_or(&UNKNOWN, |(_, rule, _)| rule)
+        index
+            .and_then(|index| self.0.routes.get(self.defined(index)))
+            .map_or(&UNKNOWN, |(_, rule, _)| rule)
     }
 
     /// Returns the description of each route from the root to the one at `index`.
@@ -210,7 +229,7 @@ impl Rules {
     #[must_use]
     pub fn time_interval(&self, index: Option<usize>, names: &[Arc<str>]) -> Rule {
         let text = names.join(", ");
-        let route = index.and_then(|index| self.0.routes.get(index));
+        let route = index.and_then(|index| self.0.routes.get(self.defined(index)));
         let named = route.and_then(|(_, _, intervals)| {
             intervals.iter().find(|interval| names.iter().any(|name| **name == *interval.value))
         });

@@ -22,6 +22,7 @@ mod discovery;
 mod disk_failures;
 mod docs;
 mod durability;
+mod escalation;
 mod events;
 mod eventual_state;
 mod example_configs;

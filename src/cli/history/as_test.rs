@@ -44,8 +44,13 @@ pub(super) struct RecordedAlert {
 impl Scenario<'_> {
     /// Renders a test file that passes on the configuration with this plan.
     pub(super) fn as_test(&self, plan: PlanDefinition) -> anyhow::Result<String> {
-        // `tocsin test` knows neither flags nor Alertmanagers.
-        let plan = PlanDefinition { options: Options::default(), entries: Vec::new(), ..plan };
+        // The generated test knows neither flags, Alertmanagers nor a `tocsin.yml`.
+        let plan = PlanDefinition {
+            options: Options::default(),
+            entries: Vec::new(),
+            escalations: Vec::new(),
+            ..plan
+        };
         let plan = Arc::new(Plan::new(plan)?);
         let (text, sent) = match converge(&self.inputs(None), &plan)? {
             Some(found) => found,
@@ -157,7 +162,7 @@ mod tests {
             alerts,
             silences: Vec::new(),
         };
-        let text = scenario.as_test(load(&config).unwrap().1.definition().clone()).unwrap();
+        let text = scenario.as_test(load(&config, None).unwrap().1.definition().clone()).unwrap();
         std::fs::write(&test, &text).unwrap();
         let result = crate::cli::test::Test::of(test, Some(config)).run().unwrap();
         assert_eq!(result, std::process::ExitCode::SUCCESS, "{text}");

@@ -2,6 +2,7 @@
 //! `alertmanager.yml`, and reports the differences.
 
 mod differences;
+mod files;
 mod layout;
 mod receivers;
 mod report;
@@ -12,10 +13,11 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::LazyLock;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 
 use self::differences::{Difference, Kind, Side, differences};
+use self::files::ConfigFiles;
 use self::receivers::changed_integrations;
 use self::report::Comparison;
 use self::self_check::SelfCheck;
@@ -23,7 +25,7 @@ use self::simulation::{FiringIndex, Simulation, WARM_UP};
 use super::time::{Since, parse_since};
 use super::virtual_run::{load, max_notify_delay};
 use crate::history::{HistoryReader, RecordedPeriod, Rules};
-use crate::model::{LabelSet, Timestamp, printable};
+use crate::model::{EscalateWhen, LabelSet, Timestamp, printable};
 
 /// Show how another alertmanager.yml would have changed past notifications.
 ///
@@ -39,13 +41,13 @@ pub(super) struct Replay {
     /// tocsin's data directory.
     #[arg(long = "storage.path", value_name = "DIR", default_value = "data/")]
     storage_path: PathBuf,
-    /// The new alertmanager.yml.
+    /// The new alertmanager.yml or tocsin.yml. Repeat it for both. The other one is the baseline's.
     #[arg(long = "config.file", value_name = "FILE")]
-    new: Option<PathBuf>,
-    /// The baseline alertmanager.yml. Default: the running config, at the path recorded in the
-    /// history.
+    new: Vec<PathBuf>,
+    /// The baseline alertmanager.yml. Repeat it to add a tocsin.yml. Default: the running config,
+    /// at the paths recorded in the history.
     #[arg(long = "old.file", value_name = "FILE")]
-    old: Option<PathBuf>,
+    old: Vec<PathBuf>,
     /// Where to start: a time, or a duration before the last recorded event.
     #[arg(long, value_name = "TIME", default_value = "24h", value_parser = parse_since,
         allow_hyphen_values = true)]
@@ -102,9 +104,10 @@ impl Replay {
             }
         };
         let recorded = recording.last(length, WARM_UP).with_context(unreadable)?;
-        let found = match &self.new {
-            Some(new) => compare(&recorded, &self.old(&recording, new)?, new)?,
-            None => check(&recorded, source)?,
+        let found = if self.new.is_empty() {
+            check(&recorded, source)?
+        } else {
+            compare(&recorded, &files::select(&recording, &self.old, &self.new)?)?
         };
         let shown = if self.json {
             format!("{}\n", found.json())
@@ -117,50 +120,18 @@ impl Replay {
         let fails = self.fail_on.applies_to(&found);
         Ok(if fails { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
-
-    /// The baseline: `--old.file`, or else the running configuration.
-    fn old(&self, recording: &HistoryReader, new: &Path) -> anyhow::Result<PathBuf> {
-        let (old, md5) = match &self.old {
-            Some(file) => (file.clone(), None),
-            None => recording.configuration()?.map(|(file, md5)| (file, Some(md5))).context(
-                "the history does not record an alertmanager.yml: pass the baseline with \
-                 --old.file",
-            )?,
-        };
-        if matches!((new.canonicalize(), old.canonicalize()), (Ok(new), Ok(old)) if new == old) {
-            bail!(
-                "{} is the running config. Pass the new one with --config.file, or a baseline \
-                 with --old.file",
-                old.display()
-            );
-        }
-        md5.map_or(Ok(()), |md5| is_as_loaded(&old, &md5))?;
-        Ok(old)
-    }
-}
-
-/// Fails if the file was edited after tocsin loaded it, because it is then not the running
-/// configuration.
-fn is_as_loaded(file: &Path, md5: &str) -> anyhow::Result<()> {
-    let text = std::fs::read(file).with_context(|| file.display().to_string())?;
-    if format!("{:x}", md5::compute(text)) != md5 {
-        bail!(
-            "{} has changed since tocsin loaded it: pass a copy of the running config with \
-             --old.file",
-            file.display()
-        );
-    }
-    Ok(())
 }
 
 /// Simulates both configurations and compares the results.
 fn compare<'a>(
     recorded: &'a RecordedPeriod,
-    old: &Path,
-    new: &Path,
+    [old, new]: &[ConfigFiles; 2],
 ) -> anyhow::Result<Comparison<'a>> {
     let firings = FiringIndex::new(recorded);
+    let load = |files: &ConfigFiles| load(&files.alertmanager, files.tocsin.as_deref());
     let files = [load(old)?, load(new)?];
+    let mut escalations = files.iter().flat_map(|(_, plan)| &plan.definition().escalations);
+    let has_undelivered_rules = escalations.any(|rule| rule.when == EscalateWhen::Undelivered);
     // Run past the recorded period, so that an alert still in `group_wait` does not count as lost.
     let end = recorded.until
         + files.iter().map(|(_, plan)| max_notify_delay(plan)).max().unwrap_or_default();
@@ -172,7 +143,7 @@ fn compare<'a>(
     });
     let causes = differences(recorded, &firings, sides.each_ref());
     let found = comparison(recorded, &firings, sides.map(|side| side.simulation), causes, None);
-    Ok(Comparison { changed_integrations, ..found })
+    Ok(Comparison { changed_integrations, has_undelivered_rules, ..found })
 }
 
 /// Compares a replay of the journal with the history.
@@ -214,6 +185,7 @@ fn comparison<'a>(
         notifications,
         causes,
         changed_integrations: Vec::new(),
+        has_undelivered_rules: false,
     }
 }
 

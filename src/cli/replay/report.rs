@@ -29,6 +29,8 @@ pub(super) struct Comparison<'a> {
     /// The differences, grouped by cause.
     pub(super) causes: Vec<Vec<Difference<'a>>>,
     pub(super) changed_integrations: Vec<ChangedIntegration>,
+    /// Whether there are `undelivered` rules, which a replay cannot exercise.
+    pub(super) has_undelivered_rules: bool,
 }
 
 impl Comparison<'_> {
@@ -41,6 +43,11 @@ impl Comparison<'_> {
         let length = format_duration(self.recorded.until.since(self.recorded.since));
         let scope =
             format!("Replayed {length}, alerts: {}, silences: {}.", self.alerts, self.silences());
+        let consequence = if self.has_undelivered_rules {
+            ", so the `undelivered` rules were not exercised."
+        } else {
+            "."
+        };
         // In a self-check, a peer or an Alertmanager may have notified instead. A comparison
         // simulates one instance that notifies everything.
         let (count_headings, unnotified, scope) = match self.checked {
@@ -48,7 +55,7 @@ impl Comparison<'_> {
             None => (
                 ["OLD", "NEW"],
                 "(alerts not notified)",
-                scope + " Every delivery is assumed to succeed.",
+                scope + " Every delivery is assumed to succeed" + consequence,
             ),
         };
         let counts = self.counts().chain([(unnotified, self.unnotified)]);

@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use super::files::is_as_loaded;
 use super::*;
 use crate::history::Firing;
 use crate::model::{MatchType, Silence, SilenceMatcher, Timestamp};
@@ -75,7 +76,16 @@ fn compared(recorded: &RecordedPeriod, old: &str, new: &str) -> (String, Vec<Fai
         std::fs::write(&path, text).unwrap();
         path
     };
-    let found = compare(recorded, &file("old.yml", old), &file("new.yml", new)).unwrap();
+    // A `tocsin.yml` may follow after `---`.
+    let side = |name: &str, text: &str| {
+        let mut parts = text.split("\n---\n");
+        let alertmanager = file(name, parts.next().unwrap());
+        ConfigFiles {
+            alertmanager,
+            tocsin: parts.next().map(|text| file(&format!("t-{name}"), text)),
+        }
+    };
+    let found = compare(recorded, &[side("old.yml", old), side("new.yml", new)]).unwrap();
     let mut report = found.report(false);
     for item in &mut report.items {
         item.position = item.position.replace(&format!("{}/", directory.path().display()), "");
@@ -203,4 +213,41 @@ fn an_edited_file_is_not_the_running_config() {
     std::fs::write(file.path(), NEW).unwrap();
     let error = is_as_loaded(file.path(), &md5).unwrap_err().to_string();
     assert!(error.contains("has changed since tocsin loaded it"), "{error}");
+}
+
+#[test]
+fn recorded_acknowledgements_decide_what_would_have_escalated() {
+    let mut day = recorded(vec![
+        fired(&[("alertname", "Ignored")], 10, Some(60)),
+        fired(&[("alertname", "Handled")], 10, Some(60)),
+        fired(&[("alertname", "Brief")], 10, Some(20)),
+    ]);
+    let matcher = SilenceMatcher {
+        kind: MatchType::Equal,
+        name: "alertname".into(),
+        value: "Handled".into(),
+    };
+    let acknowledgement = Silence {
+        id: "1".into(),
+        matcher_sets: vec![vec![matcher]].into(),
+        starts_at: at(15),
+        ends_at: at(200),
+        updated_at: at(15),
+        annotations: [("acknowledgement".to_owned(), "true".to_owned())].into(),
+        ..Silence::default()
+    };
+    day.silence_versions.push((at(15), acknowledgement));
+    let old = "route: {receiver: oncall, group_by: [alertname]}
+receivers: [{name: oncall, webhook_configs: [{url: 'http://a/'}]}]";
+    let new = format!(
+        "{old}\n---
+extra_receivers: [{{name: lead, webhook_configs: [{{url: 'http://b/'}}]}}]
+escalations:
+- {{from: [oncall], to: lead, when: unacknowledged, after: 15m}}
+- {{from: [oncall], to: lead, when: undelivered, after: 2m}}"
+    );
+    let (text, _) = compared(&day, old, &new);
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(text.contains("Ignored") && text.contains("1 of 3"), "{text}");
+    assert!(text.contains("the `undelivered` rules were not exercised"), "{text}");
 }

@@ -1,4 +1,4 @@
-//! The file format of `tocsin test`: alerts, silences and the expected notifications.
+//! The file format of `tocsin test`: alerts, silences, failures and the expected notifications.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,6 +16,8 @@ const DEFAULT_START: Timestamp = Timestamp::from_unix(1_704_067_200, 0);
 pub(super) struct TestFile {
     /// `config_file`: the configuration under test.
     pub(super) config: Option<PathBuf>,
+    /// `tocsin_file`: its escalation rules.
+    pub(super) tocsin: Option<PathBuf>,
     pub(super) tests: Vec<Case>,
 }
 
@@ -27,6 +29,8 @@ pub(super) struct Case {
     pub(super) start: Timestamp,
     pub(super) alerts: Vec<TestAlert>,
     pub(super) silences: Vec<TestSilence>,
+    pub(super) acknowledgements: Vec<TestSilence>,
+    pub(super) failures: Vec<Outage>,
     /// Every expected notification; `None` if the case does not check notifications.
     pub(super) notifications: Option<Vec<Expected>>,
 }
@@ -53,6 +57,15 @@ pub(super) struct TestSilence {
     pub(super) until: Option<Duration>,
 }
 
+/// A time during which a receiver rejects every notification.
+#[derive(Debug)]
+pub(super) struct Outage {
+    pub(super) position: Position,
+    pub(super) receiver: String,
+    pub(super) from: Duration,
+    pub(super) until: Option<Duration>,
+}
+
 /// An expected notification. Each label set matches one alert that has at least those labels.
 #[derive(Debug)]
 pub(super) struct Expected {
@@ -68,6 +81,7 @@ impl TestFile {
         read(path, text, |root| {
             root.fields(|fields| Self {
                 config: fields.get_if_set("config_file"),
+                tocsin: fields.get_if_set("tocsin_file"),
                 tests: fields.blocks("tests", Case::decode),
             })
         })
@@ -88,6 +102,8 @@ impl Case {
             start: start.unwrap_or(DEFAULT_START),
             alerts: fields.blocks("alerts", TestAlert::decode),
             silences: fields.blocks("silences", TestSilence::decode),
+            acknowledgements: fields.blocks("acknowledgements", TestSilence::decode),
+            failures: fields.blocks("failures", Outage::decode),
             notifications: is_expected.then_some(notifications),
         };
         let has_expectation =
@@ -104,9 +120,11 @@ impl Case {
     /// The time of the last input or expected notification.
     pub(super) fn last(&self) -> Duration {
         let alerts = self.alerts.iter().flat_map(|alert| [Some(alert.from), alert.until]);
-        let silences = self.silences.iter().flat_map(|silence| [Some(silence.from), silence.until]);
+        let silences = self.silences.iter().chain(&self.acknowledgements);
+        let silences = silences.flat_map(|silence| [Some(silence.from), silence.until]);
+        let outages = self.failures.iter().flat_map(|outage| [Some(outage.from), outage.until]);
         let expected = self.notifications.iter().flatten().map(|expected| Some(expected.at));
-        alerts.chain(silences).chain(expected).flatten().max().unwrap_or_default()
+        alerts.chain(silences).chain(outages).chain(expected).flatten().max().unwrap_or_default()
     }
 }
 
@@ -150,6 +168,18 @@ impl TestSilence {
         }
         let (from, until) = span(fields);
         Self { matchers, from, until }
+    }
+}
+
+impl Outage {
+    fn decode(fields: &mut Fields<'_>) -> Self {
+        let (from, until) = span(fields);
+        Self {
+            position: fields.position(),
+            receiver: fields.get_or_default("receiver"),
+            from,
+            until,
+        }
     }
 }
 

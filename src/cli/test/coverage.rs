@@ -1,4 +1,4 @@
-//! Tracks which routes and inhibition rules the tests cover.
+//! Tracks which routes, inhibition rules and escalation rules the tests cover.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::cases::{Case, TestAlert};
 use super::simulation::Simulation;
 use crate::cli::virtual_run::load;
-use crate::engine::Plan;
+use crate::engine::{EscalationDefinition, Plan};
 use crate::history::{Rule, Rules};
 
 pub(super) struct Coverage {
@@ -15,16 +15,24 @@ pub(super) struct Coverage {
     rules: Rules,
     routes: BTreeSet<usize>,
     inhibit_rules: BTreeSet<usize>,
+    /// The routes that have notified, including derived ones.
+    notified_routes: BTreeSet<usize>,
 }
 
 impl Coverage {
-    pub(super) fn load(config: &Path) -> anyhow::Result<Self> {
-        let (file, plan) = load(config)?;
+    pub(super) fn load(config: &Path, tocsin: Option<&Path>) -> anyhow::Result<Self> {
+        let (file, plan) = load(config, tocsin)?;
         Ok(Self::new(plan, Rules::new(&file)))
     }
 
     pub(super) fn new(plan: Arc<Plan>, rules: Rules) -> Self {
-        Self { plan, rules, routes: BTreeSet::new(), inhibit_rules: BTreeSet::new() }
+        Self {
+            plan,
+            rules,
+            routes: BTreeSet::new(),
+            inhibit_rules: BTreeSet::new(),
+            notified_routes: BTreeSet::new(),
+        }
     }
 
     /// Records the routes and inhibition rules that match the currently firing alerts.
@@ -46,18 +54,49 @@ impl Coverage {
         }
     }
 
-    /// The routes and inhibition rules that no test covers.
+    /// Records the escalations of a finished simulation.
+    pub(super) fn record_escalations(&mut self, simulation: &Simulation) {
+        self.notified_routes.extend(&simulation.notified_routes);
+    }
+
+    fn has_escalated(&self, rule: &EscalationDefinition) -> bool {
+        let routes = self.notified_routes.iter().filter_map(|index| self.plan.routes.get(*index));
+        routes.filter_map(|route| route.options.escalation.as_deref()).any(|used| {
+            (used.line, &used.to, used.when, used.after)
+                == (rule.line, &rule.to, rule.when, rule.after)
+        })
+    }
+
+    /// What [`Self::all`] counts.
+    pub(super) fn subject(&self) -> &'static str {
+        if self.plan.definition().escalations.is_empty() {
+            "routes and inhibition rules"
+        } else {
+            "routes, inhibition rules and escalation rules"
+        }
+    }
+
+    /// The routes and rules that no test covers.
     pub(super) fn missing(&self) -> Vec<Rule> {
         let routes =
             (0..self.plan.routes.iter().len()).filter(|index| !self.routes.contains(index));
         let rules =
             (0..self.plan.inhibit_rules.len()).filter(|index| !self.inhibit_rules.contains(index));
         let routes = routes.map(|index| self.rules.route(Some(index)).clone());
-        routes.chain(rules.map(|index| self.rules.inhibit_rule(index))).collect()
+        let escalations =
+            self.plan.definition().escalations.iter().filter(|rule| !self.has_escalated(rule));
+        let escalations = escalations.map(|rule| Rule {
+            text: format!("the escalation to {} when {}", rule.to, rule.when.as_str()),
+            file: rule.file.to_string(),
+            line: rule.line,
+        });
+        routes.chain(rules.map(|index| self.rules.inhibit_rule(index))).chain(escalations).collect()
     }
 
-    /// The total number of routes and inhibition rules.
+    /// The total number of routes and rules.
     pub(super) fn all(&self) -> usize {
-        self.plan.routes.iter().len() + self.plan.inhibit_rules.len()
+        self.plan.routes.iter().len()
+            + self.plan.inhibit_rules.len()
+            + self.plan.definition().escalations.len()
     }
 }

@@ -76,7 +76,7 @@ impl Test {
         println!("{passed} passed, {} failed", all.len() - passed);
         let mut is_enough = true;
         if let Some(minimum) = self.fail_under {
-            for (config, coverage) in &coverage {
+            for ((config, _), coverage) in &coverage {
                 is_enough &= show_coverage(config, coverage) >= minimum;
             }
         }
@@ -86,7 +86,7 @@ impl Test {
     fn run_file(
         &self,
         path: &Path,
-        known: &mut BTreeMap<PathBuf, Coverage>,
+        known: &mut BTreeMap<(PathBuf, Option<PathBuf>), Coverage>,
     ) -> anyhow::Result<Suite> {
         let text =
             crate::config::text_file::read(path).with_context(|| path.display().to_string())?;
@@ -97,9 +97,9 @@ impl Test {
                 path.display()
             );
         };
-        let coverage = match known.entry(config.clone()) {
+        let coverage = match known.entry((config.clone(), file.tocsin.clone())) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(Coverage::load(config)?),
+            Entry::Vacant(new) => new.insert(Coverage::load(config, file.tocsin.as_deref())?),
         };
         let mut suite = Suite { file: path.display().to_string(), cases: Vec::new() };
         for case in file.tests.iter().filter(|case| case.name.contains(&self.run)) {
@@ -125,8 +125,9 @@ fn show_coverage(config: &Path, coverage: &Coverage) -> usize {
     let covered = all - missing.len();
     let share = covered * 100 / all;
     println!(
-        "{}: the tests cover {covered} of {all} routes and inhibition rules ({share}%)",
-        config.display()
+        "{}: the tests cover {covered} of {all} {} ({share}%)",
+        config.display(),
+        coverage.subject()
     );
     for rule in missing {
         println!(
@@ -139,8 +140,12 @@ fn show_coverage(config: &Path, coverage: &Coverage) -> usize {
 
 /// Runs a case and returns its failure messages.
 fn check(case: &Case, coverage: &mut Coverage) -> Vec<String> {
-    let mut failures = Vec::new();
-    let mut simulation = Simulation::new(&coverage.plan, case.start);
+    let unknown =
+        case.failures.iter().filter(|outage| coverage.plan.receiver(&outage.receiver).is_none());
+    let mut failures: Vec<String> = unknown
+        .map(|outage| format!("{}: unknown receiver {:?}", outage.position, outage.receiver))
+        .collect();
+    let mut simulation = Simulation::new(&coverage.plan, case);
     let mut alerts: Vec<&TestAlert> = case.alerts.iter().collect();
     alerts.sort_by_key(|alert| alert.from);
     for alert in alerts {
@@ -152,6 +157,7 @@ fn check(case: &Case, coverage: &mut Coverage) -> Vec<String> {
     }
     if let Some(expected) = &case.notifications {
         run_to_end(case, &coverage.plan, &mut simulation);
+        coverage.record_escalations(&simulation);
         failures.extend(check_notifications(case, expected, simulation.sent));
     }
     failures
@@ -181,7 +187,7 @@ pub(super) struct Expectation {
 pub(super) fn simulate(text: &str, plan: &Arc<Plan>) -> anyhow::Result<Vec<Expectation>> {
     let file = TestFile::parse(Path::new("the generated test"), text)?;
     let case = file.tests.first().context("the generated test is empty")?;
-    let mut simulation = Simulation::new(plan, case.start);
+    let mut simulation = Simulation::new(plan, case);
     run_to_end(case, plan, &mut simulation);
     let expectations = simulation.sent.into_iter().map(|sent| {
         let line = format_notification(sent.at, &sent.receiver, &sent.firing, &sent.resolved);

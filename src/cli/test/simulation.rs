@@ -1,12 +1,13 @@
 //! Runs a test case on a virtual clock.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::cases::{Case, TestAlert, TestSilence};
 use crate::cli::virtual_run::{FOREVER, VirtualRun};
 use crate::engine::{LiveGroup, NotifyRequest, NotifyStatus, Plan, Report, RequestStatus};
-use crate::model::{Alert, LabelSet, Silence, Timestamp};
+use crate::model::{ACKNOWLEDGEMENT, Alert, LabelSet, Silence, Timestamp};
 
 /// How often Prometheus resends an alert.
 const RESEND_INTERVAL: Duration = Duration::from_mins(1);
@@ -34,11 +35,19 @@ pub(super) struct Simulation {
     /// How far the simulation has run.
     elapsed: Option<Duration>,
     pub(super) sent: Vec<SentNotification>,
+    /// The indices of the routes that have notified, including derived ones.
+    pub(super) notified_routes: BTreeSet<usize>,
 }
 
 impl Simulation {
-    pub(super) fn new(plan: &Arc<Plan>, start: Timestamp) -> Self {
-        Self { run: VirtualRun::new(plan, start), start, elapsed: None, sent: Vec::new() }
+    pub(super) fn new(plan: &Arc<Plan>, case: &Case) -> Self {
+        let start = case.start;
+        let mut run = VirtualRun::new(plan, start);
+        run.outages.extend(case.failures.iter().map(|outage| {
+            let until = outage.until.map_or(Timestamp::MAX, |until| start + until);
+            (outage.receiver.clone(), start + outage.from..until)
+        }));
+        Self { run, start, elapsed: None, sent: Vec::new(), notified_routes: BTreeSet::new() }
     }
 
     /// Feeds the case's inputs to the engine and advances the clock to `end`.
@@ -49,7 +58,8 @@ impl Simulation {
         for (at, step) in steps {
             self.run.advance(self.start + at);
             match step {
-                Step::Silence(silence) => self.silence(silence),
+                Step::Silence(silence) => self.silence(silence, &[]),
+                Step::Acknowledge(silence) => self.silence(silence, &[(ACKNOWLEDGEMENT, "true")]),
                 Step::Fires(alert) => self.push(alert, self.run.now + ALERT_TTL),
                 Step::Resolves(alert, until) => self.push(alert, self.start + until),
             }
@@ -57,7 +67,8 @@ impl Simulation {
         self.run.advance(self.start + end);
         self.elapsed = Some(end);
         for (_, report) in self.run.take_reports() {
-            if let Report::Notify { request, answer: RequestStatus::InFlight } = report {
+            if let Report::Notify { request, answer: RequestStatus::Accepted } = report {
+                self.notified_routes.extend(request.group.route);
                 let sent = self.notification(&request);
                 if !self.sent.contains(&sent) {
                     self.sent.push(sent);
@@ -88,7 +99,7 @@ impl Simulation {
         end.map(|end| end.since(self.start)).filter(|end| *end < latest)
     }
 
-    fn silence(&mut self, silence: &TestSilence) {
+    fn silence(&mut self, silence: &TestSilence, annotations: &[(&str, &str)]) {
         let id = self.run.engine.delivery().silences().iter().len().to_string().into();
         self.run.silence(Silence {
             id,
@@ -96,6 +107,10 @@ impl Simulation {
             starts_at: self.run.now,
             ends_at: self.start + silence.until.unwrap_or(FOREVER),
             updated_at: self.run.now,
+            annotations: annotations
+                .iter()
+                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+                .collect(),
             ..Silence::default()
         });
     }
@@ -121,6 +136,7 @@ impl Simulation {
 
 enum Step<'a> {
     Silence(&'a TestSilence),
+    Acknowledge(&'a TestSilence),
     Fires(&'a TestAlert),
     Resolves(&'a TestAlert, Duration),
 }
@@ -129,7 +145,9 @@ enum Step<'a> {
 /// skipped.
 fn steps(case: &Case, elapsed: Duration, end: Duration) -> Vec<(Duration, Step<'_>)> {
     let silences = case.silences.iter().map(|silence| (silence.from, Step::Silence(silence)));
-    let mut steps: Vec<_> = silences.filter(|(at, _)| *at <= end).collect();
+    let acknowledgements =
+        case.acknowledgements.iter().map(|silence| (silence.from, Step::Acknowledge(silence)));
+    let mut steps: Vec<_> = silences.chain(acknowledgements).filter(|(at, _)| *at <= end).collect();
     let each_minute = |from: Duration, until: Duration| {
         let from = from + Duration::from_mins(elapsed.saturating_sub(from).as_secs() / 60);
         std::iter::successors(Some(from), |at| Some(*at + RESEND_INTERVAL))

@@ -162,6 +162,37 @@ fn uncovered_rules_are_listed() {
 }
 
 #[test]
+fn escalations_follow_failures_and_acknowledgements() {
+    let directory = tempfile::tempdir().unwrap();
+    let [config, tocsin] = ["a.yml", "t.yml"].map(|name| directory.path().join(name));
+    let rules = "
+extra_receivers: [{name: lead, webhook_configs: [{url: 'http://localhost/4'}]}]
+escalations:
+  - {from: [pager], to: chat, when: undelivered, after: 2m}
+  - {from: [pager], to: lead, when: unacknowledged, after: 15m}";
+    std::fs::write(&config, CONFIG).unwrap();
+    std::fs::write(&tocsin, rules).unwrap();
+    let mut coverage = Coverage::load(&config, Some(&tocsin)).unwrap();
+    let outage = "
+    alerts: [{labels: {severity: critical}}]
+    failures: [{receiver: pager, until: 8m}]
+    acknowledgements: [{matchers: [severity=critical], from: 12m}]
+    expected_notifications:
+      - {at: 2m30s, receiver: chat, firing: [{severity: critical}]}
+      - {at: 10m30s, receiver: pager, firing: [{severity: critical}]}";
+    assert_eq!(failures_with(outage, &mut coverage), [""; 0]);
+    let missing = coverage.missing().into_iter().filter(|rule| rule.file.ends_with("t.yml"));
+    assert_eq!((Vec::from_iter(missing.map(|rule| rule.line)), coverage.all()), (vec![5], 8));
+
+    let unattended = "
+    alerts: [{labels: {severity: critical}}]
+    failures: [{receiver: pagr}]
+    expected_notifications: [{at: 30s, receiver: pager, firing: [{severity: critical}]}]";
+    let escalation = r#"unexpected notification: {at: 15m30s, receiver: lead, firing: [{severity: "critical"}]}"#;
+    assert_eq!(failures_with(unattended, &mut coverage), ["unknown receiver \"pagr\"", escalation]);
+}
+
+#[test]
 fn results_are_written_for_ci() {
     let cases =
         vec![("good".to_owned(), Vec::new()), ("a < b".to_owned(), vec!["\"x\" & y".to_owned()])];

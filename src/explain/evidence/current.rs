@@ -6,7 +6,8 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use crate::engine::{
-    ForwardStatus, LiveAlert, LiveGroup, MuteReason, NotifyStatus, StatusView, muted_in_all,
+    ForwardStatus, LiveAlert, LiveGroup, MuteReason, NextEscalation, NotifyStatus, StatusView,
+    muted_in_all,
 };
 use crate::explain::mute::GroupMute;
 use crate::history::{Rule, Rules};
@@ -23,6 +24,7 @@ pub(crate) struct CurrentState {
     pub(crate) acknowledged_by: Option<String>,
     /// For a muted group, only the integrations that were notified before.
     pub(crate) statuses: Vec<IntegrationStatus>,
+    pub(crate) escalations: Vec<NextEscalation>,
     /// For a restored alert whose `endsAt` has passed: when it resolves unless it is resent.
     pub(crate) restored_until: Option<Timestamp>,
     /// The push URLs of the Alertmanagers that accepted the alert.
@@ -131,6 +133,9 @@ impl CurrentState {
             }));
             group_mutes.push(mute);
         }
+        let escalations = live.next_escalations(alert).into_iter().filter(|next| {
+            receiver.is_none_or(|name| name == &*next.rule.from || name == &*next.rule.to)
+        });
         let urls = |wanted: ForwardStatus<'_>| {
             let all = live.at_alertmanagers(alert);
             all.filter(|(_, status)| *status == wanted).map(|(url, _)| Arc::clone(url)).collect()
@@ -142,6 +147,7 @@ impl CurrentState {
             is_covered: alert.is_covered,
             acknowledged_by: live.acknowledgement(alert).map(|ack| ack.created_by.clone()),
             statuses,
+            escalations: escalations.cloned().collect(),
             restored_until: alert.restored_until,
             accepted_by: urls(ForwardStatus::Accepted),
             pending_at: urls(ForwardStatus::Pending),

@@ -11,7 +11,7 @@ use crate::history::{
     AlertContent, Firing, ForwardRecord, NotificationOutcome, NotificationRecord, Origin,
     describe_attempts,
 };
-use crate::model::{Outcome, Suppression, Timestamp, quote};
+use crate::model::{EscalateWhen, Escalation, Outcome, Suppression, Timestamp, quote};
 
 /// If more integrations than this have the same outcome in one flush, they share one event.
 const MAX_SEPARATE_TARGETS: usize = 5;
@@ -59,6 +59,14 @@ pub(super) fn next(evidence: &Evidence) -> Vec<Value> {
         };
         next.extend(at.map(|at| (at, text)));
     }
+    next.extend(current.escalations.iter().map(|next| {
+        let Escalation { to, when, file, line, .. } = &*next.rule;
+        let unless = match when {
+            EscalateWhen::Undelivered => "delivered",
+            EscalateWhen::Unacknowledged => "acknowledged",
+        };
+        (next.at, format!("Escalate to {to} unless {unless} ({file}:{line})"))
+    }));
     next.sort();
     next.dedup();
     next.iter().map(|(at, text)| json!({ "at": at.to_rfc3339_millis(), "text": text })).collect()

@@ -73,12 +73,13 @@ impl HistoryReader {
         Self { connection, is_copy: false }
     }
 
-    /// Returns the path and MD5 of the most recently loaded `alertmanager.yml`.
-    pub fn configuration(&self) -> Result<Option<(PathBuf, String)>, HistoryError> {
-        let last =
-            "SELECT file, md5 FROM configurations WHERE kind = ? ORDER BY rowid DESC LIMIT 1";
+    /// Returns the path and MD5 of the file of this kind in the most recent configuration.
+    pub fn configuration(&self, kind: FileKind) -> Result<Option<(PathBuf, String)>, HistoryError> {
+        let last = "SELECT file, md5 FROM configurations \
+                    WHERE kind = ? AND at = (SELECT at FROM configurations ORDER BY rowid DESC LIMIT 1) \
+                    ORDER BY rowid DESC";
         let read = |row: &Row<'_>| Ok((PathBuf::from(row.get::<_, String>(0)?), row.get(1)?));
-        Ok(self.connection.query_row(last, [FileKind::Alertmanager.name()], read).optional()?)
+        Ok(self.connection.query_row(last, [kind.name()], read).optional()?)
     }
 
     /// Returns the time of the last recorded event.

@@ -45,6 +45,7 @@ impl RowWriter<'_> {
                 integration: format!("{}[{}]", integration.kind, integration.index),
                 reason: format!("by a peer of the cluster{which}{when}"),
                 rule: Cow::Borrowed(event.rules.route(group.route)),
+                escalation: event.rules.escalation(group.route),
                 ..NotificationRow::default()
             };
             if !alerts.is_empty() {

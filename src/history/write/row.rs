@@ -52,6 +52,7 @@ impl<'a> NotificationRow<'a> {
             attempts: request.attempts,
             answered_at: Some(millis(event.at)),
             rule: Cow::Borrowed(event.rules.route(request.group.route)),
+            escalation: event.rules.escalation(request.group.route),
             warnings: receipt.map(|receipt| &receipt.warnings[..]).unwrap_or_default(),
             ..Self::default()
         };
