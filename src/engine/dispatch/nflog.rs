@@ -2,12 +2,13 @@
 //! reads it, peers exchange it, and it survives restarts.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use xxhash_rust::xxh64::xxh64;
 
+use crate::engine::routing::escalation::may_be_derived;
 use crate::engine::stopwatch::Stopwatch;
 use crate::model::{
     IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, ReceiverData, Timestamp,
@@ -48,6 +49,9 @@ pub struct Nflog {
     /// By group key. If an integration has two entries, the later one applies.
     entries: HashMap<Arc<str>, Vec<(IntegrationId, LogEntry)>>,
     count: usize,
+    /// The alerts that entries of derived groups have listed as firing since the last cleanup. It
+    /// saves a source group one lookup per rule at each flush.
+    escalated: HashSet<u64>,
     /// The memory that counts against `MAX_RESOLVED_BYTES`.
     resolved_bytes: usize,
     pub queries: u64,
@@ -67,9 +71,9 @@ impl Nflog {
             .map(|(_, entry)| entry)
     }
 
-    /// Returns true if any integration has an entry for the group.
-    pub(in crate::engine) fn has_group(&self, group_key: &str) -> bool {
-        self.entries.contains_key(group_key)
+    /// Returns false if no entry of a derived group lists the alert with this hash as firing.
+    pub(super) fn may_be_escalated(&self, hash: u64) -> bool {
+        self.escalated.contains(&hash)
     }
 
     /// Like [`Self::get`], but counted and timed for the metrics.
@@ -145,11 +149,15 @@ impl Nflog {
     fn retain(&mut self, is_kept: impl Fn(&str, &LogEntry) -> bool) -> usize {
         let before = self.count;
         self.resolved_bytes = 0;
+        self.escalated.clear();
         self.entries.retain(|key, entries| {
             let length = entries.len();
             entries.retain(|(_, entry)| is_kept(key, entry));
             self.resolved_bytes +=
                 entries.iter().map(|(_, entry)| resolved_bytes(key, entry)).sum::<usize>();
+            if may_be_derived(key) {
+                self.escalated.extend(entries.iter().flat_map(|(_, entry)| entry.firing.iter()));
+            }
             self.count -= length - entries.len();
             !entries.is_empty()
         });
@@ -192,6 +200,9 @@ impl Nflog {
         let bytes = resolved_bytes(&key.group_key, &entry);
         if self.resolved_bytes + bytes > MAX_RESOLVED_BYTES {
             self.evict_resolved();
+        }
+        if may_be_derived(&key.group_key) {
+            self.escalated.extend(entry.firing.iter());
         }
         let entries =
             self.entries.entry(Arc::clone(&key.group_key)).or_insert_with(|| Vec::with_capacity(1));

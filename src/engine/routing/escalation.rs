@@ -58,6 +58,12 @@ fn key_suffix(
     if is_taken { format!("{suffix}/{}", format_duration(*after)) } else { suffix }
 }
 
+/// Returns true for the key of every derived group, and of few others.
+pub(in crate::engine) fn may_be_derived(group_key: &str) -> bool {
+    // The arrow of `key_suffix`. One character is the fastest to search for.
+    group_key.contains('>')
+}
+
 fn options(source: &RouteOptions, escalation: &Arc<Escalation>) -> RouteOptions {
     let mut labels = BTreeMap::clone(&source.labels);
     labels.insert("escalated_from".into(), template_literal(&escalation.from));

@@ -3,7 +3,7 @@
 
 pub(super) mod alertmanager_entry;
 pub(super) mod definition;
-mod escalation;
+pub(super) mod escalation;
 pub(super) mod from_config;
 pub(super) mod inhibit_rule;
 pub(super) mod integration_set;

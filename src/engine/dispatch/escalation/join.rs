@@ -20,7 +20,10 @@ impl LocalDelivery {
         source: GroupSlot,
         now: Timestamp,
     ) {
-        if let Some((plan, route_index)) = self.source_route(source) {
+        if let Some((plan, route_index)) = self.source_route(source)
+            && let Some(group) = self.dispatcher.group(source)
+            && group.members.iter().any(|member| self.nflog.may_be_escalated(member.hash))
+        {
             for derived in plan.routes.get(route_index).into_iter().flat_map(|route| &route.derived)
             {
                 self.adopt(&plan, source, *derived, now);
@@ -31,21 +34,32 @@ impl LocalDelivery {
 
     /// Escalates a source group's due alerts, and schedules its next check.
     pub(in crate::engine::dispatch) fn escalate_due(&mut self, source: GroupSlot, now: Timestamp) {
-        if self.dispatcher.group(source).is_none_or(|group| group.clocks.is_none()) {
-            return;
-        }
-        let mut next = None;
-        if let Some((plan, route_index)) = self.source_route(source) {
-            let route = plan.routes.get(route_index);
-            for (index, derived) in
-                route.into_iter().flat_map(|route| plan.routes.derived_from(route))
-            {
+        let Some(group) = self.dispatcher.group(source) else { return };
+        let Some(clocks) = &group.clocks else { return };
+        // These two rule out most rules without a pass over the alerts.
+        let oldest = clocks.started.iter().map(|(_, started)| *started).min().unwrap_or(now);
+        let all = group.receiver.all();
+        let is_delivered = group.members.iter().all(|member| (all - member.notified).is_empty());
+        let mut next = Timestamp::MAX;
+        if let Some((plan, route_index)) = self.source_route(source)
+            && let Some(route) = plan.routes.get(route_index)
+        {
+            for (index, derived) in plan.routes.derived_from(route) {
+                let Some(rule) = &derived.options.escalation else { continue };
+                if is_delivered && rule.when == EscalateWhen::Undelivered {
+                    continue;
+                }
+                let earliest = oldest + rule.after;
+                if earliest > now {
+                    next = next.min(earliest);
+                    continue;
+                }
                 let (due, later) = self.due_alerts(source, derived, now);
                 self.join(&plan, (source, index), due, Some(Change::Firing), now);
-                next = next.into_iter().chain(later).min();
+                next = next.min(later.unwrap_or(next));
             }
         }
-        self.dispatcher.schedule_escalation(source, next);
+        self.dispatcher.schedule_escalation(source, (next < Timestamp::MAX).then_some(next));
     }
 
     /// The alerts that are due for a derived group, sorted by id. `None` for any other group.
@@ -120,18 +134,11 @@ impl LocalDelivery {
         else {
             return;
         };
-        let mut members = group
+        let members = group
             .members
             .iter()
-            .filter(|member| !member.orphaned && route.matchers.matches(&member.alert.labels))
-            .peekable();
-        if members.peek().is_none() {
-            return;
-        }
+            .filter(|member| !member.orphaned && route.matchers.matches(&member.alert.labels));
         let key = [&*route.key, &group.key[group.route_key.len()..]].concat();
-        if !self.nflog.has_group(&key) {
-            return;
-        }
         let integrations = plan
             .receiver(&route.options.receiver)
             .into_iter()
