@@ -45,7 +45,8 @@ fn names_in_the_code() -> BTreeSet<String> {
         let defines_metrics = file.ends_with("metrics.rs") || code.contains("use prometheus::");
         let found = name.captures_iter(code).filter(|at| defines_metrics || &at[2] == "tocsin");
         let found = found.map(|found| found[1].to_owned());
-        names.extend(found.filter(|name| !name.ends_with("_event")));
+        // `tocsin_file` is a key of the test file format.
+        names.extend(found.filter(|name| !name.ends_with("_event") && name != "tocsin_file"));
     }
     names
 }
