@@ -196,12 +196,12 @@ mod tests {
         let warnings: Vec<&str> = output.lines().filter(|line| line.contains("warning")).collect();
         insta::assert_snapshot!(warnings.join("\n"), @r#"
         - warning: a.yml:1:8: labels.x: template: :1: unexpected {{end}} [invalid-template]
-        - warning: a.yml:2:41: receiver a/webhook/0: headers.X-A: line 1 is not a template [invalid-template]
-        - warning: a.yml:2:41: receiver a/webhook/0: url: line 1 is not a template [invalid-template]
-        - warning: a.yml:2:41: receiver a/webhook/0: payload.a[0]: template: :1: unexpected <.> in operand [invalid-template]
-        - warning: a.yml:2:332: receiver a/email/0: html: html/template::1:12: no such template "none" [invalid-template]
-        - warning: a.yml:2:247: receiver a/hipchat/0: room_id: template: :1: function "x" not defined [invalid-template]
-        - warning: a.yml:2:247: receiver a/hipchat/0: from: template: :1:12: executing "" at <{{template "none"}}>: template "none" not defined [invalid-template]
+        - warning: a.yml:2:41: receiver a/webhook[0]: headers.X-A: line 1 is not a template [invalid-template]
+        - warning: a.yml:2:41: receiver a/webhook[0]: url: line 1 is not a template [invalid-template]
+        - warning: a.yml:2:41: receiver a/webhook[0]: payload.a[0]: template: :1: unexpected <.> in operand [invalid-template]
+        - warning: a.yml:2:332: receiver a/email[0]: html: html/template::1:12: no such template "none" [invalid-template]
+        - warning: a.yml:2:247: receiver a/hipchat[0]: room_id: template: :1: function "x" not defined [invalid-template]
+        - warning: a.yml:2:247: receiver a/hipchat[0]: from: template: :1:12: executing "" at <{{template "none"}}>: template "none" not defined [invalid-template]
         "#);
     }
 }

@@ -97,9 +97,14 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     let state = if verdict["timedOut"] == true { "timed out" } else { text(&alert["state"]) };
     let mut facts = vec![("alert", format!("{} {state}", labels(&alert["labels"])))];
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
-    facts.extend(
-        verdict["decidedBy"].as_str().map(|rule| ("decided by", with_position(rule, verdict))),
-    );
+    if list(&verdict["rules"]).count() > 1 {
+        facts.extend(list(&verdict["rules"]).map(|rule| {
+            let line = format!("{} for {}", text(&rule["decidedBy"]), text(&rule["receiver"]));
+            ("decided by", with_position(&line, rule))
+        }));
+    } else if let Some(rule) = verdict["decidedBy"].as_str() {
+        facts.push(("decided by", with_position(rule, verdict)));
+    }
     facts.extend(verdict["until"].as_str().map(|until| ("until", format_local(until))));
     for route in list(&response["routes"]) {
         let steps: Vec<&str> = list(&route["path"]).map(text).collect();

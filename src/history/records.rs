@@ -121,6 +121,8 @@ pub struct NotificationRecord {
     /// The last response or error, or what muted the alert.
     pub reason: String,
     pub attempts: u32,
+    /// True if the retries went on past the requested time, so that `attempts` is a lower bound.
+    pub may_have_more_attempts: bool,
     /// The error of the last failed attempt, even if a retry succeeded.
     pub last_error: String,
     pub warnings: Vec<String>,

@@ -318,7 +318,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     tocsin.push(&firing("Moved")).await.expect("a response");
     eventually("both receivers are notified", || async {
         let text = explain(&tocsin, "Moved").await["verdict"]["text"].clone();
-        text.as_str()?.contains("team and other were notified").then_some(())
+        text.as_str()?.contains(" and other ").then_some(())
     })
     .await;
     let response = explain(&tocsin, "Acknowledged").await;

@@ -128,6 +128,7 @@ pub(super) fn event(entry: &SearchEntry) -> Value {
         "attempts": entry.attempts,
         "why": entry.why,
         "warnings": entry.warnings,
+        "unconfirmed": entry.unconfirmed,
     });
     let optional = [
         ("deliveredAt", json!(entry.delivered_at.map(Timestamp::to_rfc3339_millis))),

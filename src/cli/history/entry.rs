@@ -14,9 +14,10 @@ pub(super) fn shown_time(entry: &Value) -> &str {
 pub(super) fn result(entry: &Value) -> String {
     let reason = text(&entry["reason"]);
     let attempts = entry["attempts"].as_u64().unwrap_or_default() as u32;
+    let failed = if entry["unconfirmed"] == true { "UNCONFIRMED" } else { "FAILED" };
     let mut parts = vec![match (text(&entry["outcome"]), attempts) {
-        ("failed", 2..) => format!("FAILED {attempts}×: {reason}"),
-        ("failed", _) => format!("FAILED: {reason}"),
+        ("failed", 2..) => format!("{failed} {attempts}×: {reason}"),
+        ("failed", _) => format!("{failed}: {reason}"),
         _ => reason.to_owned(),
     }];
     if let Some((delivered, flushed)) = time(&entry["deliveredAt"]).zip(time(&entry["at"])) {
@@ -26,7 +27,10 @@ pub(super) fn result(entry: &Value) -> String {
             text(&entry["lastError"]),
         ));
     }
-    parts.extend(entry["escalation"]["from"].as_str().map(|from| format!("escalated from {from}")));
+    let rule = &entry["escalation"];
+    if let Some(from) = rule["from"].as_str() {
+        parts.push(format!("escalated from {from} ({}:{})", text(&rule["file"]), rule["line"]));
+    }
     parts.extend(list(&entry["warnings"]).map(|warning| format!("warning: {}", text(warning))));
     parts.join("; ")
 }

@@ -89,7 +89,7 @@ impl Checker<'_> {
 
     fn integration(&mut self, integration: &Integration) {
         let position = integration.position();
-        let key = |field: &str| format!("receiver {}: {field}", integration.id());
+        let key = |field: &str| format!("receiver {}: {field}", integration.id().name());
         if let Some(reason) = integration.broken_reason() {
             let key = key("every notification will fail");
             self.warn(WarningCode::BrokenIntegration, position, &key, &reason);

@@ -1,5 +1,7 @@
 //! Removes alerts from the store: to fit new ones, and after their retention.
 
+use std::sync::Arc;
+
 use super::alerts::{AlertSlot, HashedAlert, StoredAlert};
 use crate::engine::engine::Engine;
 use crate::engine::persist::alerts_record::{AlertsRecord, EVICTED};
@@ -150,7 +152,18 @@ impl Engine {
                 && !self.delivery.holds(stored.id, &alert.labels)
         };
         let resolved = self.alerts.slots().filter(|(slot, stored)| is_expired(*slot, stored));
-        let resolved: Vec<AlertId> = resolved.map(|(_, stored)| stored.id).collect();
+        let mut timed_out = Vec::new();
+        let resolved = resolved.map(|(_, stored)| {
+            // No sweep reports the timeout of an alert that is removed within its grace period.
+            if stored.phase == Change::Firing && grace.end_of(&stored.alert) > due {
+                timed_out.push(Report::TimedOut(Arc::clone(&stored.alert)));
+            }
+            stored.id
+        });
+        let resolved: Vec<AlertId> = resolved.collect();
+        for report in timed_out {
+            self.delivery.outbox.reports.note(now, || report);
+        }
         let mut record = AlertsRecord::new(now, None);
         for id in resolved {
             // Only a group that was never admitted can still have it pending.

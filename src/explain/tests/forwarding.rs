@@ -6,6 +6,7 @@ use super::instance::{Instance, assert_verdict, at, destination, question, rende
 use crate::daemon::UpstreamStatus;
 use crate::engine::Event;
 use crate::explain::Question;
+use crate::explain::evidence::Mode;
 use crate::model::{Accepted, AlertStatus, ForwardOutcome, Outcome, Silence, Suppression};
 
 fn sidecar(hosts: &[&str]) -> Instance {
@@ -115,4 +116,16 @@ fn a_silence_upstream_decides_only_if_it_held_everywhere_from_the_start() {
     assert_verdict(&explain(&["am"], Some(15)), "forwarded", 3, "At am it is now silenced by bob");
     assert_verdict(&explain(&["am", "dead"], Some(5)), "forwarded", 3, "am and dead accepted");
     assert_verdict(&explain(&["am"], None), "forwarded", 3, "it is now inhibited by Down.");
+}
+
+#[test]
+fn a_stranded_alert_names_the_failing_alertmanager() {
+    let mut tocsin = sidecar(&["am"]);
+    tocsin.forwarding_errors.insert(destination("am").url.to_string(), "connection refused".into());
+    tocsin.fire("Disk");
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.config.routing.mode = Mode::Fallback;
+    evidence.current.as_mut().unwrap().is_covered = false;
+    let text = "the fallback applies to it. Forwarding to am fails: connection refused.";
+    assert_verdict(&rendered(&evidence), "unknown", 3, text);
 }

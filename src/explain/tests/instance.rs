@@ -28,6 +28,7 @@ pub(super) const RECEIVERS: &str = "
 receivers:
   - {name: pager, webhook_configs: [{url: 'http://a/'}]}
   - {name: both, webhook_configs: [{url: 'http://a/'}, {url: 'http://b/', send_resolved: false}]}
+  - {name: quiet, webhook_configs: [{url: 'http://a/', send_resolved: false}]}
   - {name: void}
 ";
 

@@ -77,7 +77,12 @@ fn without_a_history_only_a_delivery_is_certain() {
     tocsin.history.take().unwrap().stop();
     tocsin.fire("Disk");
     tocsin.run_until(at(40));
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "pager was notified.");
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "notified",
+        0,
+        "pager was notified according to the notification log.",
+    );
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.run_until(at(1000));
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "failed: 400. An earlier notification");
@@ -104,7 +109,8 @@ fn a_request_without_a_response_may_have_arrived() {
     tocsin.run_until(at(35));
     tocsin.replies.clear();
     tocsin.run_until(at(100));
-    assert_verdict(&tocsin.explain_at("Disk", 34), "unknown", 3, "may have arrived");
+    assert_verdict(&tocsin.explain_at("Disk", 34), "unknown", 3, "is unconfirmed");
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "may have been a duplicate");
 }
 
 #[test]
@@ -130,6 +136,16 @@ fn an_alert_that_timed_out_during_downtime_is_not_pending() {
     tocsin.run_until(at(1));
     tocsin.restart(Duration::from_mins(5));
     assert_verdict(&tocsin.explain("Disk"), "resolved", 1, "timed out while tocsin was down");
+    assert_eq!(tocsin.explain("Disk")["verdict"]["timedOut"], true);
+    for second in [600, 700] {
+        tocsin.run_until(at(second));
+        assert_verdict(
+            &tocsin.explain("Disk"),
+            "resolved",
+            1,
+            "timed out after 20s while tocsin was down",
+        );
+    }
 }
 
 #[test]
@@ -146,4 +162,18 @@ fn a_shadow_is_certain_only_without_alertmanagers() {
             "pager would have been notified",
         );
     }
+}
+
+/// This is the state after Alertmanager's `nflog` was imported.
+#[test]
+fn a_log_entry_without_an_earlier_firing_counts_as_notified() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(40));
+    tocsin.resolve("Disk", 0);
+    tocsin.run_until(at(41));
+    tocsin.fire("Disk");
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.past.firings.truncate(1);
+    assert_verdict(&rendered(&evidence), "notified", 0, "according to the notification log.");
 }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::instance::{Instance, Reply, assert_verdict, at, labels, question};
+use super::instance::{Instance, Reply, assert_verdict, at, labels, question, rendered};
 use crate::engine::Report;
 use crate::explain::Question;
+use crate::model::decode_alerts;
 
 const PAGER: &str = "route: {receiver: pager}";
 const HOUR: Duration = Duration::from_hours(1);
@@ -114,8 +115,9 @@ fn each_failing_integration_is_named_once() {
         .extend([("both", 0), ("pager", 0), ("both", 1)].map(|to| (to, Reply::BadRequest)));
     tocsin.fire("Disk");
     tocsin.run_until(at(1000));
-    let text =
-        "both/webhook[0] failed: 400. both/webhook[1] failed: 400. pager/webhook[0] failed: 400.";
+    let text = ["both/webhook[0]", "both/webhook[1]", "pager/webhook[0]"]
+        .map(|name| format!("{name} failed after 4 attempts: 400."))
+        .join(" ");
     assert_eq!(tocsin.explain("Disk")["verdict"]["text"], text);
 }
 
@@ -141,8 +143,7 @@ fn the_first_success_survives_any_number_of_failures() {
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.run_until(at(300 * 300));
     let response = tocsin.explain("Disk");
-    let text =
-        "pager was notified after 30s. The latest notification to pager/webhook[0] failed: 400.";
+    let text = "pager was notified after 30s. The latest notification to pager/webhook[0] failed after at least";
     assert_verdict(&response, "notified", 0, text);
     assert!(
         response["notes"][0].as_str().unwrap().starts_with("The timeline omits 9"),
@@ -288,4 +289,47 @@ fn a_drop_is_not_hidden_by_an_earlier_firing() {
     tocsin.run_until(at(50));
     tocsin.note(dropped());
     assert_verdict(&tocsin.explain("Disk"), "dropped", 1, "fired until 2026-01-06 12:00:40 UTC");
+}
+
+#[test]
+fn each_receiver_has_its_own_delay_and_route() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    tocsin
+        .reload("route: {receiver: pager, routes: [{matchers: [alertname=Disk], receiver: both}]}");
+    tocsin.run_until(at(200));
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "notified", 0, "pager was notified after 30s, and both after 1m");
+    let rules = [0, 1].map(|index| &response["verdict"]["rules"][index]["decidedBy"]);
+    assert_eq!(json!(rules), json!(["root route", "route alertname=\"Disk\""]));
+}
+
+#[test]
+fn an_open_incident_and_a_disabled_resolve_are_named() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(40));
+    tocsin.resolve("Disk", 0);
+    tocsin.run_until(at(41));
+    tocsin.fire("Disk");
+    assert_verdict(&tocsin.explain("Disk"), "pending", 1, "pager was already notified");
+
+    let mut tocsin = Instance::new("route: {receiver: quiet}");
+    tocsin.fire("Disk");
+    tocsin.run_until(at(40));
+    tocsin.resolve("Disk", 0);
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "to quiet (send_resolved: false).");
+}
+
+#[test]
+fn a_truncated_annotation_is_noted() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    let body = json!([{ "labels": { "a": "b" }, "annotations": { "log": "x".repeat(100_000) } }]);
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.content.annotations =
+        decode_alerts(body.to_string().as_bytes()).unwrap().remove(0).annotations;
+    let note = &rendered(&evidence)["notes"][0];
+    assert!(note.as_str().unwrap().starts_with("The annotation log was truncated"), "{note}");
 }

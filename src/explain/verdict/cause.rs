@@ -4,7 +4,7 @@ use super::types::{Cause, Delivery, Failure, RuleKind, UpstreamMute, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode};
-use crate::history::{NotificationOutcome, NotificationRecord, Rule};
+use crate::history::{Gap, NotificationOutcome, NotificationRecord, Rule};
 use crate::model::{Outcome, Suppression, Timestamp};
 
 /// Returns the cause and, if that lies with the Alertmanagers, why tocsin did not notify itself.
@@ -45,6 +45,8 @@ fn delivery(evidence: &Evidence, is_shadow: bool) -> Option<Delivery<'_>> {
     let statuses = evidence.current.iter().flat_map(|current| &current.statuses);
     let logged = statuses.filter(|found| match found.status {
         NotifyStatus::Notified { at, .. } => !is_shadow && may_be_unrecorded(evidence, found, at),
+        // Without an earlier firing, the log entry was imported or came from a peer.
+        NotifyStatus::NotifiedBefore { .. } => !is_shadow && evidence.past.firings.len() == 1,
         NotifyStatus::Withheld { at, .. } => is_shadow && may_be_unrecorded(evidence, found, at),
         _ => false,
     });
@@ -55,7 +57,10 @@ fn delivery(evidence: &Evidence, is_shadow: bool) -> Option<Delivery<'_>> {
             targets.push(target);
         }
     }
-    (!targets.is_empty()).then(|| Delivery { targets, first: recorded().next() })
+    let firsts =
+        targets.iter().filter_map(|target| recorded().find(|record| record.target() == *target));
+    let firsts: Vec<_> = firsts.collect();
+    (!targets.is_empty()).then(|| Delivery { targets, first: firsts.first().copied(), firsts })
 }
 
 /// Returns true if a notification in the engine's log may be missing from the history. Otherwise
@@ -198,9 +203,17 @@ fn not_forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
 /// Returns the cause if nothing was attempted or decided.
 fn unattempted(evidence: &Evidence) -> Cause<'_> {
     if evidence.current.as_ref().is_some_and(|current| current.restored_until.is_some()) {
-        return Cause::ExpiredDuringDowntime;
+        return Cause::ExpiredDuringDowntime(None);
     }
     let Some(end) = evidence.ended() else { return Cause::NotYet };
+    let timed_out = evidence.firing().is_some_and(|firing| firing.timed_out);
+    let is_recorded =
+        timed_out || evidence.firing().is_some_and(|firing| !firing.received_at[1].is_zero());
+    let after = is_recorded.then(|| end.since(evidence.starts_at()));
+    let was_down = |gap: &Gap| matches!(gap, Gap::Downtime(..)) && gap.touches(end, end);
+    if timed_out && evidence.missing.gaps.iter().any(was_down) {
+        return Cause::ExpiredDuringDowntime(after);
+    }
     let mut records = evidence.past.notifications.iter();
     match records.find(|record| !record.firing && record.was_delivered()) {
         // A resolve in a message with firing alerts may be of an alert that was never sent.
@@ -210,7 +223,7 @@ fn unattempted(evidence: &Evidence) -> Cause<'_> {
         {
             Cause::DeliveredBeforeHistory(resolve)
         }
-        resolve => Cause::ResolvedFirst { after: end.since(evidence.starts_at()), resolve },
+        resolve => Cause::ResolvedFirst { after, resolve },
     }
 }
 
@@ -237,7 +250,8 @@ pub(super) fn deciding_rule(
         }
         Cause::Failed => {
             let failure = failures.first()?;
-            let recorded = failure.record.map(|record| &record.rule);
+            // A retry at startup is recorded before the rules' positions are known.
+            let recorded = failure.record.map(|record| &record.rule).filter(|rule| rule.line > 0);
             (RuleKind::Route, recorded.or_else(|| route_to(Some(failure.receiver)))?)
         }
         Cause::Waiting { receivers, .. } => {

@@ -17,6 +17,8 @@ const MAX_WARNINGS: usize = 3;
 pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Caveat<'a>> {
     let timed_out =
         evidence.ended().filter(|_| evidence.firing().is_some_and(|firing| firing.timed_out));
+    // During downtime, the rule engine may well have resent it.
+    let timed_out = timed_out.filter(|_| !matches!(cause, Cause::ExpiredDuringDowntime(_)));
     let mut caveats = Vec::from_iter(timed_out.map(Caveat::TimedOut));
     match cause {
         Cause::Delivered(delivery) | Cause::Withheld(delivery) => {
@@ -40,7 +42,16 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
     let resolve_muted = resolve_muted(evidence, delivery);
     let muted_later = evidence.last_mute().filter(|_| resolve_muted.is_none());
     let mut caveats = Vec::from_iter(resolve_muted);
-    caveats.extend(warnings(evidence));
+    caveats.extend(no_resolve(evidence, delivery));
+    let may_be_duplicate = |first: &&NotificationRecord| {
+        let mut records = evidence.while_firing();
+        records
+            .any(|other| other.unconfirmed && other.has_same_target(first) && other.at <= first.at)
+    };
+    caveats.extend(
+        delivery.firsts.iter().copied().find(may_be_duplicate).map(Caveat::PossibleDuplicate),
+    );
+    caveats.extend(warnings(delivery));
     caveats.extend(received_late(evidence));
     if let Some(first) = delivery.first.filter(|first| first.fallback) {
         let forwarded_first = evidence.forwarded(Outcome::Delivered).any(|sent| sent.at < first.at);
@@ -87,16 +98,19 @@ fn resolve_muted<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<
     Some(Caveat::ResolveMuted(receivers, mutes.into_iter().next()?))
 }
 
+fn no_resolve<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<Caveat<'a>> {
+    evidence.ended()?;
+    let silent = evidence.routes().iter().filter(|route| !route.sends_resolved);
+    let mut receivers: Vec<&str> = silent.map(|route| &*route.options.receiver).collect();
+    receivers.retain(|name| delivery.targets.iter().any(|(receiver, _)| receiver == name));
+    receivers.dedup();
+    (!receivers.is_empty()).then_some(Caveat::NoResolve(receivers))
+}
+
 /// Returns the warnings of each integration's first delivery.
-fn warnings(evidence: &Evidence) -> Vec<Caveat<'_>> {
-    let mut first: Vec<&NotificationRecord> = Vec::new();
-    for record in evidence.while_firing().rev().filter(|record| record.was_delivered()) {
-        if !first.iter().any(|other| other.has_same_target(record)) {
-            first.push(record);
-        }
-    }
-    let warnings = first
-        .into_iter()
+fn warnings<'a>(delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
+    let firsts = delivery.firsts.iter().copied();
+    let warnings = firsts
         .flat_map(|record| record.warnings.iter().map(move |text| Caveat::Warning(record, text)));
     warnings.take(MAX_WARNINGS).collect()
 }

@@ -73,7 +73,7 @@ fn peer_may_have_notified(evidence: &Evidence, cause: &Cause<'_>) -> bool {
             was_down || (waits && evidence.while_firing().next().is_none())
         }
         Cause::Waiting { wait, .. } => *wait == Wait::Peers,
-        Cause::ExpiredDuringDowntime => true,
+        Cause::ExpiredDuringDowntime(_) => true,
         _ => evidence.current.as_ref().is_none_or(CurrentState::waits_for_peers),
     }
 }

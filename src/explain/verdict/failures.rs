@@ -1,6 +1,6 @@
 //! Finds the integrations that did not get what they should have.
 
-use super::types::{Failure, Impact};
+use super::types::{Attempts, Failure, Impact};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{Evidence, IntegrationStatus};
 use crate::history::{NotificationOutcome, NotificationRecord};
@@ -12,7 +12,7 @@ pub(super) fn failures(evidence: &Evidence) -> Vec<Failure<'_>> {
     targets.sort_unstable();
     targets.dedup();
     let mut failures: Vec<_> =
-        targets.iter().filter_map(|target| recorded_failure(records, *target)).collect();
+        targets.iter().filter_map(|target| recorded_failure(evidence, *target)).collect();
     for status in evidence.current.iter().flat_map(|current| &current.statuses) {
         let target = (&*status.receiver, &*status.integration);
         if !targets.contains(&target) {
@@ -24,10 +24,8 @@ pub(super) fn failures(evidence: &Evidence) -> Vec<Failure<'_>> {
     failures
 }
 
-fn recorded_failure<'a>(
-    records: &'a [NotificationRecord],
-    target: (&'a str, &'a str),
-) -> Option<Failure<'a>> {
+fn recorded_failure<'a>(evidence: &'a Evidence, target: (&'a str, &'a str)) -> Option<Failure<'a>> {
+    let records = &evidence.past.notifications;
     let mut finished = records.iter().filter(|record| {
         record.target() == target && record.outcome != NotificationOutcome::Pending
     });
@@ -41,12 +39,14 @@ fn recorded_failure<'a>(
             finished.find(|record| record.firing && (has_failed(record) || record.omitted))?;
         (latest, if latest.omitted { Impact::Truncated } else { Impact::Missed })
     };
+    let streak = records.iter().filter(|other| other.target() == target && other.at <= record.at);
+    let streak = streak.take_while(|other| has_failed(other) && other.firing == record.firing);
     Some(Failure {
         receiver: target.0,
         integration: target.1,
         impact,
         error: &record.reason,
-        attempts: record.attempts,
+        attempts: Attempts::of(evidence, streak),
         record: Some(record),
     })
 }
@@ -58,7 +58,7 @@ fn current_failure(found: &IntegrationStatus) -> Option<Failure<'_>> {
         integration: &found.integration,
         impact: Impact::Missed,
         error: error.as_deref().unwrap_or("the error was not kept"),
-        attempts: *attempts,
+        attempts: Attempts { count: *attempts, is_exact: false },
         record: None,
     })
 }

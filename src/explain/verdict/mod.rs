@@ -7,7 +7,8 @@ mod failures;
 mod types;
 
 pub(super) use types::{
-    Cause, Caveat, Delivery, Doubt, Failure, Impact, Kind, RuleKind, UpstreamMute, Verdict, Wait,
+    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Impact, Kind, RuleKind, UpstreamMute,
+    Verdict, Wait,
 };
 
 use super::evidence::Evidence;

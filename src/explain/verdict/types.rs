@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::explain::evidence::{Mute, MuteKind, Timer};
+use crate::explain::evidence::{Evidence, Mute, MuteKind, Timer};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Rule};
 use crate::model::Timestamp;
 
@@ -45,11 +45,12 @@ pub(crate) enum Cause<'a> {
     NotRouted(&'a str),
     /// The alert ended before a notification. `resolve` is a delivered notification of its end.
     ResolvedFirst {
-        after: Duration,
+        /// `None` if the end is not recorded.
+        after: Option<Duration>,
         resolve: Option<&'a NotificationRecord>,
     },
-    /// The alert timed out while tocsin was down.
-    ExpiredDuringDowntime,
+    /// The alert timed out while tocsin was down, this long after it started if that is known.
+    ExpiredDuringDowntime(Option<Duration>),
     /// The alert was firing, and no notification had been attempted.
     NotYet,
     /// These Alertmanagers accepted the alert. `mute` is set if all that responded mute it.
@@ -87,6 +88,8 @@ pub(crate) struct Delivery<'a> {
     pub(crate) targets: Vec<(&'a str, &'a str)>,
     /// `None` if only the engine knows of the notification.
     pub(crate) first: Option<&'a NotificationRecord>,
+    /// Each integration's first recorded notification, oldest first.
+    pub(crate) firsts: Vec<&'a NotificationRecord>,
 }
 
 /// What a pending notification waits for.
@@ -154,9 +157,30 @@ pub(crate) struct Failure<'a> {
     pub(crate) integration: &'a str,
     pub(crate) impact: Impact,
     pub(crate) error: &'a str,
-    pub(crate) attempts: u32,
+    pub(crate) attempts: Attempts,
     /// `None` if only the engine knows of the failure.
     pub(crate) record: Option<&'a NotificationRecord>,
+}
+
+/// The number of attempts over several flushes, each of which starts counting again.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Attempts {
+    pub(crate) count: u32,
+    /// False if there may have been more.
+    pub(crate) is_exact: bool,
+}
+
+impl Attempts {
+    pub(crate) fn of<'a>(
+        evidence: &Evidence,
+        records: impl Iterator<Item = &'a NotificationRecord>,
+    ) -> Self {
+        let none = Self { count: 0, is_exact: evidence.past.skipped == 0 };
+        records.fold(none, |sum, record| Self {
+            count: sum.count.saturating_add(record.attempts),
+            is_exact: sum.is_exact && !record.may_have_more_attempts,
+        })
+    }
 }
 
 /// What a failure cost. The most serious comes first.
@@ -179,6 +203,10 @@ pub(crate) enum Caveat<'a> {
     TimedOut(Timestamp),
     /// These receivers were notified, and the resolve was muted.
     ResolveMuted(Vec<&'a str>, Mute),
+    /// These receivers were notified, and have `send_resolved: false`.
+    NoResolve(Vec<&'a str>),
+    /// An unconfirmed request to this integration preceded its delivery.
+    PossibleDuplicate(&'a NotificationRecord),
     /// A warning about a delivered message.
     Warning(&'a NotificationRecord, &'a str),
     /// Receivers that are still to be notified.
@@ -300,7 +328,7 @@ impl Verdict<'_> {
             Cause::NoIntegrations(_) | Cause::NotRouted(_) | Cause::RelabelledAway(_) => {
                 Kind::Nobody
             }
-            Cause::ResolvedFirst { .. } | Cause::ExpiredDuringDowntime => Kind::Resolved,
+            Cause::ResolvedFirst { .. } | Cause::ExpiredDuringDowntime(_) => Kind::Resolved,
             Cause::Forwarded { .. } => Kind::Forwarded,
             Cause::NoEvidence => Kind::Unknown,
         }

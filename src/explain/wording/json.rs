@@ -8,7 +8,7 @@ use super::text::{Zone, add_rule, gap_notes, label, list, route_name, seconds};
 use super::timeline;
 use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, MuteKind, Unmatched};
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
-use crate::history::Rule;
+use crate::history::{NotificationRecord, Rule};
 use crate::model::{
     Fingerprint, LabelSet, Timestamp, format_duration, quote, truncate_for_display,
 };
@@ -74,7 +74,8 @@ fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Valu
         "kind": verdict.kind(),
         "label": label(verdict.kind()),
         "partial": verdict.is_partial(),
-        "timedOut": verdict.caveats.iter().any(|caveat| matches!(caveat, Caveat::TimedOut(_))),
+        "timedOut": matches!(verdict.cause, Cause::ExpiredDuringDowntime(_))
+            || verdict.caveats.iter().any(|caveat| matches!(caveat, Caveat::TimedOut(_))),
         "failures": failures.collect::<Vec<_>>(),
         "warnings": warnings.collect::<Vec<_>>(),
         "text": Sentences { evidence, verdict, zone }.text(),
@@ -83,6 +84,12 @@ fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Valu
         add_rule(&mut json, rule);
         json["decidedBy"] = json!(decided_by(*kind, rule));
     }
+    if let Cause::Delivered(delivery) | Cause::Withheld(delivery) = &verdict.cause {
+        let mut rules: Vec<Value> =
+            delivery.firsts.iter().filter_map(|first| rule_of(first)).collect();
+        rules.dedup();
+        json["rules"] = json!(rules);
+    }
     if let Cause::Muted(mute) = &verdict.cause {
         json["until"] = json!(mute.until.map(Timestamp::to_rfc3339_millis));
         if let Some(id) = &mute.silence {
@@ -90,6 +97,17 @@ fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Valu
         }
     }
     json
+}
+
+/// Describes the route or the escalation that led to a notification, if it is known.
+fn rule_of(record: &NotificationRecord) -> Option<Value> {
+    let (name, file, line) = match &record.escalation {
+        Some(rule) => (format!("escalation from {}", rule.from), &rule.file, rule.line),
+        None => (decided_by(RuleKind::Route, &record.rule), &record.rule.file, record.rule.line),
+    };
+    (line > 0).then(
+        || json!({ "receiver": record.receiver, "decidedBy": name, "file": file, "line": line }),
+    )
 }
 
 fn decided_by(kind: RuleKind, Rule { text, .. }: &Rule) -> String {
@@ -178,6 +196,12 @@ fn notes(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String>
     if let Some(next) = evidence.past.next_firing {
         let (at, later) = (zone.date_time(next.accepted_at), next.accepted_at.since(evidence.at));
         notes.push(format!("The alert fired again {} later, at {at}.", seconds(later)));
+    }
+    for (name, value) in &evidence.content.annotations {
+        if value.ends_with(" bytes)") && value.contains("… (cut by tocsin: ") {
+            let name = truncate_for_display(name);
+            notes.push(format!("The annotation {name} was truncated on arrival: an alert's annotations are limited to 64 KiB."));
+        }
     }
     if evidence.past.skipped > 0 {
         notes.push(format!("The timeline omits {} older notifications.", evidence.past.skipped));

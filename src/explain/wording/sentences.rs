@@ -3,13 +3,15 @@
 use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute, Timer};
 use crate::explain::verdict::{
-    Cause, Caveat, Delivery, Doubt, Failure, Impact, UpstreamMute, Verdict, Wait,
+    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Impact, UpstreamMute, Verdict, Wait,
 };
 use crate::history::NotificationRecord;
 use crate::model::{format_duration, quote};
 
 /// Further failures are only counted.
 const MAX_FAILURES: usize = 3;
+/// Receivers with further delays are only counted.
+const MAX_DELAYS: usize = 4;
 
 pub(super) struct Sentences<'a> {
     pub(super) evidence: &'a Evidence,
@@ -85,14 +87,18 @@ impl Sentences<'_> {
             Cause::ResolvedFirst { after, resolve } => {
                 let only = resolve
                     .map(|record| format!(" {} was sent only the resolve.", record.receiver));
-                let (after, awaited) = (seconds(*after), self.awaited());
-                format!(
-                    "The alert ended after {after}, before {awaited}.{}",
-                    only.unwrap_or_default()
-                )
+                let after =
+                    after.map(|after| format!(" after {},", seconds(after))).unwrap_or_default();
+                let awaited = self.awaited();
+                format!("The alert ended{after} before {awaited}.{}", only.unwrap_or_default())
             }
-            Cause::ExpiredDuringDowntime => {
-                format!("The alert timed out while tocsin was down, before {}.", self.awaited())
+            Cause::ExpiredDuringDowntime(after) => {
+                let after =
+                    after.map(|after| format!(" after {}", seconds(after))).unwrap_or_default();
+                format!(
+                    "The alert timed out{after} while tocsin was down, before {}.",
+                    self.awaited()
+                )
             }
             Cause::NotYet if self.evidence.config.routing.mode == Mode::Never => {
                 "No Alertmanager had accepted the alert from tocsin yet.".to_owned()
@@ -116,8 +122,9 @@ impl Sentences<'_> {
         }
     }
 
+    /// Formats `a and b were notified after 1s, and c after 7s.`
     fn delivery(&self, delivery: &Delivery<'_>, [singular, plural]: [&str; 2]) -> String {
-        let mut names: Vec<String> = Vec::new();
+        let mut groups: Vec<(String, Vec<String>)> = Vec::new();
         for &(receiver, integration) in &delivery.targets {
             // The receiver's name alone would hide that another of its integrations missed out.
             let is_split =
@@ -125,26 +132,49 @@ impl Sentences<'_> {
                     failure.receiver == receiver && failure.impact <= Impact::Truncated
                 });
             let name = if is_split { name((receiver, integration)) } else { receiver.to_owned() };
-            if !names.contains(&name) {
-                names.push(name);
+            if groups.iter().any(|(_, names)| names.contains(&name)) {
+                continue;
+            }
+            let first =
+                delivery.firsts.iter().find(|first| first.target() == (receiver, integration));
+            let how = first.map_or_else(
+                || " according to the notification log".to_owned(),
+                |first| self.how_delivered(first),
+            );
+            match groups.iter_mut().find(|(other, _)| *other == how) {
+                Some((_, names)) => names.push(name),
+                None => groups.push((how, vec![name])),
             }
         }
-        let details = delivery.first.map(|first| {
-            let by = if first.is_by_peer() { " by a cluster peer" } else { "" };
-            let after = seconds(first.at.since(self.evidence.starts_at()));
-            // Each flush starts counting again.
-            let failed = self.evidence.while_firing().filter(|earlier| {
-                earlier.has_same_target(first) && earlier.at < first.at && !earlier.omitted
-            });
-            match first.attempts + failed.map(|earlier| earlier.attempts).sum::<u32>() {
-                _ if first.is_by_peer() || self.evidence.past.skipped > 0 => {
-                    format!("{by} after {after}")
-                }
-                ..=1 => format!(" after {after}"),
-                attempts => format!(" after {after} and {attempts} attempts"),
-            }
+        let (listed, others) = groups.split_at(groups.len().min(MAX_DELAYS));
+        let mut parts: Vec<String> = Vec::new();
+        for (how, names) in listed {
+            let who = if parts.is_empty() {
+                subject(names, singular, plural) + " notified"
+            } else {
+                list(names)
+            };
+            parts.push(who + how);
+        }
+        let others: usize = others.iter().map(|(_, names)| names.len()).sum();
+        parts.extend((others > 0).then(|| format!("{others} more later")));
+        parts.join(", and ") + "."
+    }
+
+    fn how_delivered(&self, first: &NotificationRecord) -> String {
+        let by = match &first.escalation {
+            _ if first.is_by_peer() => " by a cluster peer",
+            Some(_) => " by escalation",
+            None => "",
+        };
+        let after = seconds(first.at.since(self.evidence.starts_at()));
+        let records = self.evidence.while_firing().filter(|record| {
+            record.has_same_target(first) && record.at <= first.at && !record.omitted
         });
-        format!("{} notified{}.", subject(&names, singular, plural), details.unwrap_or_default())
+        let attempts =
+            attempts(Attempts::of(self.evidence, records)).filter(|_| !first.is_by_peer());
+        let attempts = attempts.map(|attempts| format!(" and {attempts}")).unwrap_or_default();
+        format!("{by} after {after}{attempts}")
     }
 
     fn waiting(&self, receivers: &[&str], wait: Wait) -> String {
@@ -162,8 +192,9 @@ impl Sentences<'_> {
                 )
             }
             Wait::Repeat => format!(
-                "The alert fired again before its resolve was sent. {} notified of the previous \
-                 firing, so the next notification waits for repeat_interval.",
+                "{} already notified of the previous firing. The alert fired again before its resolve \
+                 was sent, so that incident is still open and the next notification waits for \
+                 repeat_interval.",
                 subject(receivers, "was", "were")
             ),
             Wait::Peers => format!("Waiting for the cluster peers that notify {names} first."),
@@ -264,6 +295,13 @@ impl Sentences<'_> {
                 subject(receivers, "was", "were"),
                 self.mute(mute)
             ),
+            Caveat::NoResolve(receivers) => {
+                format!("No resolve is sent to {} (send_resolved: false).", list(receivers))
+            }
+            Caveat::PossibleDuplicate(record) => format!(
+                "An earlier request to {} is unconfirmed, so this may have been a duplicate.",
+                name(record.target())
+            ),
             Caveat::Warning(record, text) => warning(record, text),
             Caveat::StillPending(receivers) => {
                 format!("{} not been notified yet.", subject(receivers, "has", "have"))
@@ -285,7 +323,15 @@ impl Sentences<'_> {
             Caveat::Fallback { forwarded_first: true } => "tocsin notified as the fallback. An \
                 Alertmanager had accepted the alert and may have notified earlier."
                 .to_owned(),
-            Caveat::Stranded => "The alert is stranded, so the fallback applies to it.".to_owned(),
+            Caveat::Stranded => {
+                let stranded = "The alert is stranded, so the fallback applies to it";
+                sentence(&match self.evidence.alertmanagers.errors.iter().min() {
+                    Some((url, error)) => {
+                        format!("{stranded}. Forwarding to {} fails: {error}", host(url))
+                    }
+                    None => stranded.to_owned(),
+                })
+            }
             Caveat::AlertmanagersReplaced => "The Alertmanagers have changed since; a new one \
                 gets the alert with the next resend."
                 .to_owned(),
@@ -316,17 +362,24 @@ pub(super) fn warning(record: &NotificationRecord, text: &str) -> String {
     sentence(&format!("Warning for {}: {text}", name(record.target())))
 }
 
+/// Formats a number of attempts, unless it is just one.
+fn attempts(Attempts { count, is_exact }: Attempts) -> Option<String> {
+    (count > 1).then(|| format!("{}{count} attempts", if is_exact { "" } else { "at least " }))
+}
+
 fn failure(failure: &Failure<'_>) -> String {
     let name = name((failure.receiver, failure.integration));
     let error = match failure.record {
         Some(record) if record.was_interrupted() => "tocsin stopped before the response arrived",
         _ => failure.error,
     };
-    let attempts = match failure.attempts {
-        ..=1 => String::new(),
-        attempts => format!(" after {attempts} attempts"),
-    };
+    let attempts =
+        attempts(failure.attempts).map(|text| format!(" after {text}")).unwrap_or_default();
+    let is_unconfirmed = failure.record.is_some_and(|record| record.unconfirmed);
     sentence(&match failure.impact {
+        Impact::Missed if is_unconfirmed => {
+            format!("The notification to {name} is unconfirmed{attempts}: {error}")
+        }
         Impact::Missed => format!("{name} failed{attempts}: {error}"),
         Impact::Repeat => format!("The latest notification to {name} failed{attempts}: {error}"),
         Impact::Resolve => format!("The resolve to {name} failed{attempts}: {error}"),

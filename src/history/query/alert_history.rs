@@ -191,9 +191,11 @@ fn record(row: &Row<'_>, alert: u64, firing: bool) -> rusqlite::Result<Notificat
         omitted: details::is_omitted(row, alert)?,
         reason: row.get("reason")?,
         attempts: row.get("attempts")?,
+        may_have_more_attempts: false,
         last_error: row.get::<_, Option<String>>("last_error")?.unwrap_or_default(),
         warnings: details::warnings(row)?,
-        unconfirmed: row.get("unconfirmed")?,
+        unconfirmed: row.get("unconfirmed")?
+            || row.get::<_, Option<i64>>("unconfirmed_at")?.is_some(),
         in_flight: answered_at.is_none() && (outcome == NotificationOutcome::Pending || is_retried),
         fallback: row.get("fallback")?,
         escalation: details::escalation(row)?,
@@ -222,7 +224,13 @@ fn as_of(
     let earliest = |happened: bool| happened.then(|| millis(record.flushed_at));
     let failed_at = time("failed_at")?.or_else(|| earliest(record.attempts > 1));
     let unconfirmed_at = time("unconfirmed_at")?.or_else(|| earliest(record.unconfirmed));
-    let then = NotificationRecord { omitted: false, attempts: 1, warnings: Vec::new(), ..record };
+    let then = NotificationRecord {
+        omitted: false,
+        attempts: 1,
+        may_have_more_attempts: record.attempts > 1,
+        warnings: Vec::new(),
+        ..record
+    };
     let Some(failed_at) = failed_at.filter(|at| *at <= until) else {
         return Ok(Some(NotificationRecord {
             at: then.flushed_at,

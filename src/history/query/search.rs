@@ -85,6 +85,8 @@ pub struct SearchEntry {
     pub attempts: u32,
     /// The error of the last failed attempt, even if a retry succeeded.
     pub last_error: Option<String>,
+    /// True if the notification failed but may have arrived.
+    pub unconfirmed: bool,
     pub warnings: Vec<String>,
     pub escalation: Option<Escalation>,
     /// True if tocsin notified as the fallback for the Alertmanagers.
@@ -226,6 +228,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         reason: row.get("reason")?,
         attempts: row.get("attempts")?,
         last_error: row.get("last_error")?,
+        unconfirmed: row.get("unconfirmed")?,
         warnings: details::warnings(row)?,
         escalation: details::escalation(row)?,
         fallback: row.get("fallback")?,
