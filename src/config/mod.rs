@@ -53,6 +53,6 @@ pub use prometheus::PrometheusConfig;
 pub use secret::Secret;
 pub use tocsin::{EscalationConfig, ExpectedAlertConfig, TocsinFile};
 pub use url::{SecretUrl, ServiceUrl, Url};
-pub use warning::{FileReference, FileRole, Remarks, Warning, WarningCode};
+pub use warning::{FileReference, FileRole, Warning, WarningCode};
 pub use watch::FileWatcher;
 pub use web::{ClientAuth, RateLimit, ServerTls, WebConfig};

@@ -37,15 +37,15 @@ pub use cluster::Cluster;
 pub use counts::{FailureStreak, IntegrationCounts, PipelineCounts};
 pub use dispatch::batch::sort_alerts;
 pub use dispatch::local_delivery::{AlertStatus, LocalDelivery};
-pub use dispatch::marker::{AlertState, GroupMarker};
+pub use dispatch::marker::AlertState;
 pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
 pub use event::{DeliveryEvent, Event, Handled};
 pub use fallback::policy::probe_interval;
 pub use fallback::status::DeliveryRole;
 pub use mute::budget::WorkBudget;
-pub use mute::inhibit::{Inhibitor, Target};
-pub use mute::silence::{SilenceError, Silences};
+pub use mute::inhibit::Target;
+pub use mute::silence::SilenceError;
 pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
 pub use persist::codec::DecodeError;
 pub use persist::loader::Loader;
@@ -57,7 +57,6 @@ pub use routing::alertmanager_entry::EntryDefinition;
 pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, PlanDefinition};
 pub use routing::plan::Plan;
 pub use routing::route::{Route, RouteOptions, RouteTree};
-pub use routing::time_interval::TimeIntervals;
 pub use stopwatch::Stopwatch;
 pub use store::limits::StoreLimits;
 pub use store::rule_engines::SilentRuleEngine;
@@ -69,7 +68,10 @@ pub use view::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 pub use view::version::StateVersion;
 #[cfg(test)]
 pub use {
+    dispatch::marker::GroupMarker,
     dispatch::nflog::Nflog,
+    mute::inhibit::Inhibitor,
+    mute::silence::Silences,
     routing::definition::{
         InhibitRuleDefinition, Integration, PlanError, Receiver, RouteDefinition,
     },

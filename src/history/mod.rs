@@ -29,9 +29,7 @@ pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};
 pub use query::transfer::ExportWriter;
 pub use rebuild::replay_journal;
-pub use records::{
-    Escalation, ForwardRecord, NotificationOutcome, NotificationRecord, describe_attempts,
-};
+pub use records::{ForwardRecord, NotificationOutcome, NotificationRecord, describe_attempts};
 pub use rules::{Rule, Rules};
 pub use types::{Firing, Gap, Settings};
 pub use write::muted::mute_reason;

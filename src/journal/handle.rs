@@ -57,7 +57,7 @@ impl Journal {
 
     /// Waits until the record at `position` is on disk. Returns [`Durability::Memory`] immediately
     /// while the journal is not durable, or after
-    /// [`Options::commit_timeout`](super::Options::commit_limit) at the latest.
+    /// [`Options::commit_timeout`](super::Options::commit_timeout) at the latest.
     pub fn durable(&self, position: Position) -> impl Future<Output = Durability> + Send + use<> {
         let mut progress = self.shared().progress.subscribe();
         async move {

@@ -50,4 +50,4 @@ pub use metrics::{Metrics, SeriesLabels};
 pub use notifier::Delivered;
 pub use runner::{AttemptResult, Runner};
 pub use sample::Sample;
-pub use warning::{Warning, WarningKind};
+pub use warning::WarningKind;

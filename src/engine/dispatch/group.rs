@@ -14,7 +14,7 @@ use super::balance::{record_outcome, record_pending};
 use super::batch::{FlushAlert, sort_alerts};
 use super::flush::Flush;
 use super::last_notification::LastNotification;
-use super::marker::{AlertState, GroupMarker};
+use super::marker::GroupMarker;
 use super::member::GroupMember;
 use super::nflog::Nflog;
 use crate::engine::dispatch::escalation::clocks::Clocks;
@@ -154,7 +154,9 @@ impl AggregationGroup {
 
     /// Its alerts in order of arrival, with their state after the last flush.
     #[cfg(test)]
-    pub fn alerts(&self) -> impl ExactSizeIterator<Item = (&Arc<Alert>, AlertState)> {
+    pub fn alerts(
+        &self,
+    ) -> impl ExactSizeIterator<Item = (&Arc<Alert>, super::marker::AlertState)> {
         self.members.iter().map(|member| (&member.alert, member.state))
     }
 

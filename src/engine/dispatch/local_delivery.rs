@@ -23,7 +23,9 @@ use crate::engine::routing::definition::Options;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{AlertId, Balance, Fingerprint, IntegrationId, LabelSet, Timestamp};
+#[cfg(test)]
+use crate::model::LabelSet;
+use crate::model::{AlertId, Balance, Fingerprint, IntegrationId, Timestamp};
 
 /// The built-in Alertmanager, apart from the alert store.
 #[derive(Debug, Default)]

@@ -16,7 +16,6 @@ mod roster;
 mod tests;
 mod ticker;
 
-pub use claim::{Node, State};
 pub use config::Config;
 pub use output::{Counters, Event, Output};
 pub use protocol::Membership;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::claim::State;
 use super::detector::MAX_RELAYS;
 use super::outbox::MAX_QUEUED_PAYLOADS;
 use super::roster::SuspicionTimeout;

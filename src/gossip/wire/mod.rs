@@ -15,9 +15,11 @@ mod tests;
 
 pub use error::WireError;
 pub use frame::{Frame, FrameDecoder};
+#[cfg(test)]
+pub use message::kind;
 pub use message::{
-    Accusation, Ack, Alive, IndirectPing, MAX_NAME, Message, Ping, VERSIONS, Versions, addr_bytes,
-    kind, socket_addr,
+    Accusation, Ack, Alive, IndirectPing, MAX_NAME, Message, Ping, VERSIONS, addr_bytes,
+    socket_addr,
 };
 pub use packet::{
     COMPOUND_OVERHEAD, MAX_PACKET, PACKET_SIZE, PART_OVERHEAD, decode_packet, encode_packets,

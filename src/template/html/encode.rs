@@ -19,7 +19,7 @@ const fn reference(byte: u8) -> Option<&'static str> {
     })
 }
 
-/// The bytes that have a [`reference`]. A table makes the common case, no such byte, fast.
+/// The bytes that have a [`reference()`]. A table makes the common case, no such byte, fast.
 const IS_SPECIAL: [bool; 256] = {
     let mut table = [false; 256];
     let mut byte = 0;
