@@ -13,6 +13,7 @@ fn alert(name: &str, severity: &str, description: &str) -> Value {
         "labels": { "alertname": name, "severity": severity },
         "annotations": { "summary": "Something is wrong", "description": description },
         "startsAt": ago(5),
+        "endsAt": ago(-600),
     })
 }
 
