@@ -16,6 +16,9 @@ const MIN_STEP_BACK: Duration = Duration::from_secs(1);
 const MIN_GAP: Duration = Duration::from_secs(11);
 /// Requests read this soon after a gap may have waited in a socket during it.
 const STALE_WINDOW: Duration = Duration::from_secs(1);
+/// During the stale window, the clock is read this often. Only this much of the time between two
+/// readings counts, because a process that stalls again has not read its sockets either.
+pub(crate) const STALE_TICK: Duration = Duration::from_millis(100);
 
 /// The wall clock as the engine sees it. It is monotonic except for steps (a gap, or a clock set
 /// back), and it reports each step before it returns the new time.
@@ -23,13 +26,13 @@ const STALE_WINDOW: Duration = Duration::from_secs(1);
 pub(crate) struct SteppedClock {
     wall: Timestamp,
     at: Instant,
-    /// Until this instant, requests may date from before a gap.
-    stale_until: Option<Instant>,
+    /// For this much more running time, requests may date from before a gap.
+    stale_for: Duration,
 }
 
 impl SteppedClock {
     pub(crate) fn new() -> Self {
-        Self { wall: now(), at: Instant::now(), stale_until: None }
+        Self { wall: now(), at: Instant::now(), stale_for: Duration::ZERO }
     }
 
     /// Returns the time at startup. Reports a step if the clock is behind `known`, the last time
@@ -63,7 +66,7 @@ impl SteppedClock {
 
     /// Returns true if a request read now may have waited in a socket during a gap.
     pub(crate) fn is_stale(&self) -> bool {
-        self.stale_until.is_some_and(|until| self.at < until)
+        !self.stale_for.is_zero()
     }
 
     fn read(
@@ -72,12 +75,14 @@ impl SteppedClock {
         at: Range<Instant>,
         on_step: &mut dyn FnMut(Timestamp, DeliveryEvent),
     ) -> Timestamp {
-        let expected = self.wall + at.start.saturating_duration_since(self.at);
+        let elapsed = at.start.saturating_duration_since(self.at);
+        let expected = self.wall + elapsed;
+        self.stale_for = self.stale_for.saturating_sub(elapsed.min(STALE_TICK));
         let last = self.wall;
         self.at = at.end;
         if wall > last + MIN_GAP {
             self.wall = wall;
-            self.stale_until = Some(at.end + STALE_WINDOW);
+            self.stale_for = STALE_WINDOW;
             on_step(wall, DeliveryEvent::Gap(wall.since(last)));
         } else if expected > wall + MIN_STEP_BACK {
             self.wall = wall;
@@ -97,28 +102,43 @@ mod tests {
     #[test]
     fn gaps_and_backward_steps_are_reported() {
         let began = Instant::now();
-        let mut clock =
-            SteppedClock { wall: Timestamp::from_unix(1000, 0), at: began, stale_until: None };
+        let mut clock = SteppedClock {
+            wall: Timestamp::from_unix(1000, 0),
+            at: began,
+            stale_for: Duration::ZERO,
+        };
         let mut steps = Vec::new();
         let mut read = |wall: i64, after: u64| {
             let at = began + Duration::from_secs(after);
             let time = clock.read(Timestamp::from_unix(wall, 0), at..at, &mut |now, step| {
                 steps.push((now.unix_seconds(), step));
             });
-            (time.unix_seconds(), clock.is_stale())
+            time.unix_seconds()
         };
         // Pairs of wall clock and elapsed seconds. 1030 follows a stopped process, 4613 a clock
         // that was set forward or a machine that slept.
         let read =
             [(1010, 10), (1012, 13), (1030, 31), (1032, 33), (4613, 34), (4612, 34), (1015, 36)]
                 .map(|(wall, after)| read(wall, after));
-        let times = [1010, 1012, 1030, 1032, 4613, 4613, 1015];
-        assert_eq!(
-            read,
-            [0, 1, 2, 3, 4, 5, 6].map(|index| (times[index], [2, 4, 5].contains(&index)))
-        );
+        assert_eq!(read, [1010, 1012, 1030, 1032, 4613, 4613, 1015]);
         let gap = |seconds| DeliveryEvent::Gap(Duration::from_secs(seconds));
         let back = DeliveryEvent::ClockSetBack(Duration::from_secs(3600));
         assert_eq!(steps, [(1030, gap(18)), (4613, gap(3581)), (1015, back)]);
+    }
+
+    #[test]
+    fn requests_are_stale_until_the_process_has_run_for_a_second_after_a_gap() {
+        let (began, wall) = (Instant::now(), Timestamp::from_unix(1000, 0));
+        let mut clock = SteppedClock { wall, at: began, stale_for: Duration::ZERO };
+        let mut is_stale_at = |millis: u64| {
+            let after = Duration::from_millis(millis);
+            clock.read(wall + after, began + after..began + after, &mut |_, _| {});
+            clock.is_stale()
+        };
+        assert!(!is_stale_at(10_000));
+        assert!(is_stale_at(30_000));
+        assert!(is_stale_at(35_000), "a second stall does not end the window");
+        let ticks: Vec<bool> = (1..=9).map(|tick| is_stale_at(35_000 + tick * 100)).collect();
+        assert_eq!(ticks, [true, true, true, true, true, true, true, true, false]);
     }
 }

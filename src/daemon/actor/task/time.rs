@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{EngineTask, record};
+use crate::daemon::actor::stepped_clock::STALE_TICK;
 use crate::engine::{DeliveryEvent, Event};
 use crate::model::Timestamp;
 
@@ -55,6 +56,7 @@ impl EngineTask {
 
     pub(super) fn time_to_next_timer(&mut self) -> Duration {
         let now = self.now();
-        self.deps.engine.next_timeout().map_or(MAX_SLEEP, |due| due.since(now)).min(MAX_SLEEP)
+        let longest = if self.clock.is_stale() { STALE_TICK } else { MAX_SLEEP };
+        self.deps.engine.next_timeout().map_or(longest, |due| due.since(now)).min(longest)
     }
 }
