@@ -88,10 +88,12 @@ impl EngineTask {
     /// Records the decisions that the history missed because the last run was killed.
     pub(super) fn report_recovered(&mut self) {
         let reports = self.deps.engine.take_reports();
-        let rules = self.deps.prepared.borrow().rules.for_plan(self.deps.engine.delivery().plan());
+        let plan = self.deps.engine.delivery().plan();
+        self.rule_positions = self.deps.prepared.borrow().rules.for_plan(plan);
+        let rules = &self.rule_positions;
         if let Some(history) = &self.deps.history {
             history.record(
-                reports.into_iter().map(|(at, report)| HistoryEvent::new(at, report, &rules)),
+                reports.into_iter().map(|(at, report)| HistoryEvent::new(at, report, rules)),
             );
         }
     }
