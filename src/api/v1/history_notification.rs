@@ -12,7 +12,7 @@ use crate::api::http::query::run_query;
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
 use crate::history::NotificationDetail;
-use crate::model::{Timestamp, hash_labels};
+use crate::model::{Silence, Timestamp, hash_labels};
 
 pub(crate) async fn get(daemon: &Handle, path: &str, headers: &HeaderMap) -> Response {
     let history = daemon.history().cloned();
@@ -70,7 +70,20 @@ fn to_json(detail: &NotificationDetail) -> Value {
             "resolved": indexes(false),
         })
     });
-    let silences = detail.silences.iter().flat_map(|silence| {
+    let (acknowledgements, silences): (Vec<_>, Vec<_>) =
+        detail.silences.iter().partition(|silence| silence.is_acknowledgement());
+    json!({
+        "event": event(&detail.entry),
+        "alerts": alerts.collect::<Vec<_>>(),
+        "notifications": notifications.collect::<Vec<_>>(),
+        "silences": matcher_sets(&silences),
+        "acknowledgements": matcher_sets(&acknowledgements),
+    })
+}
+
+/// Lists each set of matchers with the period of its silence.
+fn matcher_sets(silences: &[&Silence]) -> Vec<Value> {
+    let sets = silences.iter().flat_map(|silence| {
         silence.matcher_sets.iter().map(|set| {
             let matchers: Vec<String> = set.iter().map(ToString::to_string).collect();
             json!({
@@ -80,10 +93,5 @@ fn to_json(detail: &NotificationDetail) -> Value {
             })
         })
     });
-    json!({
-        "event": event(&detail.entry),
-        "alerts": alerts.collect::<Vec<_>>(),
-        "notifications": notifications.collect::<Vec<_>>(),
-        "silences": silences.collect::<Vec<_>>(),
-    })
+    sets.collect()
 }

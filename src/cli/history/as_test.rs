@@ -17,6 +17,8 @@ use crate::model::{LabelSet, Timestamp, format_duration, quote};
 const MIN_LATE_ARRIVAL: Duration = Duration::from_secs(1);
 /// The resolution of a test file.
 const TICK: Duration = Duration::from_millis(1);
+/// How far a simulated notification may be from the recorded one and still reproduce it.
+const MAX_TIME_DIFFERENCE: Duration = Duration::from_secs(1);
 /// How often the expectations are extended before the alerts are made to end.
 const MAX_ROUNDS: usize = 4;
 
@@ -30,8 +32,22 @@ pub(super) struct Scenario<'a> {
     pub(super) subjects: Vec<(LabelSet, bool)>,
     /// Oldest first.
     pub(super) alerts: Vec<RecordedAlert>,
-    /// The matchers, start and end of each silence that matched one of the alerts.
-    pub(super) silences: Vec<(Vec<&'a str>, Timestamp, Timestamp)>,
+    /// Those that matched one of the alerts.
+    pub(super) silences: Vec<RecordedSilence<'a>>,
+    pub(super) acknowledgements: Vec<RecordedSilence<'a>>,
+    pub(super) has_failed: bool,
+    /// The rule that made the notification an escalation.
+    pub(super) escalation: Option<RecordedEscalation<'a>>,
+}
+
+/// Matchers, start and end.
+pub(super) type RecordedSilence<'a> = (Vec<&'a str>, Timestamp, Timestamp);
+
+pub(super) struct RecordedEscalation<'a> {
+    pub(super) from: &'a str,
+    pub(super) is_undelivered: bool,
+    /// The path of the `tocsin.yml`.
+    pub(super) file: &'a str,
 }
 
 pub(super) struct RecordedAlert {
@@ -44,13 +60,10 @@ pub(super) struct RecordedAlert {
 impl Scenario<'_> {
     /// Renders a test file that passes on the configuration with this plan.
     pub(super) fn as_test(&self, plan: PlanDefinition) -> anyhow::Result<String> {
-        // The generated test knows neither flags, Alertmanagers nor a `tocsin.yml`.
-        let plan = PlanDefinition {
-            options: Options::default(),
-            entries: Vec::new(),
-            escalations: Vec::new(),
-            ..plan
-        };
+        // The generated test knows neither flags nor Alertmanagers, and needs the `tocsin.yml`
+        // only for an escalation.
+        let mut plan = PlanDefinition { options: Options::default(), entries: Vec::new(), ..plan };
+        plan.escalations.retain(|_| self.escalation.is_some());
         let plan = Arc::new(Plan::new(plan)?);
         let (text, sent) = match converge(&self.inputs(None), &plan)? {
             Some(found) => found,
@@ -58,24 +71,38 @@ impl Scenario<'_> {
             None => converge(&self.inputs(Some(self.at + TICK)), &plan)?
                 .context("cannot write a test: the notifications of these alerts never end")?,
         };
-        if !self.is_sent || sent.iter().any(|other| self.is_reproduced_by(other)) {
-            return Ok(text);
-        }
-        Ok(format!(
-            "# These alerts alone do not reproduce the recorded notification. It also depended on\n\
-             # other alerts, a failed request, a reload or a restart.\n{text}"
-        ))
+        Ok(self.comments(&sent) + &text)
+    }
+
+    /// Returns comment lines on how the test differs from what was recorded.
+    fn comments(&self, sent: &[Expectation]) -> String {
+        let is_reproduced = !self.is_sent || sent.iter().any(|other| self.is_reproduced_by(other));
+        let differs = (!is_reproduced).then(|| {
+            format!(
+                "# These alerts alone do not reproduce the notification that was recorded at {}. It also\n\
+                 # depended on other alerts, a failed request, the fallback, a reload or a restart.\n",
+                format_duration(self.at.since(self.start()))
+            )
+        });
+        let failed = "# The recorded notification failed. In a test, a delivery fails only if `failures` lists it.\n";
+        differs.unwrap_or_default() + if self.has_failed { failed } else { "" }
+    }
+
+    /// Returns when the first alert arrived.
+    fn start(&self) -> Timestamp {
+        self.alerts.first().map_or(self.at, |alert| alert.arrived_at)
     }
 
     fn is_reproduced_by(&self, other: &Expectation) -> bool {
-        *other.receiver == *self.receiver
+        other.at.abs_diff(self.at.since(self.start())) <= MAX_TIME_DIFFERENCE
+            && *other.receiver == *self.receiver
             && self.subjects.iter().all(|one| other.alerts.contains(one))
     }
 
     /// Renders the test up to its expectations. Times are relative to the first alert. Alerts that
     /// are still firing end at `cutoff`, if given.
     fn inputs(&self, cutoff: Option<Timestamp>) -> String {
-        let start = self.alerts.first().map_or(self.at, |alert| alert.arrived_at);
+        let start = self.start();
         let span = |from: Timestamp, until: Option<Timestamp>| {
             let from = from.since(start);
             let until = until.map(|until| until.since(start).max(from + TICK));
@@ -88,12 +115,15 @@ impl Scenario<'_> {
             .and_then(|(labels, _)| labels.get("alertname"))
             .unwrap_or("an alert");
         let not = if self.is_sent { "" } else { " not" };
-        let mut lines = vec![
+        let file = self.escalation.as_ref().map(|rule| quote(rule.file));
+        let mut lines =
+            Vec::from_iter(file.map(|file| format!("tocsin_file: {file} # relative to this file")));
+        lines.extend([
             "tests:".to_owned(),
             format!("  - name: {}", quote(format!("{} is{not} notified of {name}", self.receiver))),
             format!("    start_timestamp: {}", start.to_rfc3339_millis()),
             "    alerts:".to_owned(),
-        ];
+        ]);
         for alert in &self.alerts {
             let span =
                 span(alert.arrived_at, alert.ended_at.filter(|end| *end <= self.at).or(cutoff));
@@ -103,11 +133,18 @@ impl Scenario<'_> {
             let labels = format_labels(&alert.labels);
             lines.push(format!("      - {{labels: {labels}, {span}{}}}", late.unwrap_or_default()));
         }
-        lines.extend((!self.silences.is_empty()).then(|| "    silences:".to_owned()));
-        for (matchers, from, until) in &self.silences {
-            let matchers: Vec<String> = matchers.iter().map(quote).collect();
-            let span = span(*from, Some(*until).filter(|until| *until <= self.at));
-            lines.push(format!("      - {{matchers: [{}], {span}}}", matchers.join(", ")));
+        for (key, all) in
+            [("silences", &self.silences), ("acknowledgements", &self.acknowledgements)]
+        {
+            lines.extend((!all.is_empty()).then(|| format!("    {key}:")));
+            for (matchers, from, until) in all {
+                let matchers: Vec<String> = matchers.iter().map(quote).collect();
+                let span = span(*from, Some(*until).filter(|until| *until <= self.at));
+                lines.push(format!("      - {{matchers: [{}], {span}}}", matchers.join(", ")));
+            }
+        }
+        if let Some(rule) = self.escalation.as_ref().filter(|rule| rule.is_undelivered) {
+            lines.push(format!("    failures:\n      - {{receiver: {}}}", quote(rule.from)));
         }
         lines.join("\n")
     }
@@ -161,6 +198,9 @@ mod tests {
             subjects: Vec::new(),
             alerts,
             silences: Vec::new(),
+            acknowledgements: Vec::new(),
+            has_failed: false,
+            escalation: None,
         };
         let text = scenario.as_test(load(&config, None).unwrap().1.definition().clone()).unwrap();
         std::fs::write(&test, &text).unwrap();
@@ -194,6 +234,78 @@ mod tests {
         assert!(
             exported("", vec![late])
                 .contains(r#"{labels: {alertname: "A"}, from: 0s, fired_for: 10s}"#)
+        );
+    }
+
+    /// Exports a notification to `lead` at 2m30s, and checks the result with `tocsin test`.
+    fn escalated(when: &str, change: impl FnOnce(&mut Scenario<'_>)) -> String {
+        let directory = tempfile::tempdir().unwrap();
+        let [config, rules, test] =
+            ["am.yml", "tocsin.yml", "test.yml"].map(|name| directory.path().join(name));
+        let receiver =
+            |name| format!("[{{name: {name}, webhook_configs: [{{url: 'http://a/'}}]}}]");
+        let yaml = format!("route: {{receiver: team}}\nreceivers: {}", receiver("team"));
+        std::fs::write(&config, yaml).unwrap();
+        let yaml = format!(
+            "extra_receivers: {}\nescalations: [{{from: [team], to: lead, when: {when}, after: 2m}}]",
+            receiver("lead")
+        );
+        std::fs::write(&rules, yaml).unwrap();
+        let alert = alert(&[("alertname", "Disk")], 0);
+        let is_undelivered = when == "undelivered";
+        let mut scenario = Scenario {
+            at: START + Duration::from_secs(150),
+            receiver: "lead",
+            is_sent: true,
+            subjects: vec![(alert.labels.clone(), true)],
+            alerts: vec![alert],
+            silences: Vec::new(),
+            acknowledgements: Vec::new(),
+            has_failed: false,
+            escalation: Some(RecordedEscalation {
+                from: "team",
+                is_undelivered,
+                file: "tocsin.yml",
+            }),
+        };
+        change(&mut scenario);
+        let plan = load(&config, Some(&rules)).unwrap().1.definition().clone();
+        let text = scenario.as_test(plan).unwrap();
+        std::fs::write(&test, &text).unwrap();
+        let result = crate::cli::test::Test::of(test, Some(config)).run().unwrap();
+        assert_eq!(result, std::process::ExitCode::SUCCESS, "{text}");
+        text
+    }
+
+    #[test]
+    fn an_escalation_is_reproduced_with_its_cause() {
+        for when in ["undelivered", "unacknowledged"] {
+            let text = escalated(when, |_| {});
+            assert!(
+                text.starts_with("tocsin_file") && text.contains("2m30s, receiver: lead"),
+                "{text}"
+            );
+        }
+        let text = escalated("unacknowledged", |scenario| {
+            let [from, until] = [60, 400].map(|seconds| START + Duration::from_secs(seconds));
+            scenario.acknowledgements.push((vec!["alertname=Disk"], from, until));
+            scenario.at = START + Duration::from_secs(750);
+        });
+        assert!(
+            text.starts_with("tocsin_file") && text.contains("12m30s, receiver: lead"),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn a_comment_says_if_the_recorded_time_or_result_differs() {
+        let text = escalated("undelivered", |scenario| {
+            scenario.at = START + Duration::from_secs(200);
+            scenario.has_failed = true;
+        });
+        assert!(
+            text.contains("recorded at 3m20s") && text.contains("notification failed"),
+            "{text}"
         );
     }
 }

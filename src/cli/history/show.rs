@@ -8,7 +8,7 @@ use http::StatusCode;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::as_test::{RecordedAlert, Scenario};
+use super::as_test::{RecordedAlert, RecordedEscalation, Scenario};
 use super::entry::{list, result, shown_time, text, time};
 use crate::cli::connection::Connection;
 use crate::cli::explain;
@@ -86,17 +86,28 @@ fn scenario<'a>(response: &'a Value, requested: &'a Value) -> Option<Scenario<'a
             ended_at: time(&alert["to"]),
         })
     });
-    let silences = list(&response["silences"]).map(|silence| {
-        let matchers = list(&silence["matchers"]).map(text).collect();
-        Some((matchers, time(&silence["from"])?, time(&silence["to"])?))
-    });
+    let silences = |key: &str| -> Option<Vec<_>> {
+        let silences = list(&response[key]).map(|silence| {
+            let matchers = list(&silence["matchers"]).map(text).collect();
+            Some((matchers, time(&silence["from"])?, time(&silence["to"])?))
+        });
+        silences.collect()
+    };
+    let rule = &response["event"]["escalation"];
     Some(Scenario {
         at: time(&requested["at"])?,
         receiver: text(&requested["receiver"]),
         is_sent: is_sent(requested),
         subjects: alerts_of(response, requested).collect(),
         alerts: alerts.collect::<Option<_>>()?,
-        silences: silences.collect::<Option<_>>()?,
+        silences: silences("silences")?,
+        acknowledgements: silences("acknowledgements")?,
+        has_failed: response["event"]["outcome"] == "failed",
+        escalation: rule["from"].as_str().map(|from| RecordedEscalation {
+            from,
+            is_undelivered: rule["when"] == "undelivered",
+            file: text(&rule["file"]),
+        }),
     })
 }
 

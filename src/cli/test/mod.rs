@@ -178,6 +178,8 @@ fn run_to_end(case: &Case, plan: &Plan, simulation: &mut Simulation) {
 pub(super) struct Expectation {
     /// In the test file's syntax.
     pub(super) line: String,
+    /// Relative to the start of the test.
+    pub(super) at: Duration,
     pub(super) receiver: Arc<str>,
     /// Each with whether it is firing.
     pub(super) alerts: Vec<(LabelSet, bool)>,
@@ -193,7 +195,12 @@ pub(super) fn simulate(text: &str, plan: &Arc<Plan>) -> anyhow::Result<Vec<Expec
         let line = format_notification(sent.at, &sent.receiver, &sent.firing, &sent.resolved);
         let firing = sent.firing.into_iter().map(|labels| (labels, true));
         let resolved = sent.resolved.into_iter().map(|labels| (labels, false));
-        Expectation { line, receiver: sent.receiver, alerts: firing.chain(resolved).collect() }
+        Expectation {
+            line,
+            at: sent.at,
+            receiver: sent.receiver,
+            alerts: firing.chain(resolved).collect(),
+        }
     });
     Ok(expectations.collect())
 }

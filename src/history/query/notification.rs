@@ -22,7 +22,7 @@ pub struct NotificationDetail {
     pub firings: Vec<(LabelSet, Firing)>,
     /// All notifications since the first firing. The requested one is last.
     pub notifications: Vec<RecordedNotification>,
-    /// The silences that matched one of the alerts.
+    /// The silences and acknowledgements that matched one of the alerts.
     pub silences: Vec<Silence>,
 }
 
@@ -52,9 +52,7 @@ impl History {
         let mut silences = recording.silences()?;
         silences.retain(|silence| {
             let overlaps = silence.starts_at <= at && silence.ends_at >= first;
-            overlaps
-                && !silence.is_acknowledgement()
-                && firings.iter().any(|(labels, _)| silence_matches(silence, labels))
+            overlaps && firings.iter().any(|(labels, _)| silence_matches(silence, labels))
         });
         Ok(Some(NotificationDetail { entry, firings, notifications, silences }))
     }
