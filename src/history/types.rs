@@ -34,6 +34,15 @@ pub struct Firing {
     pub received_at: [Timestamp; 2],
 }
 
+impl Firing {
+    /// Returns when the alert began to fire. It fires on arrival even if its `startsAt` is later,
+    /// as it is after a push with only an `endsAt`.
+    #[must_use]
+    pub fn began(&self) -> Timestamp {
+        self.starts_at.min(self.accepted_at)
+    }
+}
+
 /// A period for which events are missing. A notification may have been sent in it without being
 /// recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]

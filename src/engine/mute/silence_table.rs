@@ -97,10 +97,10 @@ impl SilenceTable {
         found
     }
 
-    /// The acknowledgements of an alert that started between `since` and `until`, including expired
-    /// ones.
+    /// The silences and acknowledgements that applied to an alert between `since` and `until`,
+    /// including expired ones. An acknowledgement applies only if the alert was firing before it.
     #[must_use]
-    pub fn acknowledgements(
+    pub fn applied_between(
         &self,
         labels: &LabelSet,
         since: Timestamp,
@@ -108,8 +108,10 @@ impl SilenceTable {
     ) -> Vec<Arc<Silence>> {
         let is_wanted = |stored: &&StoredSilence| {
             let silence = stored.silence();
-            silence.is_acknowledgement()
-                && (since..=until).contains(&silence.starts_at)
+            let reach =
+                if silence.is_acknowledgement() { silence.starts_at } else { silence.ends_at };
+            since <= reach
+                && silence.starts_at <= until.min(silence.ends_at)
                 && stored.matches(labels)
         };
         self.stored.values().filter(is_wanted).map(|stored| Arc::clone(&stored.silence)).collect()

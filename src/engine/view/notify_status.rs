@@ -216,7 +216,12 @@ impl LiveGroup {
         alert: &LiveAlert,
         member: LiveMember,
     ) -> impl Iterator<Item = (&IntegrationId, NotifyStatus)> {
-        let starts_at = alert.starts_at;
+        // An alert that is pushed without `startsAt` starts at its `endsAt`, but fires on arrival.
+        let starts_at = if alert.starts_at <= alert.alert.updated_at {
+            alert.starts_at
+        } else {
+            Timestamp::ZERO
+        };
         let integrations = self.receiver.integrations.iter();
         let is_forwarded = alert.is_covered && member.notified.is_empty();
         (0..).zip(integrations.zip(&self.integrations)).map(move |(bit, ((id, _), integration))| {

@@ -9,7 +9,9 @@ use super::lookup::{absence, find, last_dropped};
 use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
 use super::routing::Routing;
 use super::types::{Alertmanagers, Configurations, Evidence, Missing};
-use crate::history::{AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError};
+use crate::history::{
+    AlertContent, AlertHistory, ConfigHistory, Firing, Gap, History, HistoryError,
+};
 use crate::model::{LabelSet, Matchers, Silence, Timestamp};
 
 /// Finds the alert that `question` is about, and collects the evidence. Blocks on I/O.
@@ -34,8 +36,7 @@ pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evide
         let unmatched = is_recorded.then(|| evidence.config.routing.unmatched(&labels, &firing));
         evidence.unmatched = Some(unmatched.unwrap_or_default());
     }
-    let began = began(&evidence.past, evidence.current.as_ref(), evidence.at);
-    match (last_dropped(sources, question, began)?, evidence.ended()) {
+    match (last_dropped(sources, question, evidence.began)?, evidence.ended()) {
         // The drop is the newer event, so it is the answer.
         (Some(dropped), Some(end)) if (end..=evidence.at).contains(&dropped.at) => {
             let has_alertmanagers = sources.rules.forwards();
@@ -87,8 +88,9 @@ fn of_alert(
     let gaps = gaps.iter().filter(|gap| gap.touches(began, end) || gap.touches(at, at));
     Ok(Some(Evidence {
         at,
+        began,
         earlier: take_earlier(&mut past),
-        acknowledgements: acknowledgements(sources, labels, began, end),
+        silences: silences(sources, labels, began, end),
         missing: Missing {
             is_history_disabled: sources.history.is_none(),
             gaps: gaps.cloned().collect(),
@@ -97,13 +99,7 @@ fn of_alert(
             has_peers: sources.has_peers,
         },
         config: configurations(sources, labels, &configs, current.is_some()),
-        alertmanagers: Alertmanagers {
-            discovered: live.alertmanagers.clone(),
-            are_missing: sources.lacks_alertmanagers,
-            errors: sources.forwarding_errors.clone(),
-            statuses: Vec::new(),
-            inhibitors: HashMap::new(),
-        },
+        alertmanagers: alertmanagers(sources, question),
         retrying: match current {
             None if past.notifications.is_empty() => {
                 read(sources, |history| history.retrying(end))?
@@ -113,29 +109,43 @@ fn of_alert(
         content,
         current,
         past,
-        unrouted_receiver: None,
+        receiver: None,
+        to_others: Vec::new(),
         others: Vec::new(),
         dropped: None,
         unmatched: None,
     }))
 }
 
-/// Returns the earliest time at which a notification was possible. An alert fires on arrival, even
-/// if its `startsAt` is later.
+fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
+    let errors = question.at.is_none().then(|| sources.forwarding_errors.clone());
+    Alertmanagers {
+        discovered: sources.live.alertmanagers.clone(),
+        are_missing: sources.lacks_alertmanagers,
+        errors: errors.unwrap_or_default(),
+        statuses: Vec::new(),
+        inhibitors: HashMap::new(),
+    }
+}
+
+/// Returns the earliest time at which a notification was possible.
 fn began(past: &AlertHistory, current: Option<&CurrentState>, at: Timestamp) -> Timestamp {
-    let recorded = past.firings.first().map(|firing| firing.starts_at.min(firing.accepted_at));
+    let recorded = past.firings.first().map(Firing::began);
     let starts = recorded.into_iter().chain(current.map(|current| current.alert.starts_at));
     starts.fold(at, Timestamp::min)
 }
 
-fn acknowledgements(
+fn silences(
     sources: &Sources,
     labels: &LabelSet,
     since: Timestamp,
     until: Timestamp,
 ) -> Vec<Arc<Silence>> {
     let delivery = sources.live.delivery.iter();
-    delivery.flat_map(|view| view.silences().acknowledgements(labels, since, until)).collect()
+    let mut silences: Vec<_> =
+        delivery.flat_map(|view| view.silences().applied_between(labels, since, until)).collect();
+    silences.sort_by_key(|silence| silence.starts_at);
+    silences
 }
 
 fn configurations(
@@ -172,16 +182,18 @@ fn restrict_to(
     sources: &Sources,
     receiver: &str,
 ) -> Result<(), ExplainError> {
-    evidence.past.notifications.retain(|record| record.receiver == receiver);
+    evidence.receiver = Some(receiver.to_owned());
+    let records = std::mem::take(&mut evidence.past.notifications).into_iter();
+    (evidence.past.notifications, evidence.to_others) =
+        records.partition(|record| record.receiver == receiver);
     evidence.earlier.retain(|record| record.receiver == receiver);
     let routing = &mut evidence.config.routing;
     if routing.routes.iter().any(|route| *route.options.receiver == *receiver) {
         routing.routes.retain(|route| *route.options.receiver == *receiver);
-    } else if evidence.past.notifications.is_empty() {
-        if routing.rules.plan().is_none_or(|plan| plan.receiver(receiver).is_none()) {
-            check_receiver(&sources.live, receiver)?;
-        }
-        evidence.unrouted_receiver = Some(receiver.to_owned());
+    } else if evidence.past.notifications.is_empty()
+        && routing.rules.plan().is_none_or(|plan| plan.receiver(receiver).is_none())
+    {
+        check_receiver(&sources.live, receiver)?;
     }
     Ok(())
 }

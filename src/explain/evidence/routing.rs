@@ -6,7 +6,7 @@ use smol_str::SmolStr;
 
 use crate::engine::{Plan, RouteOptions};
 use crate::history::{Rule, Rules};
-use crate::model::{LabelSet, Matcher};
+use crate::model::{Escalation, LabelSet, Matcher};
 
 /// When tocsin notifies receivers itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +35,8 @@ pub(crate) struct MatchedRoute {
     pub(crate) has_integrations: bool,
     /// True if an integration of the receiver has `send_resolved`.
     pub(crate) sends_resolved: bool,
+    /// The escalation rules that watch the alert on this route.
+    pub(crate) escalations: Vec<Arc<Escalation>>,
 }
 
 /// A route or an inhibition rule that does not apply to the alert.
@@ -65,13 +67,17 @@ impl Routing {
             return Self { rules: rules.clone(), mode: Mode::Never, routes: Vec::new() };
         };
         let routes = plan.routes.matching(labels).into_iter().filter_map(|index| {
-            let options = Arc::clone(&plan.routes.get(index)?.options);
+            let route = plan.routes.get(index)?;
+            let options = Arc::clone(&route.options);
+            let derived = plan.routes.derived_from(route).map(|(_, derived)| derived);
+            let derived = derived.filter(|derived| derived.matchers.matches(labels));
             let integrations = &plan.receiver(&options.receiver)?.integrations;
             Some(MatchedRoute {
                 path: rules.path(index),
                 rule: rules.route(Some(index)).clone(),
                 has_integrations: !integrations.is_empty(),
                 sends_resolved: integrations.iter().any(|(_, send_resolved)| *send_resolved),
+                escalations: derived.filter_map(|route| route.options.escalation.clone()).collect(),
                 options,
             })
         });
@@ -92,6 +98,21 @@ impl Routing {
             }
         }
         names
+    }
+
+    /// Returns true if a route or an escalation rule leads to this receiver.
+    pub(crate) fn leads_to(&self, receiver: &str) -> bool {
+        self.routes.iter().any(|route| {
+            *route.options.receiver == *receiver
+                || route.escalations.iter().any(|rule| *rule.to == *receiver)
+        })
+    }
+
+    /// Returns an integration's `send_resolved`, or `None` if the configuration lacks it.
+    pub(crate) fn sends_resolved(&self, (receiver, integration): (&str, &str)) -> Option<bool> {
+        let mut all = self.rules.plan()?.receiver(receiver)?.integrations.iter();
+        let found = all.find(|(id, _)| format!("{}[{}]", id.kind, id.index) == integration);
+        found.map(|(_, send_resolved)| *send_resolved)
     }
 
     /// Lists the routes next to the alert's path and the inhibition rules that do not apply to it.

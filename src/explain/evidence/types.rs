@@ -20,6 +20,8 @@ use crate::model::{Fingerprint, LabelSet, Outcome, Silence, Timestamp};
 pub(crate) struct Evidence {
     /// The time that is explained.
     pub(crate) at: Timestamp,
+    /// The start of the firing, from which delays are measured.
+    pub(crate) began: Timestamp,
     pub(crate) content: AlertContent,
     /// `None` if the alert has resolved, or the question is about the past.
     pub(crate) current: Option<CurrentState>,
@@ -28,14 +30,17 @@ pub(crate) struct Evidence {
     /// The notifications from before the alert timed out and was resumed. They are shown, but do
     /// not count.
     pub(crate) earlier: Vec<NotificationRecord>,
-    pub(crate) acknowledgements: Vec<Arc<Silence>>,
+    /// The silences and acknowledgements that applied during the firing, oldest first.
+    pub(crate) silences: Vec<Arc<Silence>>,
     pub(crate) config: Configurations,
     pub(crate) missing: Missing,
     pub(crate) alertmanagers: Alertmanagers,
     /// The receivers whose notifications were being retried at a past time.
     pub(crate) retrying: Vec<String>,
-    /// The receiver in the question, if the alert was never routed to it.
-    pub(crate) unrouted_receiver: Option<String>,
+    /// The receiver in the question.
+    pub(crate) receiver: Option<String>,
+    /// The notifications to the other receivers, which decide whether the alert escalates.
+    pub(crate) to_others: Vec<NotificationRecord>,
     /// The other alerts that match the question.
     pub(crate) others: Vec<Match>,
     /// A matching alert that was dropped or rejected during this firing or after it.
@@ -77,7 +82,7 @@ pub(crate) struct Alertmanagers {
     pub(crate) discovered: Vec<Arc<str>>,
     /// True if some are configured but none is discovered.
     pub(crate) are_missing: bool,
-    /// The last errors, by push URL.
+    /// The last errors, by push URL. Empty if the question is about the past.
     pub(crate) errors: HashMap<String, String>,
     /// What they report about the alert.
     pub(crate) statuses: Vec<UpstreamStatus>,
@@ -130,6 +135,20 @@ impl Evidence {
     /// Returns the alert's routes at the time, or none if that configuration was not recorded.
     pub(crate) fn routes(&self) -> &[MatchedRoute] {
         if self.config.is_recorded { &self.config.routing.routes } else { &[] }
+    }
+
+    /// Returns the receiver in the question, if no route or escalation rule ever led to it.
+    pub(crate) fn unrouted_receiver(&self) -> Option<&str> {
+        let is_unrouted =
+            |name: &&str| self.past.notifications.is_empty() && !self.config.routing.leads_to(name);
+        self.receiver.as_deref().filter(is_unrouted)
+    }
+
+    /// Returns true if the alert had already ended when the history first recorded it.
+    pub(crate) fn is_first_seen_resolved(&self) -> bool {
+        let is_late =
+            |firing: &Firing| firing.resolved_at.is_some_and(|end| end <= firing.accepted_at);
+        self.current.is_none() && self.past.lacks_start && self.firing().is_some_and(is_late)
     }
 
     /// Iterates over the notifications that had the alert as firing, newest first.

@@ -129,3 +129,39 @@ fn a_stranded_alert_names_the_failing_alertmanager() {
     let text = "the fallback applies to it. Forwarding to am fails: connection refused.";
     assert_verdict(&rendered(&evidence), "unknown", 3, text);
 }
+
+#[test]
+fn an_alertmanager_that_lacks_the_alert_or_its_resolve_is_named() {
+    let mut tocsin = sidecar(&["up", "down"]);
+    tocsin.forwarding_errors.insert(destination("down").url.to_string(), "refused".into());
+    let state = tocsin.fire("Disk");
+    report(&mut tocsin, "up", &state, Outcome::Delivered);
+    let text = "down has not accepted the alert from tocsin: refused.";
+    assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
+    report(&mut tocsin, "down", &state, Outcome::Delivered);
+    tocsin.run_until(at(9));
+    let state = tocsin.push("Disk", at(0), at(9));
+    report(&mut tocsin, "up", &state, Outcome::Delivered);
+    let text = "sent. down has not accepted the resolve from tocsin: refused.";
+    assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
+}
+
+#[test]
+fn a_silence_upstream_after_the_arrival_is_late_even_if_the_start_is_later() {
+    let mut tocsin = sidecar(&["am"]);
+    let state = tocsin.push("Disk", at(600), at(600));
+    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    tocsin.run_until(at(90));
+    let status = AlertStatus {
+        inhibited_by: None,
+        muted_by: None,
+        silenced_by: Some(vec!["3f2c".to_owned()]),
+        state: "suppressed".to_owned(),
+    };
+    let silence =
+        Some(Silence { starts_at: at(60), created_by: "bob".into(), ..Silence::default() });
+    let mut evidence = tocsin.evidence("Disk");
+    let statuses = vec![UpstreamStatus { url: destination("am").url, status, silence }];
+    evidence.add_upstream_statuses(statuses, &tocsin.sources().live);
+    assert_verdict(&rendered(&evidence), "forwarded", 3, "it is now silenced by bob");
+}

@@ -10,15 +10,16 @@ use tempfile::TempDir;
 
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, Report,
-    ReportLevel, StoreLimits,
+    Action, Cluster, DeliveryEvent, Engine, EscalationDefinition, Event, Options, Plan,
+    PlanDefinition, Report, ReportLevel, StoreLimits,
 };
 use crate::explain::evidence::Evidence;
 use crate::explain::{ExplainError, Question, Sources, Zone, gather, render, render_absence};
 use crate::history::{History, HistoryEvent, Rules, Settings};
 use crate::model::{
-    Accepted, Alert, DeliveryOutcome, Destination, FailureReason, LabelSet, MatchType, MatcherMode,
-    Notification, Receipt, Silence, SilenceMatcher, Timestamp, hash_labels,
+    ACKNOWLEDGEMENT, Accepted, Alert, DeliveryOutcome, Destination, EscalateWhen, FailureReason,
+    LabelSet, MatchType, MatcherMode, Notification, Receipt, Silence, SilenceMatcher, Timestamp,
+    hash_labels,
 };
 
 /// 2026-01-06 12:00:00 UTC
@@ -161,10 +162,29 @@ impl Instance {
     }
 
     pub(super) fn reload_with(&mut self, yaml: &str, options: Options) {
+        self.load(yaml, options, Vec::new());
+    }
+
+    /// Reloads with one escalation rule from `from` to `quiet`, after 2m.
+    pub(super) fn escalate(&mut self, from: &str, when: EscalateWhen) {
+        let rule = EscalationDefinition {
+            from: vec![from.into()],
+            to: "quiet".into(),
+            when,
+            after: Duration::from_mins(2),
+            matchers: Vec::new(),
+            file: "tocsin.yml".into(),
+            line: 3,
+        };
+        self.load(&format!("route: {{receiver: {from}}}"), Options::default(), vec![rule]);
+    }
+
+    fn load(&mut self, yaml: &str, options: Options, escalations: Vec<EscalationDefinition>) {
         let yaml = format!("{yaml}{RECEIVERS}");
         let file =
             AlertmanagerFile::parse(Path::new("am.yml"), &yaml, MatcherMode::default()).unwrap();
-        let plan = Arc::new(Plan::new(PlanDefinition::from_config(&file, options)).unwrap());
+        let plan = PlanDefinition { escalations, ..PlanDefinition::from_config(&file, options) };
+        let plan = Arc::new(Plan::new(plan).unwrap());
         self.rules = Rules::for_test(Some(&file), Some(Arc::clone(&plan)), self.rules.forwards());
         self.handle(Event::PlanApplied(plan));
         self.note(Report::Configured);
@@ -211,6 +231,16 @@ impl Instance {
 
     /// Silences the alerts with this name. The silence's ID is the current Unix time.
     pub(super) fn silence(&mut self, name: &str, length: Duration) {
+        self.set_silence(name, length, &[]);
+    }
+
+    pub(super) fn acknowledge(&mut self, name: &str, length: Duration) {
+        self.set_silence(name, length, &[(ACKNOWLEDGEMENT, "true")]);
+    }
+
+    fn set_silence(&mut self, name: &str, length: Duration, annotations: &[(&str, &str)]) {
+        let annotations =
+            annotations.iter().map(|(name, value)| (name.to_string(), value.to_string()));
         let matcher =
             SilenceMatcher { kind: MatchType::Equal, name: "alertname".into(), value: name.into() };
         let silence = Box::new(Silence {
@@ -218,6 +248,7 @@ impl Instance {
             starts_at: self.now,
             ends_at: self.now + length,
             created_by: "ana".to_owned(),
+            annotations: annotations.collect(),
             ..Silence::default()
         });
         self.handle(Event::SilenceSet {
@@ -352,6 +383,15 @@ pub(super) fn question(alert: &str) -> Question<'static> {
         matchers: MatcherMode::default().parse_list(&selector).unwrap().value,
         ..Question::default()
     }
+}
+
+/// Returns the timeline, oldest first, as `12:00:30 Notified pager`.
+pub(super) fn timeline(response: &Value) -> Vec<String> {
+    let events = response["events"].as_array().unwrap().iter().rev();
+    let line = |event: &Value| {
+        format!("{} {}", &event["at"].as_str().unwrap()[11..19], event["text"].as_str().unwrap())
+    };
+    events.map(line).collect()
 }
 
 pub(super) fn rendered(evidence: &Evidence) -> Value {

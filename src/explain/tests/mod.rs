@@ -1,5 +1,7 @@
 //! Tests `explain` against a real engine and a real history, on a virtual clock.
 
+mod course;
+mod escalations;
 mod forwarding;
 mod instance;
 mod missing_evidence;

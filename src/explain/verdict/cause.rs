@@ -1,6 +1,7 @@
 //! Finds what decided whether a receiver was notified.
 
-use super::types::{Cause, Delivery, Failure, RuleKind, UpstreamMute, Wait};
+use super::escalations::not_escalated;
+use super::types::{Cause, Delivery, Failure, Hold, RuleKind, UpstreamMute, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode};
@@ -21,7 +22,7 @@ pub(super) fn causes<'a>(
     let local = local(evidence, failures);
     if let Some(forwarded) = forwarded(evidence) {
         let notifies = evidence.config.routing.mode == Mode::Always || evidence.is_stranded();
-        return (forwarded, local.filter(|_| notifies || evidence.unrouted_receiver.is_some()));
+        return (forwarded, local.filter(|_| notifies || evidence.unrouted_receiver().is_some()));
     }
     let is_covered = evidence.current.as_ref().is_some_and(|current| current.is_covered);
     let cause = if is_covered {
@@ -80,7 +81,7 @@ fn may_be_unrecorded(
 
 /// Returns why tocsin has not notified, if it has decided or attempted anything.
 fn local<'a>(evidence: &'a Evidence, failures: &[Failure<'_>]) -> Option<Cause<'a>> {
-    if let Some(receiver) = &evidence.unrouted_receiver {
+    if let Some(receiver) = evidence.unrouted_receiver() {
         return Some(Cause::NotRouted(receiver));
     }
     let mute = evidence.last_mute();
@@ -97,7 +98,17 @@ fn local<'a>(evidence: &'a Evidence, failures: &[Failure<'_>]) -> Option<Cause<'
     }
     // A restored alert whose `endsAt` has passed is not notified unless it is resent.
     let current = evidence.current.as_ref().filter(|current| current.restored_until.is_none());
-    current.and_then(waiting).or_else(|| no_integrations(evidence))
+    current.and_then(waiting).or_else(|| escalation(evidence)).or_else(|| no_integrations(evidence))
+}
+
+/// Returns the cause if only an escalation rule leads to the receiver in the question.
+fn escalation(evidence: &Evidence) -> Option<Cause<'_>> {
+    let receiver = evidence.receiver.as_deref()?;
+    if evidence.routes().iter().any(|route| *route.options.receiver == *receiver) {
+        return None;
+    }
+    let rules = not_escalated(evidence).filter(|found| *found.rule.to == *receiver);
+    rules.min_by_key(|found| !matches!(found.why, Hold::NotDue(_))).map(Cause::NotEscalated)
 }
 
 /// Returns the wait that ends first, with the receivers that share it.
@@ -148,7 +159,9 @@ fn forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
             .iter()
             .find(|found| *found.url == **url)
             .and_then(|found| found.silence.as_ref());
-        silence.is_some_and(|silence| silence.starts_at <= evidence.starts_at())
+        // Without a history, the arrival of an alert with a future `startsAt` is unknown.
+        let is_start_known = evidence.firing().is_some() || evidence.began < evidence.at;
+        is_start_known && silence.is_some_and(|silence| silence.starts_at <= evidence.began)
     };
     Some(match mute {
         Some((url, UpstreamMute::Silence { id, author: Some(author) }))
@@ -209,7 +222,7 @@ fn unattempted(evidence: &Evidence) -> Cause<'_> {
     let timed_out = evidence.firing().is_some_and(|firing| firing.timed_out);
     let is_recorded =
         timed_out || evidence.firing().is_some_and(|firing| !firing.received_at[1].is_zero());
-    let after = is_recorded.then(|| end.since(evidence.starts_at()));
+    let after = is_recorded.then(|| end.since(evidence.began));
     let was_down = |gap: &Gap| matches!(gap, Gap::Downtime(..)) && gap.touches(end, end);
     if timed_out && evidence.missing.gaps.iter().any(was_down) {
         return Cause::ExpiredDuringDowntime(after);
@@ -239,18 +252,28 @@ pub(super) fn deciding_rule(
             routes.find(|route| receiver.is_none_or(|name| *route.options.receiver == *name));
         route.map(|route| &route.rule)
     };
+    let of_escalation = |from: &str, file: &str, line| {
+        Some((RuleKind::Escalation, Rule { text: from.to_owned(), file: file.to_owned(), line }))
+    };
     let (kind, rule) = match cause {
+        Cause::NotEscalated(found) => {
+            return of_escalation(&found.rule.from, &found.rule.file, found.rule.line);
+        }
         Cause::Muted(mute) => (RuleKind::Mute(mute.kind), &mute.rule),
         Cause::RelabelledAway(record) => (RuleKind::Relabelling, &record.rule),
         Cause::Delivered(delivery) | Cause::Withheld(delivery) => {
-            (RuleKind::Route, &delivery.first?.rule)
+            let first = delivery.first?;
+            if let Some(rule) = &first.escalation {
+                return of_escalation(&rule.from, &rule.file, rule.line);
+            }
+            (RuleKind::Route, &first.rule)
         }
         Cause::DeliveredBeforeHistory(record) | Cause::Sending(record) => {
             (RuleKind::Route, &record.rule)
         }
         Cause::Failed => {
             let failure = failures.first()?;
-            // A retry at startup is recorded before the rules' positions are known.
+            // A retry at startup has no position if the file changed during the downtime.
             let recorded = failure.record.map(|record| &record.rule).filter(|rule| rule.line > 0);
             (RuleKind::Route, recorded.or_else(|| route_to(Some(failure.receiver)))?)
         }

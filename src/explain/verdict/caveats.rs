@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::types::{Cause, Caveat, Delivery};
+use super::escalations::not_escalated;
+use super::resolves;
+use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::Evidence;
 use crate::history::{Gap, NotificationRecord};
@@ -12,6 +14,7 @@ use crate::model::Outcome;
 /// that pushes were lost.
 const LATE_THRESHOLD: Duration = Duration::from_mins(2);
 const MAX_WARNINGS: usize = 3;
+const MAX_ESCALATIONS: usize = 2;
 
 /// Returns the caveats, the most important first.
 pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Caveat<'a>> {
@@ -23,26 +26,45 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
     match cause {
         Cause::Delivered(delivery) | Cause::Withheld(delivery) => {
             caveats.extend(after_delivery(evidence, delivery));
+            caveats.extend(forward_pending(evidence));
         }
-        Cause::Failed => caveats.extend(evidence.last_mute().map(Caveat::MutedLater)),
+        Cause::Failed => {
+            caveats.extend(evidence.last_mute().map(|mute| Caveat::Muted(MuteEffect::Later, mute)))
+        }
         Cause::Forwarded { .. } => {
             let is_replaced = evidence.current.is_some()
                 && evidence.is_acceptor_gone()
                 && !evidence.alertmanagers.are_missing;
             caveats.extend(is_replaced.then_some(Caveat::AlertmanagersReplaced));
+            caveats.extend(forward_pending(evidence).filter(|_| !is_replaced));
         }
         Cause::ResolvedFirst { .. } | Cause::NotYet => caveats.extend(delays(evidence)),
         _ => {}
+    }
+    if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence) {
+        caveats.extend(evidence.is_first_seen_resolved().then_some(Caveat::FirstSeenResolved));
+    }
+    if !matches!(cause, Cause::NotEscalated(_)) {
+        // The other reasons are evident from the verdict.
+        let notable = not_escalated(evidence)
+            .filter(|found| matches!(found.why, Hold::Acknowledged(_) | Hold::NothingToDeliver));
+        caveats.extend(notable.take(MAX_ESCALATIONS).map(Caveat::NotEscalated));
     }
     caveats.extend(evidence.is_stranded().then_some(Caveat::Stranded));
     caveats
 }
 
 fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
-    let resolve_muted = resolve_muted(evidence, delivery);
-    let muted_later = evidence.last_mute().filter(|_| resolve_muted.is_none());
-    let mut caveats = Vec::from_iter(resolve_muted);
-    caveats.extend(no_resolve(evidence, delivery));
+    let mut caveats = resolves::caveats(evidence, delivery);
+    caveats.extend(mutes(evidence, delivery));
+    let is_named = |caveat: &Caveat<'_>| {
+        matches!(
+            caveat,
+            Caveat::UnsentResolve(_, UnsentResolve::Muted(_))
+                | Caveat::Muted(MuteEffect::Excluded(_), _)
+        )
+    };
+    let muted_later = evidence.last_mute().filter(|_| !caveats.iter().any(is_named));
     let may_be_duplicate = |first: &&NotificationRecord| {
         let mut records = evidence.while_firing();
         records
@@ -72,39 +94,50 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
             caveats.push(Caveat::Acknowledged { by, stops_repeats: repeated.is_empty() });
         }
     }
-    caveats.extend(muted_later.map(Caveat::MutedLater));
+    caveats.extend(muted_later.map(|mute| Caveat::Muted(MuteEffect::Later, mute)));
     caveats
 }
 
-/// Finds the notified receivers that expect a resolve and whose last record is a mute.
-fn resolve_muted<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<Caveat<'a>> {
-    let end = evidence.ended()?;
-    if evidence.config.routing.rules.plan()?.options().resolve_when_muted {
-        return None;
-    }
-    let muted = evidence.routes().iter().filter(|route| route.sends_resolved).filter_map(|route| {
-        let receiver = &*route.options.receiver;
-        let last = evidence.past.notifications.iter().find(|record| record.receiver == receiver)?;
-        let mute = evidence.mute_of(last)?;
-        // Until the next flush, the resolve may still be sent.
-        let is_final = !last.firing || evidence.at > end + route.options.group_interval;
-        let outlasts_flush =
-            mute.until.is_some_and(|until| until > end + route.options.group_interval);
-        let was_notified = delivery.targets.iter().any(|(name, _)| *name == receiver);
-        (was_notified && (is_final || outlasts_flush)).then_some((receiver, mute))
+/// Finds what delayed the first notification, and what kept other receivers from being notified.
+fn mutes<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
+    let earlier = delivery.first.and_then(|first| {
+        let mut before = evidence
+            .while_firing()
+            .filter(|record| record.receiver == first.receiver && record.at < first.flushed_at);
+        before.find_map(|record| evidence.mute_of(record))
     });
-    let (mut receivers, mutes): (Vec<_>, Vec<_>) = muted.unzip();
-    receivers.dedup();
-    Some(Caveat::ResolveMuted(receivers, mutes.into_iter().next()?))
+    let others = evidence.routes().iter().filter_map(|route| {
+        let name = &*route.options.receiver;
+        let last = evidence.while_firing().find(|record| record.receiver == name)?;
+        let was_notified = delivery.targets.iter().any(|(receiver, _)| *receiver == name);
+        evidence
+            .mute_of(last)
+            .filter(|_| !was_notified)
+            .map(|mute| Caveat::Muted(MuteEffect::Excluded(name), mute))
+    });
+    earlier.map(|mute| Caveat::Muted(MuteEffect::Delayed, mute)).into_iter().chain(others).collect()
 }
 
-fn no_resolve<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<Caveat<'a>> {
-    evidence.ended()?;
-    let silent = evidence.routes().iter().filter(|route| !route.sends_resolved);
-    let mut receivers: Vec<&str> = silent.map(|route| &*route.options.receiver).collect();
-    receivers.retain(|name| delivery.targets.iter().any(|(receiver, _)| receiver == name));
-    receivers.dedup();
-    (!receivers.is_empty()).then_some(Caveat::NoResolve(receivers))
+/// Finds the Alertmanagers that have yet to accept the firing alert or its resolve.
+fn forward_pending(evidence: &Evidence) -> Option<Caveat<'_>> {
+    let alertmanagers = &evidence.alertmanagers;
+    let urls: Vec<&str> = if let Some(current) = &evidence.current {
+        // The caveat for a stranded alert names the error.
+        let is_sent = current.restored_until.is_none() && !evidence.is_stranded();
+        current.pending_at.iter().filter(|_| is_sent).map(|url| &**url).collect()
+    } else {
+        // An Alertmanager is never sent a timeout.
+        evidence.firing().filter(|firing| !firing.timed_out && !firing.received_at[1].is_zero())?;
+        let mut urls = evidence.accepted_by();
+        urls.retain(|url| {
+            alertmanagers.discovered.iter().any(|known| **known == **url)
+                && !evidence.past.forwards.iter().any(|record| !record.firing && record.url == *url)
+        });
+        urls
+    };
+    let error = urls.iter().find_map(|url| alertmanagers.errors.get(*url)).map(String::as_str);
+    let is_resolve = evidence.current.is_none();
+    (!urls.is_empty()).then_some(Caveat::ForwardPending { urls, error, is_resolve })
 }
 
 /// Returns the warnings of each integration's first delivery.

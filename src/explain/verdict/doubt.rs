@@ -45,8 +45,10 @@ fn is_dropped_for_all(evidence: &Evidence) -> bool {
 /// Returns why tocsin or its peers may have notified after all.
 fn local_doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Doubt<'a>> {
     let missing = &evidence.missing;
-    let needs_config =
-        matches!(cause, Cause::NotRouted(_) | Cause::ResolvedFirst { .. } | Cause::NotYet);
+    let needs_config = matches!(
+        cause,
+        Cause::NotRouted(_) | Cause::NotEscalated(_) | Cause::ResolvedFirst { .. } | Cause::NotYet
+    );
     // Only the records from before an interruption can hide a skipped delivery.
     let may_have_skipped = evidence.past.skipped > 0 && !evidence.earlier.is_empty();
     let doubts = [
@@ -73,7 +75,8 @@ fn peer_may_have_notified(evidence: &Evidence, cause: &Cause<'_>) -> bool {
             was_down || (waits && evidence.while_firing().next().is_none())
         }
         Cause::Waiting { wait, .. } => *wait == Wait::Peers,
-        Cause::ExpiredDuringDowntime(_) => true,
+        // Each peer keeps its own escalation clocks.
+        Cause::ExpiredDuringDowntime(_) | Cause::NotEscalated(_) => true,
         _ => evidence.current.as_ref().is_none_or(CurrentState::waits_for_peers),
     }
 }

@@ -24,6 +24,18 @@ pub(super) fn failures(evidence: &Evidence) -> Vec<Failure<'_>> {
     failures
 }
 
+/// Returns true if a reload has taken the integration off the alert's routes, so that it is not
+/// meant to get the alert.
+pub(super) fn is_obsolete(evidence: &Evidence, failure: &Failure<'_>) -> bool {
+    let routing = &evidence.config.routing;
+    let is_in_use = routing.leads_to(failure.receiver)
+        && routing.sends_resolved((failure.receiver, failure.integration)).is_some();
+    failure.impact == Impact::Missed
+        && evidence.receiver.is_none()
+        && evidence.config.is_recorded
+        && !is_in_use
+}
+
 fn recorded_failure<'a>(evidence: &'a Evidence, target: (&'a str, &'a str)) -> Option<Failure<'a>> {
     let records = &evidence.past.notifications;
     let mut finished = records.iter().filter(|record| {

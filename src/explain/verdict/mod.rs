@@ -3,18 +3,22 @@
 mod cause;
 mod caveats;
 mod doubt;
+mod escalations;
 mod failures;
+mod resolves;
 mod types;
 
 pub(super) use types::{
-    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Impact, Kind, RuleKind, UpstreamMute,
-    Verdict, Wait,
+    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, MuteEffect,
+    NotEscalated, RuleKind, UnsentResolve, UpstreamMute, Verdict, Wait,
 };
 
 use super::evidence::Evidence;
 
 pub(super) fn decide(evidence: &Evidence) -> Verdict<'_> {
-    let failures = failures::failures(evidence);
+    let (obsolete, failures): (Vec<_>, Vec<_>) = failures::failures(evidence)
+        .into_iter()
+        .partition(|one| failures::is_obsolete(evidence, one));
     let (mut cause, local) = cause::causes(evidence, &failures);
     let doubt = doubt::doubt(evidence, &cause);
     // These causes rest on the absence of a record, which proves nothing if records are missing.
@@ -23,7 +27,8 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict<'_> {
     {
         cause = Cause::NoEvidence;
     }
-    let caveats = caveats::caveats(evidence, &cause);
+    let mut caveats = caveats::caveats(evidence, &cause);
+    caveats.extend(obsolete.into_iter().map(Caveat::FailedBeforeReload));
     let rule = cause::deciding_rule(evidence, &cause, &failures);
     Verdict {
         cause,

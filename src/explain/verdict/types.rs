@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::explain::evidence::{Evidence, Mute, MuteKind, Timer};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Rule};
-use crate::model::Timestamp;
+use crate::model::{Escalation, Timestamp};
 
 /// Whether a receiver was notified that the alert fires, and why or why not.
 #[derive(Debug)]
@@ -43,6 +43,8 @@ pub(crate) enum Cause<'a> {
     NoIntegrations(Vec<&'a str>),
     /// The alert is not routed to the receiver in the question.
     NotRouted(&'a str),
+    /// Only an escalation rule leads to the receiver in the question.
+    NotEscalated(NotEscalated<'a>),
     /// The alert ended before a notification. `resolve` is a delivered notification of its end.
     ResolvedFirst {
         /// `None` if the end is not recorded.
@@ -90,6 +92,30 @@ pub(crate) struct Delivery<'a> {
     pub(crate) first: Option<&'a NotificationRecord>,
     /// Each integration's first recorded notification, oldest first.
     pub(crate) firsts: Vec<&'a NotificationRecord>,
+}
+
+/// An escalation rule that has not notified its receiver.
+#[derive(Debug)]
+pub(crate) struct NotEscalated<'a> {
+    pub(crate) rule: &'a Escalation,
+    pub(crate) why: Hold<'a>,
+}
+
+/// What keeps an alert from escalating.
+#[derive(Debug)]
+pub(crate) enum Hold<'a> {
+    /// The rule's `after` has not elapsed. It does so at this time, if that is known.
+    NotDue(Option<Timestamp>),
+    /// The author of the acknowledgement.
+    Acknowledged(&'a str),
+    Muted(Mute),
+    /// The rule's source receiver was notified.
+    Delivered,
+    /// The source receiver has no integrations, so nothing can be undelivered.
+    NothingToDeliver,
+    /// The Alertmanagers have the alert, so the fallback does not apply.
+    Covered,
+    Resolved,
 }
 
 /// What a pending notification waits for.
@@ -201,24 +227,31 @@ pub(crate) enum Impact {
 pub(crate) enum Caveat<'a> {
     /// The rule engine stopped resending the alert.
     TimedOut(Timestamp),
-    /// These receivers were notified, and the resolve was muted.
-    ResolveMuted(Vec<&'a str>, Mute),
-    /// These receivers were notified, and have `send_resolved: false`.
-    NoResolve(Vec<&'a str>),
+    /// These receivers were notified, but have not been sent the resolve.
+    UnsentResolve(Vec<&'a str>, UnsentResolve),
+    /// These Alertmanagers have not accepted the alert's latest state.
+    ForwardPending {
+        urls: Vec<&'a str>,
+        error: Option<&'a str>,
+        is_resolve: bool,
+    },
+    NotEscalated(NotEscalated<'a>),
+    /// An integration missed the alert, and a reload then took it off the alert's routes.
+    FailedBeforeReload(Failure<'a>),
     /// An unconfirmed request to this integration preceded its delivery.
     PossibleDuplicate(&'a NotificationRecord),
     /// A warning about a delivered message.
     Warning(&'a NotificationRecord, &'a str),
     /// Receivers that are still to be notified.
     StillPending(Vec<&'a str>),
-    /// What muted the alert after a notification or a failure.
-    MutedLater(Mute),
+    Muted(MuteEffect<'a>, Mute),
     Acknowledged {
         by: &'a str,
         stops_repeats: bool,
     },
     /// The alert arrived this long after its `startsAt`.
     ReceivedLate(Duration),
+    FirstSeenResolved,
     /// The fallback notified. `forwarded_first` if an Alertmanager had accepted the alert before.
     Fallback {
         forwarded_first: bool,
@@ -232,9 +265,32 @@ pub(crate) enum Caveat<'a> {
     Downtime(&'a Gap),
 }
 
+/// Why a resolve has not been sent.
+#[derive(Debug)]
+pub(crate) enum UnsentResolve {
+    Muted(Mute),
+    /// `send_resolved: false`
+    Disabled,
+    /// This `group_interval` has not elapsed since the alert ended.
+    Waiting(Duration),
+    NotRecorded,
+}
+
+/// What a mute did, if it did not decide the verdict.
+#[derive(Debug)]
+pub(crate) enum MuteEffect<'a> {
+    /// It delayed the first notification.
+    Delayed,
+    /// It kept this receiver from being notified, although another was.
+    Excluded(&'a str),
+    /// It began after a notification or a failure.
+    Later,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RuleKind {
     Route,
+    Escalation,
     Mute(MuteKind),
     Relabelling,
 }
@@ -322,12 +378,14 @@ impl Verdict<'_> {
             Cause::Sending(_)
             | Cause::Waiting { .. }
             | Cause::NotYet
+            | Cause::NotEscalated(NotEscalated { why: Hold::NotDue(_), .. })
             | Cause::NotAccepted { .. } => Kind::Pending,
             Cause::Muted(mute) => mute.kind.into(),
             Cause::SilencedUpstream { .. } => Kind::Silenced,
-            Cause::NoIntegrations(_) | Cause::NotRouted(_) | Cause::RelabelledAway(_) => {
-                Kind::Nobody
-            }
+            Cause::NoIntegrations(_)
+            | Cause::NotRouted(_)
+            | Cause::NotEscalated(_)
+            | Cause::RelabelledAway(_) => Kind::Nobody,
             Cause::ResolvedFirst { .. } | Cause::ExpiredDuringDowntime(_) => Kind::Resolved,
             Cause::Forwarded { .. } => Kind::Forwarded,
             Cause::NoEvidence => Kind::Unknown,

@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::absence::dropped_sentence;
-use super::sentences::{Sentences, warning};
+use super::caveats::warning;
+use super::sentences::Sentences;
 use super::text::{Zone, add_rule, gap_notes, label, list, route_name, seconds};
 use super::timeline;
 use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, MuteKind, Unmatched};
@@ -114,6 +115,7 @@ fn decided_by(kind: RuleKind, Rule { text, .. }: &Rule) -> String {
     match kind {
         RuleKind::Route if text == Rule::ROOT_ROUTE => route_name(text).to_owned(),
         RuleKind::Route => format!("route {}", route_name(text)),
+        RuleKind::Escalation => format!("escalation from {text}"),
         RuleKind::Mute(MuteKind::Silence) => format!("silence {text}"),
         RuleKind::Mute(MuteKind::Inhibition) => format!("inhibition rule {text}"),
         RuleKind::Mute(MuteKind::TimeInterval) => format!("time interval {text}"),

@@ -1,6 +1,7 @@
 //! Renders evidence and verdicts as sentences and JSON. This decides nothing.
 
 mod absence;
+mod caveats;
 mod json;
 mod sentences;
 mod text;

@@ -1,12 +1,13 @@
 //! The text of a verdict: failures, the cause, the doubt and the caveats, in this order.
 
-use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
+use super::text::{Zone, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute, Timer};
 use crate::explain::verdict::{
-    Attempts, Cause, Caveat, Delivery, Doubt, Failure, Impact, UpstreamMute, Verdict, Wait,
+    Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, UpstreamMute, Verdict,
+    Wait,
 };
 use crate::history::NotificationRecord;
-use crate::model::{format_duration, quote};
+use crate::model::{Escalation, format_duration, quote};
 
 /// Further failures are only counted.
 const MAX_FAILURES: usize = 3;
@@ -30,8 +31,15 @@ impl Sentences<'_> {
             Cause::Delivered(_) => parts.extend([self.cause(cause), self.failures()]),
             _ => parts.push(self.cause(cause)),
         }
-        if let Some(local) = local {
-            parts.push(format!("tocsin itself has not notified. {}", self.cause(local)));
+        match local {
+            // No Alertmanager covers a stranded alert, so the fallback's decision comes first.
+            Some(local) if self.evidence.is_stranded() => {
+                parts.insert(0, format!("The fallback has not notified. {}", self.cause(local)));
+            }
+            Some(local) => {
+                parts.push(format!("tocsin itself has not notified. {}", self.cause(local)));
+            }
+            None => {}
         }
         parts.extend(doubt.iter().map(|doubt| self.doubt(doubt)));
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
@@ -63,27 +71,15 @@ impl Sentences<'_> {
             ),
             Cause::Failed => self.failures(),
             Cause::Sending(record) => format!("{} is being notified.", name(record.target())),
-            Cause::Muted(mute) => {
-                let is = if self.verdict.is_firing_now { "is" } else { "was" };
-                format!("The alert {is} {}", self.mute(mute))
-            }
+            Cause::Muted(mute) => format!("The alert {} {}", self.is(), self.mute(mute)),
             Cause::Waiting { receivers, wait } => self.waiting(receivers, *wait),
             Cause::NoIntegrations(receivers) => {
                 let has = if self.verdict.is_firing_now { ["has", "have"] } else { ["had"; 2] };
                 let receiver = if receivers.len() == 1 { "receiver" } else { "receivers" };
                 format!("The {receiver} {} no integrations.", subject(receivers, has[0], has[1]))
             }
-            Cause::NotRouted(receiver) => {
-                let is = if self.verdict.is_firing_now { "is" } else { "was" };
-                match self.evidence.config.routing.receivers() {
-                    routed if routed.is_empty() || !self.evidence.config.is_recorded => {
-                        format!("No notification to {receiver} is recorded.")
-                    }
-                    routed => {
-                        format!("The alert {is} routed to {}, not to {receiver}.", list(&routed))
-                    }
-                }
-            }
+            Cause::NotRouted(receiver) => self.not_routed(receiver),
+            Cause::NotEscalated(found) => self.not_escalated(found),
             Cause::ResolvedFirst { after, resolve } => {
                 let only = resolve
                     .map(|record| format!(" {} was sent only the resolve.", record.receiver));
@@ -109,7 +105,9 @@ impl Sentences<'_> {
             Cause::SilencedUpstream { url, id, author } => {
                 format!("The alert is silenced by {author} at {} (silence {id}).", host(url))
             }
-            Cause::NotAccepted { urls, error, fallback } => not_accepted(urls, *error, fallback),
+            Cause::NotAccepted { urls, error, fallback } => {
+                not_accepted(urls, "alert", *error) + &if_none_does(fallback)
+            }
             Cause::RejectedUpstream { url, error } => {
                 sentence(&format!("{} rejected the alert: {error}", host(url)))
             }
@@ -120,6 +118,37 @@ impl Sentences<'_> {
                 format!("The alert_relabel_configs for {} drop the alert.", host(&record.url))
             }
         }
+    }
+
+    fn is(&self) -> &'static str {
+        if self.verdict.is_firing_now { "is" } else { "was" }
+    }
+
+    fn not_routed(&self, receiver: &str) -> String {
+        let routed = self.evidence.config.routing.receivers();
+        if routed.is_empty() || !self.evidence.config.is_recorded {
+            return format!("No notification to {receiver} is recorded.");
+        }
+        format!("The alert {} routed to {}, not to {receiver}.", self.is(), list(&routed))
+    }
+
+    pub(super) fn not_escalated(&self, NotEscalated { rule, why }: &NotEscalated<'_>) -> String {
+        let Escalation { from, to, when, after, .. } = rule;
+        let why = match why {
+            Hold::NotDue(Some(at)) => format!("that is due at {}", self.zone.time(*at)),
+            Hold::NotDue(None) => format!("that {} not due yet", self.is()),
+            Hold::Acknowledged(by) => format!("{by} acknowledged it"),
+            Hold::Muted(mute) => format!("it {} {}", self.is(), self.mute(mute)),
+            Hold::Delivered => format!("{from} was notified"),
+            Hold::NothingToDeliver => format!("{from} has no integrations that could fail"),
+            Hold::Covered => {
+                "the Alertmanagers have it, and only stranded alerts escalate".to_owned()
+            }
+            Hold::Resolved => "it ended first".to_owned(),
+        };
+        let has = if self.verdict.is_firing_now { "has not" } else { "had not" };
+        let rule = format!("when {} for {}", when.as_str(), format_duration(*after));
+        sentence(&format!("The alert {has} escalated from {from} to {to} ({rule}): {why}"))
     }
 
     /// Formats `a and b were notified after 1s, and c after 7s.`
@@ -167,7 +196,7 @@ impl Sentences<'_> {
             Some(_) => " by escalation",
             None => "",
         };
-        let after = seconds(first.at.since(self.evidence.starts_at()));
+        let after = seconds(first.at.since(self.evidence.began));
         let records = self.evidence.while_firing().filter(|record| {
             record.has_same_target(first) && record.at <= first.at && !record.omitted
         });
@@ -229,7 +258,7 @@ impl Sentences<'_> {
     }
 
     /// Completes a sentence that starts with "The alert is".
-    fn mute(&self, mute: &Mute) -> String {
+    pub(super) fn mute(&self, mute: &Mute) -> String {
         if let Some(id) = &mute.silence {
             return format!("{} (silence {id}).", mute.reason);
         }
@@ -282,75 +311,10 @@ impl Sentences<'_> {
             }
         }
     }
-
-    fn caveat(&self, caveat: &Caveat<'_>) -> String {
-        match caveat {
-            Caveat::TimedOut(at) => format!(
-                "The alert timed out at {} because the rule engine stopped resending it, so the \
-                 problem may persist.",
-                self.zone.date_time(*at)
-            ),
-            Caveat::ResolveMuted(receivers, mute) => format!(
-                "{} not sent the resolve, so the incident stays open there: the alert was {}",
-                subject(receivers, "was", "were"),
-                self.mute(mute)
-            ),
-            Caveat::NoResolve(receivers) => {
-                format!("No resolve is sent to {} (send_resolved: false).", list(receivers))
-            }
-            Caveat::PossibleDuplicate(record) => format!(
-                "An earlier request to {} is unconfirmed, so this may have been a duplicate.",
-                name(record.target())
-            ),
-            Caveat::Warning(record, text) => warning(record, text),
-            Caveat::StillPending(receivers) => {
-                format!("{} not been notified yet.", subject(receivers, "has", "have"))
-            }
-            Caveat::MutedLater(mute) if self.verdict.is_firing_now => {
-                format!("The alert is now {}", self.mute(mute))
-            }
-            Caveat::MutedLater(mute) => format!("The alert was later {}", self.mute(mute)),
-            Caveat::Acknowledged { by, stops_repeats: true } => {
-                format!("{by} acknowledged the alert, so it is not repeated.")
-            }
-            Caveat::Acknowledged { by, .. } => format!("{by} acknowledged the alert."),
-            Caveat::ReceivedLate(late) => {
-                format!("tocsin received the alert {} after it started.", seconds(*late))
-            }
-            Caveat::Fallback { forwarded_first: false } => {
-                "tocsin notified as the fallback.".to_owned()
-            }
-            Caveat::Fallback { forwarded_first: true } => "tocsin notified as the fallback. An \
-                Alertmanager had accepted the alert and may have notified earlier."
-                .to_owned(),
-            Caveat::Stranded => {
-                let stranded = "The alert is stranded, so the fallback applies to it";
-                sentence(&match self.evidence.alertmanagers.errors.iter().min() {
-                    Some((url, error)) => {
-                        format!("{stranded}. Forwarding to {} fails: {error}", host(url))
-                    }
-                    None => stranded.to_owned(),
-                })
-            }
-            Caveat::AlertmanagersReplaced => "The Alertmanagers have changed since; a new one \
-                gets the alert with the next resend."
-                .to_owned(),
-            Caveat::Retrying(receivers) => format!(
-                "Other notifications to {} were being retried, which can delay the group.",
-                list(receivers)
-            ),
-            Caveat::Flapped(pause) => format!(
-                "The previous firing had ended only {} earlier. A receiver that was notified of \
-                 that one is not notified again before repeat_interval.",
-                seconds(*pause)
-            ),
-            Caveat::Downtime(gap) => sentence(&capitalize(&gap.to_string())),
-        }
-    }
 }
 
 /// Formats `team/webhook[0]`.
-fn name((receiver, integration): (&str, &str)) -> String {
+pub(super) fn name((receiver, integration): (&str, &str)) -> String {
     format!("{receiver}/{integration}")
 }
 
@@ -358,16 +322,12 @@ fn hosts(urls: &[&str]) -> String {
     list(&urls.iter().map(|url| host(url)).collect::<Vec<_>>())
 }
 
-pub(super) fn warning(record: &NotificationRecord, text: &str) -> String {
-    sentence(&format!("Warning for {}: {text}", name(record.target())))
-}
-
 /// Formats a number of attempts, unless it is just one.
 fn attempts(Attempts { count, is_exact }: Attempts) -> Option<String> {
     (count > 1).then(|| format!("{}{count} attempts", if is_exact { "" } else { "at least " }))
 }
 
-fn failure(failure: &Failure<'_>) -> String {
+pub(super) fn failure(failure: &Failure<'_>) -> String {
     let name = name((failure.receiver, failure.integration));
     let error = match failure.record {
         Some(record) if record.was_interrupted() => "tocsin stopped before the response arrived",
@@ -407,15 +367,15 @@ fn forwarded(urls: &[&str], mute: Option<&(&str, UpstreamMute<'_>)>) -> String {
     format!("{accepted} At {} it is now {mute}.", host(url))
 }
 
-fn not_accepted(urls: &[&str], error: Option<&str>, fallback: &[&str]) -> String {
+pub(super) fn not_accepted(urls: &[&str], what: &str, error: Option<&str>) -> String {
     let has = if urls.len() == 1 { "has" } else { "have" };
     let error = error.map(|error| format!(": {error}")).unwrap_or_default();
-    let pending =
-        sentence(&format!("{} {has} not accepted the alert from tocsin{error}", hosts(urls)));
+    sentence(&format!("{} {has} not accepted the {what} from tocsin{error}", hosts(urls)))
+}
+
+fn if_none_does(fallback: &[&str]) -> String {
     match fallback {
-        [] => pending,
-        _ => {
-            format!("{pending} If no Alertmanager does, the fallback notifies {}.", list(fallback))
-        }
+        [] => String::new(),
+        _ => format!(" If no Alertmanager does, the fallback notifies {}.", list(fallback)),
     }
 }

@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 
 use serde_json::{Value, json};
 
-use super::text::{add_rule, capitalize, host, list};
+use super::text::{add_rule, capitalize, host, list, seconds};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{Evidence, Mode};
 use crate::history::{
     AlertContent, Firing, ForwardRecord, NotificationOutcome, NotificationRecord, Origin,
     describe_attempts,
 };
-use crate::model::{EscalateWhen, Escalation, Outcome, Suppression, Timestamp, quote};
+use crate::model::{EscalateWhen, Escalation, Outcome, Silence, Suppression, Timestamp, quote};
 
 /// If more integrations than this have the same outcome in one flush, they share one event.
 const MAX_SEPARATE_TARGETS: usize = 5;
@@ -22,11 +22,8 @@ type Event = (Timestamp, Value);
 pub(super) fn events(evidence: &Evidence) -> Vec<Value> {
     let mut events = notifications(evidence);
     events.extend(evidence.past.forwards.iter().map(forwarded));
-    events.extend(evidence.acknowledgements.iter().map(|ack| {
-        let text = format!("Acknowledged by {}", ack.created_by);
-        event(ack.starts_at, "acknowledged", &text, &ack.comment)
-    }));
-    events.extend(reroutes(evidence));
+    events.extend(evidence.silences.iter().flat_map(|silence| silence_events(evidence, silence)));
+    events.extend(reloads(evidence));
     events.extend(changes(evidence));
     events.sort_by_key(|(at, _)| Reverse(*at));
     events.into_iter().map(|(_, event)| event).collect()
@@ -87,12 +84,38 @@ fn changes(evidence: &Evidence) -> Vec<Event> {
             changes.push(event(firing.accepted_at, "accepted", "Accepted by tocsin", &detail));
         }
     }
-    let source = match host(&evidence.content.generator_url) {
-        "" => String::new(),
-        host => format!("Pushed by {host}"),
-    };
-    changes.push(event(last.starts_at, "firing", "Started firing", &source));
+    let source = Some(host(&evidence.content.generator_url)).filter(|host| !host.is_empty());
+    let ahead = Some(last.starts_at.since(last.began())).filter(|ahead| ahead.as_secs() > 0);
+    let parts = [
+        source.map(|host| format!("Pushed by {host}")),
+        ahead.map(|ahead| format!("On arrival; its startsAt is {} later", seconds(ahead))),
+    ];
+    let detail = parts.into_iter().flatten().collect::<Vec<_>>().join("; ");
+    changes.push(event(last.began(), "firing", "Started firing", &detail));
     changes
+}
+
+/// Returns the start and the end of a silence or an acknowledgement, if tocsin had the firing alert
+/// then.
+fn silence_events(evidence: &Evidence, silence: &Silence) -> Vec<Event> {
+    let Silence { starts_at, ends_at, created_by: by, comment, .. } = silence;
+    let (kind, start, end) = if silence.is_acknowledgement() {
+        ("acknowledged", format!("Acknowledged by {by}"), format!("Acknowledgement by {by} ended"))
+    } else {
+        ("silenced", format!("Silence by {by} started"), format!("Silence by {by} ended"))
+    };
+    let how = if silence.updated_at >= *ends_at { "Removed early" } else { "Expired" };
+    let arrived = evidence.firing().map_or(evidence.began, |firing| firing.accepted_at);
+    let until = evidence.ended().unwrap_or(evidence.at);
+    let events = [
+        (*starts_at >= arrived).then(|| event(*starts_at, kind, &start, comment)),
+        (arrived..until).contains(ends_at).then(|| event(*ends_at, "ended", &end, how)),
+    ];
+    let mut events: Vec<Event> = events.into_iter().flatten().collect();
+    if !silence.is_acknowledgement() {
+        events.iter_mut().for_each(|(_, event)| event["silence"] = json!(&*silence.id));
+    }
+    events
 }
 
 fn end(firing: &Firing, at: Timestamp) -> Event {
@@ -128,8 +151,9 @@ fn arrival(content: &AlertContent) -> String {
     parts.join("; ")
 }
 
-/// Returns the reloads that changed the alert's receivers while it was firing.
-fn reroutes(evidence: &Evidence) -> Vec<Event> {
+/// Returns the reloads that changed the routing while the alert was firing. Even one that leaves its
+/// receivers alone can make it notify early.
+fn reloads(evidence: &Evidence) -> Vec<Event> {
     let arrived = evidence.firing().map(|firing| firing.accepted_at).unwrap_or_default();
     let changes = evidence.config.periods.windows(2).filter_map(|pair| {
         let [(at, new), (_, old)] = pair else { return None };
@@ -137,9 +161,12 @@ fn reroutes(evidence: &Evidence) -> Vec<Event> {
             receivers if receivers.is_empty() => "no receiver".to_owned(),
             receivers => list(&receivers),
         });
-        let detail = format!("Routed to {new} instead of {old}");
-        (new != old && *at >= arrived)
-            .then(|| event(*at, "configured", "Configuration changed", &detail))
+        let detail = if new == old {
+            format!("Still routed to {new}")
+        } else {
+            format!("Routed to {new} instead of {old}")
+        };
+        (*at >= arrived).then(|| event(*at, "configured", "Configuration changed", &detail))
     });
     changes.collect()
 }
@@ -202,6 +229,9 @@ fn notification(record: &NotificationRecord, shared_by: Option<usize>, repeats: 
         NotificationOutcome::Withheld => {
             ("withheld", format!("Would have notified {to}{of_resolve}"))
         }
+        NotificationOutcome::Failed if record.unconfirmed => {
+            ("failed", format!("May have notified {to}{of_resolve}"))
+        }
         NotificationOutcome::Failed => ("failed", format!("Could not notify {to}{of_resolve}")),
         NotificationOutcome::Pending => ("pending", format!("Notifying {to}")),
         muted => (muted.as_str(), capitalize(&record.reason)),
@@ -233,7 +263,8 @@ fn detail(record: &NotificationRecord, repeats: usize) -> String {
     }
     let mut parts = vec![format!("{}: {}", record.integration, record.reason)];
     if record.outcome == NotificationOutcome::Failed {
-        parts.extend((record.attempts > 1).then(|| format!("{} attempts", record.attempts)));
+        let (count, took) = (record.attempts, seconds(record.at.since(record.flushed_at)));
+        parts.extend((count > 1).then(|| format!("{count} attempts in {took}")));
     } else {
         let late = record.at.since(record.flushed_at);
         parts.extend(describe_attempts(record.attempts, late, &record.last_error));

@@ -99,7 +99,7 @@ fn alert_history(
     };
     // The resolved notification may come long after the alert ended, so only the start is bounded
     // by the firing.
-    let since = millis(newest.times.starts_at.min(newest.times.accepted_at));
+    let since = millis(newest.times.began());
     let (notifications, skipped) = notifications(connection, alert, since, until)?;
     Ok(AlertHistory {
         alert: Some(ContentReader::new(connection).get(newest.texts)?),

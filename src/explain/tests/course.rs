@@ -1,0 +1,98 @@
+//! What a verdict says about the course of a firing: its start, delays and resolve.
+
+use std::time::Duration;
+
+use super::instance::{Instance, Reply, assert_verdict, at, timeline};
+
+const PAGER: &str = "route: {receiver: pager}";
+
+#[test]
+fn a_resolve_is_pending_until_it_is_sent() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    tocsin.resolve("Disk", 0);
+    let text = "The resolve to pager is waiting for group_interval (5m).";
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+    tocsin.restart(Duration::from_mins(10));
+    assert_verdict(
+        &tocsin.explain_at("Disk", 600),
+        "notified",
+        0,
+        "No resolve to pager is recorded",
+    );
+    tocsin.resolve("Disk", 0);
+    tocsin.run_until(at(3600));
+    assert_eq!(tocsin.explain("Disk")["verdict"]["text"], "pager was notified after 30s.");
+}
+
+#[test]
+fn an_alert_with_a_future_start_fires_on_arrival() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.push("Disk", at(600), at(600));
+    tocsin.run_until(at(60));
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "notified", 0, "pager was notified after 30s.");
+    assert_eq!(timeline(&response)[0], "12:00:00 Started firing");
+    tocsin.history.take().unwrap().stop();
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "according to the notification log");
+}
+
+#[test]
+fn a_failure_stops_counting_when_a_reload_moves_the_alert() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.replies.insert(("pager", 0), Reply::BadRequest);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    tocsin.reload("route: {receiver: quiet}");
+    tocsin.run_until(at(120));
+    let text = "Before a reload changed the routing: pager/webhook[0] failed: 400.";
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+    assert_verdict(&tocsin.explain_at("Disk", 59), "failed", 1, "pager/webhook[0] failed: 400.");
+}
+
+#[test]
+fn a_silence_that_delays_a_notification_is_shown_with_its_own_times() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(10));
+    tocsin.silence("Disk", Duration::from_mins(1));
+    tocsin.run_until(at(400));
+    let response = tocsin.explain("Disk");
+    assert_verdict(
+        &response,
+        "notified",
+        0,
+        "after 5m30s. Until then, the alert was silenced by ana",
+    );
+    let expected = [
+        "12:00:10 Silence by ana started",
+        "12:00:30 Silenced by ana",
+        "12:01:10 Silence by ana ended",
+        "12:05:30 Notified pager",
+    ];
+    assert_eq!(timeline(&response)[2..], expected);
+}
+
+#[test]
+fn a_receiver_that_is_muted_alone_is_named() {
+    let mut tocsin = Instance::new(
+        "route: {receiver: void, routes: [{receiver: pager, continue: true}, \
+         {receiver: quiet, mute_time_intervals: [always]}]}\n\
+         time_intervals: [{name: always, time_intervals: [{years: ['2026']}]}]",
+    );
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    let text = "quiet was not notified: the alert was muted by always.";
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+}
+
+#[test]
+fn a_request_without_a_response_may_have_arrived() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.replies.insert(("pager", 0), Reply::Lost);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(40));
+    let lines = timeline(&tocsin.explain("Disk"));
+    assert!(lines.last().unwrap().ends_with("May have notified pager"), "{lines:?}");
+}

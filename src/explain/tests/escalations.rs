@@ -1,0 +1,70 @@
+//! Why an alert has or has not escalated.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::instance::{Instance, Reply, assert_verdict, at, question, timeline};
+use crate::explain::Question;
+use crate::model::EscalateWhen::{self, Unacknowledged, Undelivered};
+
+/// Fires an alert under a rule from `from` to `quiet`, and runs past its first flush.
+fn fired(from: &str, when: EscalateWhen) -> Instance {
+    let mut tocsin = Instance::with(None, None);
+    tocsin.escalate(from, when);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    tocsin
+}
+
+fn to_backup(tocsin: &Instance) -> Value {
+    tocsin.ask(&Question { receiver: Some("quiet"), ..question("Disk") })
+}
+
+#[test]
+fn the_backup_receiver_is_pending_until_the_rule_is_due() {
+    let mut tocsin = fired("pager", Unacknowledged);
+    let text = "from pager to quiet (when unacknowledged for 2m): that is due at 12:02:30 UTC.";
+    assert_verdict(&to_backup(&tocsin), "pending", 1, text);
+    tocsin.run_until(at(200));
+    let response = to_backup(&tocsin);
+    assert_verdict(&response, "notified", 0, "quiet was notified by escalation after 2m30s.");
+    assert_eq!(response["verdict"]["decidedBy"], "escalation from pager");
+    assert_eq!(response["verdict"]["file"], "tocsin.yml");
+    tocsin.resolve("Disk", 0);
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "No resolve is sent to quiet");
+}
+
+#[test]
+fn an_acknowledgement_that_stops_an_escalation_is_named() {
+    let mut tocsin = fired("pager", Unacknowledged);
+    tocsin.acknowledge("Disk", Duration::from_mins(10));
+    tocsin.run_until(at(400));
+    let text = "to quiet (when unacknowledged for 2m): ana acknowledged it.";
+    assert_verdict(&to_backup(&tocsin), "nobody", 1, text);
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+    tocsin.run_until(at(1200));
+    assert_verdict(&tocsin.explain_at("Disk", 400), "notified", 0, text);
+    let expected = [
+        "12:01:00 Acknowledged by ana",
+        "12:11:00 Acknowledgement by ana ended",
+        "12:17:30 Escalated to quiet",
+    ];
+    assert_eq!(timeline(&tocsin.explain("Disk"))[3..], expected);
+}
+
+#[test]
+fn an_undelivered_rule_says_why_it_does_not_apply() {
+    assert_verdict(&to_backup(&fired("pager", Undelivered)), "nobody", 1, ": pager was notified.");
+    let text = "void has no integrations that could fail.";
+    assert_verdict(&fired("void", Undelivered).explain("Disk"), "nobody", 1, text);
+
+    let mut tocsin = Instance::with(None, None);
+    tocsin.escalate("both", Undelivered);
+    tocsin.replies.insert(("both", 1), Reply::BadRequest);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    assert_verdict(&to_backup(&tocsin), "pending", 1, "that is due at 12:02:30 UTC.");
+    tocsin.resolve("Disk", 0);
+    assert_verdict(&to_backup(&tocsin), "nobody", 1, ": it ended first.");
+}

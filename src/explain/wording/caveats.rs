@@ -1,0 +1,108 @@
+//! The sentences that follow a verdict's cause.
+
+use super::sentences::{Sentences, failure, name, not_accepted};
+use super::text::{capitalize, host, list, seconds, sentence, subject};
+use crate::explain::evidence::Mute;
+use crate::explain::verdict::{Caveat, MuteEffect, UnsentResolve};
+use crate::history::NotificationRecord;
+use crate::model::format_duration;
+
+impl Sentences<'_> {
+    pub(super) fn caveat(&self, caveat: &Caveat<'_>) -> String {
+        match caveat {
+            Caveat::TimedOut(at) => format!(
+                "The alert timed out at {} because the rule engine stopped resending it, so the \
+                 problem may persist.",
+                self.zone.date_time(*at)
+            ),
+            Caveat::UnsentResolve(receivers, why) => self.unsent_resolve(receivers, why),
+            Caveat::ForwardPending { urls, error, is_resolve } => {
+                not_accepted(urls, if *is_resolve { "resolve" } else { "alert" }, *error)
+            }
+            Caveat::NotEscalated(found) => self.not_escalated(found),
+            Caveat::FailedBeforeReload(one) => {
+                format!("Before a reload changed the routing: {}", failure(one))
+            }
+            Caveat::PossibleDuplicate(record) => format!(
+                "An earlier request to {} is unconfirmed, so this may have been a duplicate.",
+                name(record.target())
+            ),
+            Caveat::Warning(record, text) => warning(record, text),
+            Caveat::StillPending(receivers) => {
+                format!("{} not been notified yet.", subject(receivers, "has", "have"))
+            }
+            Caveat::Muted(effect, mute) => self.muted(effect, mute),
+            Caveat::Acknowledged { by, stops_repeats: true } => {
+                format!("{by} acknowledged the alert, so it is not repeated.")
+            }
+            Caveat::Acknowledged { by, .. } => format!("{by} acknowledged the alert."),
+            Caveat::ReceivedLate(late) => {
+                format!("tocsin received the alert {} after it started.", seconds(*late))
+            }
+            Caveat::FirstSeenResolved => {
+                "The alert had already ended when tocsin first recorded it.".to_owned()
+            }
+            Caveat::Fallback { forwarded_first: false } => {
+                "tocsin notified as the fallback.".to_owned()
+            }
+            Caveat::Fallback { forwarded_first: true } => "tocsin notified as the fallback. An \
+                Alertmanager had accepted the alert and may have notified earlier."
+                .to_owned(),
+            Caveat::Stranded => self.stranded(),
+            Caveat::AlertmanagersReplaced => "The Alertmanagers have changed since; a new one \
+                gets the alert with the next resend."
+                .to_owned(),
+            Caveat::Retrying(receivers) => format!(
+                "Other notifications to {} were being retried, which can delay the group.",
+                list(receivers)
+            ),
+            Caveat::Flapped(pause) => format!(
+                "The previous firing had ended only {} earlier. A receiver that was notified of \
+                 that one is not notified again before repeat_interval.",
+                seconds(*pause)
+            ),
+            Caveat::Downtime(gap) => sentence(&capitalize(&gap.to_string())),
+        }
+    }
+
+    fn unsent_resolve(&self, receivers: &[&str], why: &UnsentResolve) -> String {
+        let names = list(receivers);
+        match why {
+            UnsentResolve::Muted(mute) => format!(
+                "{} not sent the resolve, so the incident stays open there: the alert was {}",
+                subject(receivers, "was", "were"),
+                self.mute(mute)
+            ),
+            UnsentResolve::Disabled => {
+                format!("No resolve is sent to {names} (send_resolved: false).")
+            }
+            UnsentResolve::Waiting(interval) => format!(
+                "The resolve to {names} is waiting for group_interval ({}).",
+                format_duration(*interval)
+            ),
+            UnsentResolve::NotRecorded => format!("No resolve to {names} is recorded yet."),
+        }
+    }
+
+    fn muted(&self, effect: &MuteEffect<'_>, mute: &Mute) -> String {
+        let mute = self.mute(mute);
+        match effect {
+            MuteEffect::Delayed => format!("Until then, the alert was {mute}"),
+            MuteEffect::Excluded(name) => format!("{name} was not notified: the alert was {mute}"),
+            MuteEffect::Later if self.verdict.is_firing_now => format!("The alert is now {mute}"),
+            MuteEffect::Later => format!("The alert was later {mute}"),
+        }
+    }
+
+    fn stranded(&self) -> String {
+        let stranded = "The alert is stranded, so the fallback applies to it";
+        sentence(&match self.evidence.alertmanagers.errors.iter().min() {
+            Some((url, error)) => format!("{stranded}. Forwarding to {} fails: {error}", host(url)),
+            None => stranded.to_owned(),
+        })
+    }
+}
+
+pub(super) fn warning(record: &NotificationRecord, text: &str) -> String {
+    sentence(&format!("Warning for {}: {text}", name(record.target())))
+}
