@@ -7,7 +7,8 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, SeqAccess, Visitor};
 
-use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert, is_uri};
+use super::generator_url::UrlValidator;
+use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert};
 use super::request::{Pairs, RequestError, Text, decode};
 use super::{ApiTime, fast_path};
 use crate::model::{LabelSet, quote};
@@ -28,6 +29,7 @@ fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
 struct PostedAlerts {
     alerts: Vec<PostedAlert>,
     error: Option<RequestError>,
+    urls: UrlValidator,
 }
 
 impl PostedAlerts {
@@ -44,7 +46,7 @@ impl PostedAlerts {
             Some(last) if last.generator_url == alert.generator_url => {
                 alert.generator_url = Arc::clone(&last.generator_url);
             }
-            _ if !is_uri(&alert.generator_url) => {
+            _ if !self.urls.is_valid(&alert.generator_url) => {
                 let url = quote(&*alert.generator_url);
                 let message = format!("{number}.generatorURL in body must be of type uri: {url}");
                 return Err(RequestError::invalid(601, message));
@@ -159,6 +161,8 @@ fn truncate_annotations(annotations: &mut Vec<(Cow<'_, str>, Cow<'_, str>)>) {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::decode_general;
     use super::fast_path::decode;
 
@@ -204,5 +208,18 @@ mod tests {
             }
         }
         assert!(read > BODY.len(), "{read}");
+    }
+
+    #[test]
+    fn equal_urls_share_memory_even_if_rules_alternate() {
+        // The last two are equal up to an escaped quote.
+        let urls = [r"http://h/a\u0026", "http://h/b", r#"http://h/\"c"#, r#"http://h/\"d"#];
+        let alerts =
+            urls.map(|url| format!(r#"{{"labels":{{}},"generatorURL":"{url}"}}"#)).join(",");
+        let body = format!("[{alerts},{alerts}]");
+        let alerts = decode(body.as_bytes()).unwrap();
+        assert_eq!(alerts, decode_general(body.as_bytes()).unwrap());
+        assert!(Arc::ptr_eq(&alerts[0].generator_url, &alerts[4].generator_url));
+        assert!(Arc::ptr_eq(&alerts[1].generator_url, &alerts[5].generator_url));
     }
 }

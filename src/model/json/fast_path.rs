@@ -3,22 +3,26 @@
 //! that decoder, which produces all error messages.
 //!
 //! Consecutive alerts usually come from one rule, so values that are byte-identical to the previous
-//! alert's are reused without parsing.
+//! alert's are reused without parsing. Generator URLs are reused from any earlier alert.
 
 use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
-use memchr::memchr2;
+use memchr::{memchr, memchr2};
+use xxhash_rust::xxh64::xxh64;
 
-use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert, is_uri};
+use super::generator_url::UrlValidator;
+use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert};
 use crate::model::labels::SortedLabels;
-use crate::model::{LabelSet, Timestamp};
+use crate::model::{HashedMap, LabelSet, Timestamp};
 
 /// Alerts up to this size never need truncated annotations.
 const MAX_ALERT_BYTES: usize = MAX_FIELD_BYTES / 2;
 /// Limits the wasted work when a body falls back and is parsed twice.
 const MAX_BODY_BYTES: usize = 4 << 20;
+/// Limits the URLs that are remembered, and so the cost of a body with colliding hashes.
+const MAX_URLS: usize = 64;
 
 /// Decodes a body, or returns `None` if it needs the general decoder.
 pub(super) fn decode(body: &[u8]) -> Option<Vec<PostedAlert>> {
@@ -45,7 +49,15 @@ struct PreviousAlert<'a> {
     annotations: PreviousSet<'a>,
     starts_at: Option<Cached<'a, Timestamp>>,
     ends_at: Option<Cached<'a, Timestamp>>,
-    url: Option<Cached<'a, Arc<str>>>,
+    urls: Urls<'a>,
+}
+
+/// The generator URLs so far. Each rule has one, and sharing it saves a sixth of an alert's memory.
+#[derive(Default)]
+struct Urls<'a> {
+    /// By the hash of the source text up to its second quote.
+    known: HashedMap<Option<Cached<'a, Arc<str>>>>,
+    validator: UrlValidator,
 }
 
 /// The previous alert's labels or annotations: each name with its byte range in the packed set.
@@ -93,9 +105,7 @@ impl<'a> Reader<'a> {
                 "endsAt" => ends_at
                     .replace(reader.reuse_or_read(&mut previous.ends_at, Self::time)?)
                     .is_none(),
-                "generatorURL" => {
-                    url.replace(reader.reuse_or_read(&mut previous.url, Self::url)?).is_none()
-                }
+                "generatorURL" => url.replace(reader.url(&mut previous.urls)?).is_none(),
                 _ => false,
             };
             is_first.then_some(())
@@ -164,8 +174,15 @@ impl<'a> Reader<'a> {
         Timestamp::parse(self.unescaped()?).ok()
     }
 
-    fn url(&mut self) -> Option<Arc<str>> {
-        self.text().filter(|url| is_uri(url)).map(Arc::from)
+    fn url(&mut self, urls: &mut Urls<'a>) -> Option<Arc<str>> {
+        let inside = self.rest.as_bytes().get(1..)?;
+        let hash = xxh64(inside.get(..memchr(b'"', inside)?)?, 0);
+        if urls.known.len() > MAX_URLS {
+            urls.known.clear();
+        }
+        self.reuse_or_read(urls.known.entry(hash).or_default(), |reader| {
+            reader.text().filter(|url| urls.validator.is_valid(url)).map(Arc::from)
+        })
     }
 
     /// Parses an object. `field` consumes each name and value.

@@ -4,6 +4,7 @@ mod alerts;
 mod api_v2;
 mod encode;
 mod fast_path;
+mod generator_url;
 mod go;
 mod posted;
 mod request;

@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use url::Url;
-
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, quote};
 
 /// The limit per request. Prometheus sends batches of 256.
@@ -24,10 +22,6 @@ pub struct PostedAlert {
     pub ends_at: Option<Timestamp>,
     /// May be empty.
     pub generator_url: Arc<str>,
-}
-
-pub(super) fn is_uri(text: &str) -> bool {
-    text.is_empty() || text.starts_with('/') || Url::parse(text).is_ok()
 }
 
 /// Why a well-formed alert is invalid. Messages match Alertmanager's where it has the same check.
