@@ -25,6 +25,8 @@ pub(super) const ALERT_NAME: &str = "RuleEngineSilent";
 /// A push can name any number of rule engines, so the number watched is limited.
 const MAX_RULE_ENGINES: usize = 100;
 const MAX_NAME_BYTES: usize = 256;
+/// The characters that end the host of a URL.
+const AFTER_NAME: [char; 3] = ['/', '?', '#'];
 /// After this long, a silent rule engine is assumed to have been removed.
 const MAX_SILENT_DURATION: Duration = Duration::from_hours(24);
 
@@ -69,13 +71,7 @@ impl RuleEngines {
     /// alerts must be resolved.
     pub(crate) fn record_push(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Box<str>> {
         let mut returned = Vec::new();
-        // Alerts of one rule share the URL's allocation. Comparing pointers first saves a tenth of
-        // the cost of a resend.
-        let is_same = |left: &Alert, right: &Alert| {
-            Arc::ptr_eq(&left.generator_url, &right.generator_url) || name(left) == name(right)
-        };
-        for alerts in alerts.chunk_by(is_same) {
-            let Some(name) = alerts.first().and_then(name) else { continue };
+        for (name, alerts) in runs_by_name(alerts) {
             let firing =
                 alerts.iter().filter(|alert| is_resent(alert) && !alert.is_resolved_at(now));
             let validity = firing.map(|alert| alert.ends_at.since(now)).max();
@@ -260,13 +256,56 @@ fn is_resent(alert: &Alert) -> bool {
 fn name(alert: &Alert) -> Option<&str> {
     let url = &*alert.generator_url;
     let host = url.find("://")? + 3;
-    let end = url[host..].find(['/', '?', '#']).map_or(url.len(), |end| host + end);
+    let end = url[host..].find(AFTER_NAME).map_or(url.len(), |end| host + end);
     let name = &url[..end];
     (end > host && end <= MAX_NAME_BYTES && !name.contains('@')).then_some(name)
+}
+
+/// Yields each run of consecutive alerts from one rule engine, with its name. Only the first URL of
+/// a run is parsed, and a push is usually one run.
+fn runs_by_name(mut alerts: &[Alert]) -> impl Iterator<Item = (&str, &[Alert])> {
+    std::iter::from_fn(move || {
+        let (start, name) =
+            alerts.iter().enumerate().find_map(|(index, alert)| Some((index, name(alert)?)))?;
+        let has_name = |alert: &&Alert| {
+            let rest = alert.generator_url.strip_prefix(name);
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(AFTER_NAME))
+        };
+        let length = alerts[start..].iter().take_while(has_name).count();
+        let run;
+        (run, alerts) = alerts[start..].split_at(length);
+        Some((name, run))
+    })
 }
 
 /// Rounds up to a whole second. A check scans the store, so at most one runs per second.
 fn round_up_to_second(time: Timestamp) -> Timestamp {
     let second = Timestamp::from_unix(time.unix_seconds(), 0);
     if second < time { second + Duration::from_secs(1) } else { second }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_ends_where_the_name_changes() {
+        let urls = [
+            "",
+            "http://a/x",
+            "http://a?y",
+            "http://a",
+            "http://a:1/x",
+            "http://a:1@b/x",
+            "/x",
+            "http://a#z",
+            "http://ab",
+        ];
+        let alerts = urls.map(|url| Alert {
+            generator_url: url.into(),
+            ..resolved_silent_alert("", Timestamp::ZERO)
+        });
+        let runs: Vec<_> = runs_by_name(&alerts).map(|(name, run)| (name, run.len())).collect();
+        assert_eq!(runs, [("http://a", 3), ("http://a:1", 1), ("http://a", 1), ("http://ab", 1)]);
+    }
 }
