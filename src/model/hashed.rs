@@ -32,7 +32,10 @@ impl Hasher for PrehashedHasher {
 
     fn write_u64(&mut self, value: u64) {
         // `HashMap` takes the bucket from the low bits and a tag from the high bits, so spread
-        // counters over both.
-        self.0 = value.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        // counters over both. Runs of eight stay adjacent and get distinct tags, so that consecutive
+        // ids share cache lines.
+        let run = (value >> 3).wrapping_mul(0x9e37_79b9_7f4a_7c15) << 3;
+        let within = value & 7;
+        self.0 = run ^ within ^ (within << 61);
     }
 }

@@ -5,6 +5,7 @@
 //! grow the store. Slot order must not affect results: callers sort what they list.
 
 use std::collections::BTreeMap;
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -304,20 +305,18 @@ impl Alerts {
             self.remove(known);
         }
         self.reserve_ids(stored.id.0.saturating_add(1));
-        let id = stored.id;
-        let labels = stored.alert.labels.clone();
         self.bytes += bytes_of(&stored.alert);
-        let slot = if let Some(slot) = self.free.pop() {
-            self.slots[slot as usize] = Some(stored);
-            slot
-        } else {
-            self.slots.push(Some(stored));
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.slots.push(None);
             (self.slots.len() - 1) as AlertSlot
-        };
-        self.by_id.insert(id.0, slot);
-        if *self.by_hash.entry(hash).or_insert(slot) != slot {
-            self.collided.insert(labels.as_packed().into(), slot);
+        });
+        self.by_id.insert(stored.id.0, slot);
+        if let Entry::Vacant(entry) = self.by_hash.entry(hash) {
+            entry.insert(slot);
+        } else {
+            self.collided.insert(stored.alert.labels.as_packed().into(), slot);
         }
+        self.slots[slot as usize] = Some(stored);
         slot
     }
 
