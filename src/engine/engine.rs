@@ -11,6 +11,7 @@ use super::store::alerts::Alerts;
 use super::store::ledger::Ledger;
 use super::store::limits::StoreLimits;
 use super::store::rule_engines::{RuleEngines, SilentRuleEngine};
+use crate::lz4::Compressor;
 use crate::model::{Sequence, Timestamp};
 
 /// The alert store, the forwarding ledger and local delivery, as a pure function of events and
@@ -37,6 +38,7 @@ pub struct Engine {
     pub(super) recorded_requests: Option<u64>,
     /// Records that must reach the journal before the next one.
     pub(super) unwritten_records: Vec<Vec<u8>>,
+    pub(super) compressor: Compressor,
     /// Counts the events that changed what the API and the web UI show.
     pub(super) revision: u64,
 }
@@ -58,6 +60,7 @@ impl Engine {
             polled_at: Timestamp::ZERO,
             recorded_requests: Some(0),
             unwritten_records: Vec::new(),
+            compressor: Compressor::default(),
             revision: 0,
         }
     }

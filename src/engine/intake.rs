@@ -53,7 +53,7 @@ impl Engine {
                 None => handled.rejected += 1,
             }
         }
-        handled.record = record.finish();
+        handled.record = record.finish(&mut self.compressor);
         handled
     }
 

@@ -149,10 +149,10 @@ impl AlertsRecord {
     }
 
     /// Returns `None` if no entry was added.
-    pub(crate) fn finish(self) -> Option<Vec<u8>> {
+    pub(crate) fn finish(self, compressor: &mut Compressor) -> Option<Vec<u8>> {
         let bytes = self.writer.bytes;
         if COMPRESSED_SIZES.contains(&bytes.len()) {
-            return Some([&[VERSION, COMPRESSED], Compressor::default().compress(&bytes)].concat());
+            return Some([&[VERSION, COMPRESSED], compressor.compress(&bytes)].concat());
         }
         (self.entries > 0).then_some(bytes)
     }

@@ -170,6 +170,6 @@ impl Engine {
             self.evict(now, id, Outcome::Unnoticed);
             record.push_removed(id, Outcome::Unnoticed);
         }
-        self.unwritten_records.extend(record.finish());
+        self.unwritten_records.extend(record.finish(&mut self.compressor));
     }
 }

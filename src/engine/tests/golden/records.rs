@@ -9,6 +9,7 @@ use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
 use crate::engine::store::ledger::RecordedOutcome;
+use crate::lz4::Compressor;
 use crate::model::{
     Alert, AlertId, Change, DeliveryId, DeliveryOutcome, Expiry, Outcome, Timestamp,
 };
@@ -77,13 +78,13 @@ fn alerts() -> Vec<u8> {
     resends.iter().for_each(|resent| record.push(AlertId(7), resent, Some(&stored)));
     record.push_removed(AlertId(8), EVICTED);
     record.push_removed(AlertId(9), Outcome::Unnoticed);
-    record.finish().unwrap()
+    record.finish(&mut Compressor::default()).unwrap()
 }
 
 fn compressed() -> Vec<u8> {
     let mut record = AlertsRecord::new(at(10), None);
     record.push(AlertId(1), &alert(&"long".repeat(1100)), None);
-    record.finish().unwrap()
+    record.finish(&mut Compressor::default()).unwrap()
 }
 
 fn outcomes() -> Vec<(String, Vec<u8>)> {
