@@ -15,7 +15,7 @@ pub(super) const SET_ASIDE_PREFIX: &str = "set-aside-";
 
 /// A segment is extended with this many zeros at a time. That pays off only for small commits.
 const PREALLOCATE_BYTES: usize = 256 << 10;
-const SMALL_COMMIT_BYTES: usize = PREALLOCATE_BYTES / 32;
+const SMALL_COMMIT_BYTES: usize = PREALLOCATE_BYTES / 8;
 
 /// A lock on the directory, held until it is dropped.
 pub type Lock = Box<dyn Locked>;
