@@ -15,8 +15,9 @@ use crate::model::{Alert, HashedMap, Timestamp};
 
 const CHANGE_BYTES: usize = 25;
 /// The size at which a block is written immediately, as (changes, content). The changes fit in one
-/// SQLite page, and reading one alert's content means reading all of it.
-const MAX_BLOCK_BYTES: (usize, usize) = (PAGE_PAYLOAD_BYTES - CHANGE_BYTES, 60 << 10);
+/// SQLite page. Reading one alert's content means reading all of it, but each block also stores the
+/// first alert of each rule in full.
+const MAX_BLOCK_BYTES: (usize, usize) = (PAGE_PAYLOAD_BYTES - CHANGE_BYTES, 160 << 10);
 /// The size at which a written block is closed, because every write rewrites the whole block.
 const CLOSE_BLOCK_BYTES: (usize, usize) = (4 << 10, 16 << 10);
 

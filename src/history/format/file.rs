@@ -15,6 +15,9 @@ use crate::model::Timestamp;
 pub(crate) const FILE_NAME: &str = "history.db";
 /// How long a statement waits for a lock.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
+const PAGE_BYTES: u32 = 8192;
+/// The size to which a checkpoint truncates a larger write-ahead log.
+const WAL_BYTES: u32 = 4 << 20;
 /// Limits the disk space that a failing disk can fill with damaged files.
 const MAX_DAMAGED_FILES: usize = 10;
 
@@ -84,7 +87,7 @@ pub(crate) fn open(path: &Path) -> Result<Connection, FileError> {
     connection.busy_timeout(BUSY_TIMEOUT)?;
     require_supported(&connection, path)?;
     // These settings are permanent, and must be set before the first table is created.
-    connection.pragma_update(None, "page_size", 8192)?;
+    connection.pragma_update(None, "page_size", PAGE_BYTES)?;
     connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")?;
     connection.pragma_update(None, "journal_mode", "WAL")?;
     use_memory_temp_store(&connection)?;
@@ -92,7 +95,9 @@ pub(crate) fn open(path: &Path) -> Result<Connection, FileError> {
     connection.pragma_update(None, "synchronous", "NORMAL")?;
     // A negative cache size is in KiB.
     connection.pragma_update(None, "cache_size", -256)?;
-    connection.pragma_update(None, "journal_size_limit", 4 << 20)?;
+    connection.pragma_update(None, "journal_size_limit", WAL_BYTES)?;
+    // Checkpoint well below that size. Overwriting the log is cheaper than truncating and growing it.
+    connection.pragma_update(None, "wal_autocheckpoint", WAL_BYTES / 2 / PAGE_BYTES)?;
     schema::migrate(&mut connection)?;
     Ok(connection)
 }

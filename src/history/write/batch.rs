@@ -9,14 +9,17 @@ use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::ChangeKind;
 use crate::history::format::gaps;
 use crate::history::format::schema::{millis, nanos};
-use crate::model::{Change, HashedMap, LabelSet, Timestamp, format_label_set, hash_labels};
+use crate::model::{
+    Change, HashedMap, LabelSet, Timestamp, format_label_set, hash_labels, prefetch,
+};
 
 impl RowWriter<'_> {
     /// Writes a batch of events.
     pub(super) fn write_batch(&mut self, events: &[Vec<HistoryEvent>]) -> rusqlite::Result<()> {
         let last_responses = last_responses(events);
         self.last = LastRows::before(self.transaction, events)?;
-        for (index, event) in events.iter().flatten().enumerate() {
+        let prefetched = events.iter().inspect(|events| prefetch_changed(events));
+        for (index, event) in prefetched.flatten().enumerate() {
             // If the response is in the same batch, write the row only once, with that response.
             let is_awaited = matches!(&event.report, Report::Notify { request, answer: RequestStatus::InFlight }
                 if last_responses.get(&request.delivery.0).is_some_and(|answer| *answer > index));
@@ -96,6 +99,14 @@ impl RowWriter<'_> {
             .execute(params![format_label_set(&labels.shortened()), reason, millis(at), status])
             .map(drop)
     }
+}
+
+/// Prefetches the alerts that changed. They were decoded on another thread, up to 500ms ago.
+fn prefetch_changed(events: &[HistoryEvent]) {
+    prefetch(events.iter().filter_map(|event| match &event.report {
+        Report::Changed { alert, .. } => Some(&**alert),
+        _ => None,
+    }));
 }
 
 /// Returns the index of each delivery's last response in the batch. Responses recovered from the

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use rusqlite::Connection;
 
+use super::known_alerts::KnownAlerts;
 use crate::engine::Report;
 use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::Block;
@@ -20,8 +21,7 @@ pub(super) struct RowCache {
     pub(super) relabelling: HashMap<Rule, i64>,
     /// The rows of unfinished notifications, by delivery ID.
     pub(super) open: HashedMap<i64>,
-    /// The label hashes of the alerts that are in `changes`.
-    pub(super) alerts: HashedMap<()>,
+    pub(super) alerts: KnownAlerts,
     /// When a peer last sent a notification, by the combined hash of alert and integration.
     pub(super) by_peers: HashedMap<i64>,
     pub(super) block: Block,
@@ -35,7 +35,7 @@ impl RowCache {
             alertmanagers: HashMap::new(),
             relabelling: HashMap::new(),
             open,
-            alerts: HashedMap::default(),
+            alerts: KnownAlerts::default(),
             by_peers: HashedMap::default(),
             block: Block::default(),
             notified: List::new(notified::TABLE),

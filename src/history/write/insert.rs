@@ -33,7 +33,7 @@ impl<'a> RowWriter<'a> {
         at: Timestamp,
         push: Option<&PushOrigin>,
     ) -> rusqlite::Result<()> {
-        self.cache.alerts.insert(key, ());
+        self.cache.alerts.insert(key);
         let change = blocks::Change { alert: key, since: alert.starts_at, received_at: at, kind };
         self.cache.block.push(self.transaction, change, alert, push)
     }
@@ -45,7 +45,7 @@ impl<'a> RowWriter<'a> {
         kind: ChangeKind,
         at: Timestamp,
     ) -> rusqlite::Result<()> {
-        if !self.cache.alerts.contains_key(&key) {
+        if !self.cache.alerts.contains(key) {
             self.record_firing(key, alert, ChangeKind::StillFiring, at, None)?;
         }
         let change = blocks::Change { alert: key, since: alert.ends_at, received_at: at, kind };
@@ -55,7 +55,7 @@ impl<'a> RowWriter<'a> {
     /// Records the alert of a notification if it is not known to be in the file. It may have fired
     /// before the history began.
     fn ensure_recorded(&mut self, key: u64, alert: &Alert, at: Timestamp) -> rusqlite::Result<()> {
-        match self.cache.alerts.contains_key(&key) {
+        match self.cache.alerts.contains(key) {
             true => Ok(()),
             false if alert.is_resolved_at(at) => {
                 self.record_resolved(key, alert, ChangeKind::Resolved, at)

@@ -5,6 +5,7 @@ mod cache;
 mod configs;
 mod forwarded;
 mod insert;
+mod known_alerts;
 pub(super) mod muted;
 mod peers;
 pub(super) mod queue;

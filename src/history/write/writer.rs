@@ -263,9 +263,7 @@ impl Writer {
         }
         RowWriter::new(&transaction, &mut self.cache).write_batch(events)?;
         transaction.commit()?;
-        if self.cache.alerts.len() > MAX_KNOWN_ALERTS {
-            self.cache.alerts.clear();
-        }
+        self.cache.alerts.clear_above(MAX_KNOWN_ALERTS);
         if self.cache.by_peers.len() > MAX_PEER_NOTIFICATIONS {
             self.cache.by_peers.clear();
         }
