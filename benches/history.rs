@@ -20,15 +20,16 @@ use support::Server;
 use tocsin::engine::{GroupOrigin, NotifyRequest, Report, RequestStatus};
 use tocsin::history::{ExportWriter, History, HistoryEvent, Rules, Settings, recorded_until};
 use tocsin::model::{
-    Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome,
-    Receipt, Timestamp, hash_labels,
+    Alert, Change, DeliveryId, Destination, Fingerprint, IntegrationId, LabelSet,
+    NotificationReason, Outcome, Receipt, Timestamp, hash_labels,
 };
 use tokio::time::Instant;
 
 const DAYS: u64 = 30;
 const ALERTS: u64 = 10_000 * DAYS;
-/// Each query runs seven times.
-const QUERIES: [(&str, &str); 8] = [
+/// Each query runs seven times. `TIME` is the middle of the month, and `FINGERPRINT` belongs to the
+/// alert that fires then.
+const QUERIES: [(&str, &str); 12] = [
     ("latest events", "history"),
     ("web UI, last 24h", "history?hours=24"),
     ("by receiver", "history?receiver=team-3"),
@@ -36,6 +37,10 @@ const QUERIES: [(&str, &str); 8] = [
     ("by text", "history?text=node-0007"),
     ("explain by alert name", "explain?filter=alertname=%22Alert7%22"),
     ("explain by instance", "explain?filter=instance=%22node-0007:9100%22"),
+    ("explain by regex", "explain?filter=instance=~%22node-0007.*%22"),
+    ("explain by severity", "explain?filter=severity=%22warning%22"),
+    ("explain by fingerprint", "explain/FINGERPRINT"),
+    ("explain the past, verbose", "explain?filter=alertname=%22Alert7%22&at=TIME&verbose=true"),
     ("explain an unknown alert", "explain?filter=alertname=%22Never%22"),
 ];
 
@@ -51,9 +56,12 @@ fn main() {
     let files = ["history.db", "history.db-wal"].map(|name| std::fs::metadata(data.join(name)));
     let bytes: u64 = files.iter().flatten().map(std::fs::Metadata::len).sum();
     println!("{count} alerts, {:.0} MB", bytes as f64 / 1e6);
+    let middle = (jiff::Timestamp::now() - Duration::from_hours(24 * DAYS / 2)).to_string();
+    let fingerprint = Fingerprint::of(&labels(count / 2, instances)).to_string();
     for (name, path) in QUERIES {
+        let path = path.replace("TIME", &middle).replace("FINGERPRINT", &fingerprint);
         let mut times: Vec<Duration> =
-            (0..7).map(|_time| time_query(&server, path, count)).collect();
+            (0..7).map(|_time| time_query(&server, &path, count)).collect();
         times.sort_unstable();
         println!("{name:<28} {:>8.1?} {:>8.1?}", times[0], times[3]);
     }
@@ -133,6 +141,7 @@ fn time_query(server: &Server, path: &str, count: u64) -> Duration {
             response.contains(&format!(r#""counts":{{"notified":{count},"resolved":{count}}}"#))
         }
         _ if path.contains("Never") => response.starts_with("HTTP/1.1 404"),
+        _ if path.starts_with("explain") => response.contains(r#""verdict":"#),
         _ => response.starts_with("HTTP/1.1 200"),
     };
     assert!(is_expected, "{path}: {}", &response[..response.len().min(400)]);
@@ -168,13 +177,12 @@ fn record(directory: &Path, count: u64, instances: u64) -> History {
     history
 }
 
-/// The events of one alert, from firing to the notification of its resolve.
-fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 6] {
-    // 50 rules, each with `instances` instances.
+/// The labels of an alert. There are 50 rules, each with `instances` instances.
+fn labels(number: u64, instances: u64) -> LabelSet {
     let (name, instance) =
         (format!("Alert{}", number % 50), format!("node-{:04}:9100", number * 7 / 50 % instances));
     let severity = if number % 50 < 5 { "critical" } else { "warning" };
-    let labels = [
+    LabelSet::from_iter([
         ("alertname", &*name),
         ("cluster", "eu-west-1-prod"),
         ("instance", &instance),
@@ -182,12 +190,19 @@ fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 6] {
         ("namespace", "monitoring"),
         ("prometheus", "monitoring/k8s"),
         ("severity", severity),
-    ];
+    ])
+}
+
+/// The events of one alert, from firing to the notification of its resolve.
+fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 6] {
+    let labels = labels(number, instances);
+    let [name, instance] =
+        ["alertname", "instance"].map(|name| labels.get(name).unwrap_or_default());
     let text =
         format!("{instance} has been at {number} of what it can bear for more than five minutes.");
     let firing = Alert {
-        labels: labels.into_iter().collect(),
-        annotations: [("description", &*text), ("summary", &name)].into_iter().collect(),
+        labels: labels.clone(),
+        annotations: [("description", &*text), ("summary", name)].into_iter().collect(),
         starts_at: at,
         ends_at: at + Duration::from_hours(1),
         updated_at: at,
