@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::dispatch::outbox::Outbox;
 use super::engine::Engine;
 use super::persist::delivery_record::DeliveryRecord;
 use super::persist::record;
@@ -51,7 +52,9 @@ impl Engine {
     pub fn poll(&mut self, now: Timestamp) {
         let mut slice = self.delivery.silences.budget.next_poll_slice();
         let mut until = now;
-        let reported = self.delivery.outbox.reports.count();
+        // Recovery repeats timers only up to the last record, so these effects need one.
+        let effects = |outbox: &Outbox| (outbox.reports.count(), outbox.clock_changes);
+        let before = effects(&self.delivery.outbox);
         while let Some(due) = self.first_due(now) {
             let group = self.delivery.next_silence_check(due);
             let Some(serial) = group.filter(|_| !self.delivery.compare_due_group(due, &mut slice))
@@ -72,7 +75,7 @@ impl Engine {
             now.unix_seconds() != self.polled_at.unix_seconds() && self.is_fallback_counting(now);
         self.finish_poll(now);
         self.remove_expired(now);
-        if counts || self.delivery.outbox.reports.count() > reported {
+        if counts || effects(&self.delivery.outbox) != before {
             self.recorded_requests = None;
         }
         self.debug_assert_invariants();

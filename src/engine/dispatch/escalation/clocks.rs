@@ -20,14 +20,15 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    /// Keeps or starts the clocks of `ids`, and clears all others.
-    pub(crate) fn keep_running(&mut self, ids: Vec<AlertId>, now: Timestamp) {
+    /// Keeps or starts the clocks of `ids`, and clears all others. Returns true if any changed.
+    pub(crate) fn keep_running(&mut self, ids: Vec<AlertId>, now: Timestamp) -> bool {
         let started = |id: AlertId| {
             let index = id.search_in(&self.started, |(id, _)| *id);
             (id, index.map_or(now, |index| self.started[index].1))
         };
-        self.started = ids.into_iter().map(started).collect();
-        self.started.sort_unstable();
+        let mut started: Vec<_> = ids.into_iter().map(started).collect();
+        started.sort_unstable();
+        std::mem::replace(&mut self.started, started) != self.started
     }
 
     /// When each alert is due under `rule`.

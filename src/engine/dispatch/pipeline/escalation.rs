@@ -59,7 +59,8 @@ pub(super) fn update_clocks(batch: &FlushBatch, context: &mut FlushContext<'_>) 
             && !context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
     };
     let ids: Vec<AlertId> = batch.unmuted().filter(is_running).map(|alert| alert.id).collect();
-    context.group.clocks.get_or_insert_default().keep_running(ids, context.now);
+    let changed = context.group.clocks.get_or_insert_default().keep_running(ids, context.now);
+    context.outbox.clock_changes += u64::from(changed);
 }
 
 /// Counts the alerts that a delivered notification has escalated. Call it before they are marked

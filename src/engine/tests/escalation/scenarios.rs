@@ -102,6 +102,14 @@ fn a_clock_survives_a_crash_and_a_removed_rule_sends_its_resolve() {
 }
 
 #[test]
+fn a_crash_does_not_undo_the_reset_of_a_clock() {
+    let mut world = World::new(definition());
+    world.at("5:10").acknowledge("a", "5:40");
+    world.at("5:50").restart(0);
+    assert_eq!(world.sent_to("lead", "26:00"), ["25:30 lead a"]);
+}
+
+#[test]
 fn after_long_downtime_an_overdue_alert_escalates_once_it_is_resent() {
     for (is_resent, expected) in [(true, &["31:01 lead a"][..]), (false, &[])] {
         let mut definition = definition();
