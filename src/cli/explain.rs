@@ -108,7 +108,8 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     facts.extend(verdict["until"].as_str().map(|until| ("until", format_local(until))));
     for route in list(&response["routes"]) {
         let steps: Vec<&str> = list(&route["path"]).map(text).collect();
-        let line = format!("{} → receiver {}", steps.join(" → "), text(&route["receiver"]));
+        let only = if route["fallback"] == true { " (only for the fallback)" } else { "" };
+        let line = format!("{} → receiver {}{only}", steps.join(" → "), text(&route["receiver"]));
         facts.push(("route", with_position(&line, route)));
     }
     for rule in list(&response["unmatched"]) {

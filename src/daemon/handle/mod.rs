@@ -82,6 +82,12 @@ impl Handle {
         self.reloader.reload().await
     }
 
+    /// Returns true if the last reload failed.
+    #[must_use]
+    pub fn has_failed_reload(&self) -> bool {
+        self.reloader.status().last_error.is_some()
+    }
+
     /// Returns true while accepted alerts are written to disk.
     #[must_use]
     pub fn is_durable(&self) -> bool {

@@ -163,6 +163,7 @@ fn configurations(
             is_recorded: is_firing_now,
             periods,
             rerouted: None,
+            has_failed_reload: sources.has_failed_reload,
         };
     };
     let routing = Routing::of(rules, labels);
@@ -173,6 +174,7 @@ fn configurations(
         is_recorded: true,
         periods,
         rerouted: rerouted.map(|at| (at, receivers)),
+        has_failed_reload: sources.has_failed_reload,
     }
 }
 

@@ -28,6 +28,8 @@ pub(crate) struct Sources {
     pub(crate) history: Option<History>,
     /// The running configuration.
     pub(crate) rules: Rules,
+    /// True if the last reload failed, so that the files differ from `rules`.
+    pub(crate) has_failed_reload: bool,
     pub(crate) drops: Vec<RelabelDrop>,
     /// True if Alertmanagers are configured but none is discovered.
     pub(crate) lacks_alertmanagers: bool,

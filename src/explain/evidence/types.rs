@@ -61,6 +61,7 @@ pub(crate) struct Configurations {
     /// If the running configuration routes the alert elsewhere: when it was loaded, and the
     /// receivers.
     pub(crate) rerouted: Option<(Timestamp, Vec<Arc<str>>)>,
+    pub(crate) has_failed_reload: bool,
 }
 
 /// The reasons why a notification may have gone unrecorded.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::instance::{Instance, Reply, assert_verdict, at, timeline};
+use super::instance::{Instance, Reply, assert_verdict, at, rendered, timeline};
 
 const PAGER: &str = "route: {receiver: pager}";
 
@@ -93,6 +93,29 @@ fn a_request_without_a_response_may_have_arrived() {
     tocsin.replies.insert(("pager", 0), Reply::Lost);
     tocsin.fire("Disk");
     tocsin.run_until(at(40));
-    let lines = timeline(&tocsin.explain("Disk"));
+    let response = tocsin.explain("Disk");
+    let detail = response["events"][0]["detail"].as_str().unwrap();
+    assert!(detail.ends_with(" attempts since 12:00:30 UTC"), "{detail}");
+    let lines = timeline(&response);
     assert!(lines.last().unwrap().ends_with("May have notified pager"), "{lines:?}");
+}
+
+#[test]
+fn a_failed_reload_is_noted() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.config.has_failed_reload = true;
+    assert!(
+        rendered(&evidence)["notes"][0].as_str().unwrap().starts_with("The last reload failed")
+    );
+}
+
+#[test]
+fn an_alert_that_expired_during_downtime_is_not_promised_a_resolve() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.push("Disk", at(0), at(60));
+    tocsin.restart(Duration::from_mins(2));
+    let response = tocsin.explain("Disk");
+    assert!(response["next"][0]["text"].as_str().unwrap().starts_with("Drop the"), "{response:#}");
 }

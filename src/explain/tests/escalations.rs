@@ -68,3 +68,13 @@ fn an_undelivered_rule_says_why_it_does_not_apply() {
     tocsin.resolve("Disk", 0);
     assert_verdict(&to_backup(&tocsin), "nobody", 1, ": it ended first.");
 }
+
+#[test]
+fn a_failed_escalation_is_decided_by_its_rule() {
+    let mut tocsin = fired("pager", Unacknowledged);
+    tocsin.replies.insert(("quiet", 0), Reply::BadRequest);
+    tocsin.run_until(at(200));
+    let response = to_backup(&tocsin);
+    assert_verdict(&response, "failed", 1, "quiet/webhook[0] failed: 400.");
+    assert_eq!(response["verdict"]["decidedBy"], "escalation from pager");
+}

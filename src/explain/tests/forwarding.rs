@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::instance::{Instance, assert_verdict, at, destination, question, rendered};
+use super::instance::{Instance, Reply, assert_verdict, at, destination, question, rendered};
 use crate::daemon::UpstreamStatus;
 use crate::engine::Event;
 use crate::explain::Question;
@@ -126,7 +126,7 @@ fn a_stranded_alert_names_the_failing_alertmanager() {
     let mut evidence = tocsin.evidence("Disk");
     evidence.config.routing.mode = Mode::Fallback;
     evidence.current.as_mut().unwrap().is_covered = false;
-    let text = "the fallback applies to it. Forwarding to am fails: connection refused.";
+    let text = "in place of the Alertmanagers. Forwarding to am fails: connection refused.";
     assert_verdict(&rendered(&evidence), "unknown", 3, text);
 }
 
@@ -164,4 +164,25 @@ fn a_silence_upstream_after_the_arrival_is_late_even_if_the_start_is_later() {
     let statuses = vec![UpstreamStatus { url: destination("am").url, status, silence }];
     evidence.add_upstream_statuses(statuses, &tocsin.sources().live);
     assert_verdict(&rendered(&evidence), "forwarded", 3, "it is now silenced by bob");
+}
+
+#[test]
+fn a_failure_of_the_fallback_stays_in_the_verdict_after_an_alertmanager_accepts() {
+    let mut tocsin = Instance::with(Some("route: {receiver: pager}"), Some(&["am"]));
+    tocsin.replies.insert(("pager", 0), Reply::BadRequest);
+    let state = tocsin.fire("Disk");
+    tocsin.run_until(at(40));
+    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.config.routing.mode = Mode::Fallback;
+    evidence.current.as_mut().unwrap().is_covered = true;
+    let response = rendered(&evidence);
+    assert_verdict(
+        &response,
+        "forwarded",
+        3,
+        "The fallback has not notified. pager/webhook[0] failed",
+    );
+    assert_eq!(response["routes"][0]["fallback"], true);
+    assert_eq!(response["events"][0]["detail"], "Delivered 40s after tocsin received it");
 }

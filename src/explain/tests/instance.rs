@@ -344,6 +344,7 @@ impl Instance {
             live,
             history: self.history.clone(),
             rules: self.rules.clone(),
+            has_failed_reload: false,
             drops: Vec::new(),
             forwarding_errors: self.forwarding_errors.clone(),
             has_peers: self.has_peers,

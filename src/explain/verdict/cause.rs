@@ -22,7 +22,10 @@ pub(super) fn causes<'a>(
     let local = local(evidence, failures);
     if let Some(forwarded) = forwarded(evidence) {
         let notifies = evidence.config.routing.mode == Mode::Always || evidence.is_stranded();
-        return (forwarded, local.filter(|_| notifies || evidence.unrouted_receiver().is_some()));
+        let is_relevant = |local: &Cause<'_>| {
+            notifies || matches!(local, Cause::Failed | Cause::Sending(_) | Cause::NotRouted(_))
+        };
+        return (forwarded, local.filter(is_relevant));
     }
     let is_covered = evidence.current.as_ref().is_some_and(|current| current.is_covered);
     let cause = if is_covered {
@@ -273,6 +276,9 @@ pub(super) fn deciding_rule(
         }
         Cause::Failed => {
             let failure = failures.first()?;
+            if let Some(rule) = failure.record.and_then(|record| record.escalation.as_ref()) {
+                return of_escalation(&rule.from, &rule.file, rule.line);
+            }
             // A retry at startup has no position if the file changed during the downtime.
             let recorded = failure.record.map(|record| &record.rule).filter(|rule| rule.line > 0);
             (RuleKind::Route, recorded.or_else(|| route_to(Some(failure.receiver)))?)

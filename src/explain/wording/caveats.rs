@@ -95,7 +95,7 @@ impl Sentences<'_> {
     }
 
     fn stranded(&self) -> String {
-        let stranded = "The alert is stranded, so the fallback applies to it";
+        let stranded = "The alert is stranded, so tocsin decides in place of the Alertmanagers";
         sentence(&match self.evidence.alertmanagers.errors.iter().min() {
             Some((url, error)) => format!("{stranded}. Forwarding to {} fails: {error}", host(url)),
             None => stranded.to_owned(),

@@ -7,7 +7,7 @@ use super::caveats::warning;
 use super::sentences::Sentences;
 use super::text::{Zone, add_rule, gap_notes, label, list, route_name, seconds};
 use super::timeline;
-use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, MuteKind, Unmatched};
+use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched};
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
 use crate::history::{NotificationRecord, Rule};
 use crate::model::{
@@ -45,9 +45,9 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
         "verdict": verdict_json(evidence, &verdict, zone),
         "receivers": evidence.config.routing.receivers(),
         "route": route_steps(&evidence.config.routing.routes),
-        "routes": evidence.routes().iter().map(route).collect::<Vec<_>>(),
+        "routes": evidence.routes().iter().map(|found| route(evidence, found)).collect::<Vec<_>>(),
         "next": timeline::next(evidence),
-        "events": timeline::events(evidence),
+        "events": timeline::events(evidence, zone),
         "firings": firings.collect::<Vec<_>>(),
         "others": evidence.others.len(),
         "matches": matches.collect::<Vec<_>>(),
@@ -145,10 +145,11 @@ fn route_steps(routes: &[MatchedRoute]) -> Vec<&String> {
     steps
 }
 
-fn route(route: &MatchedRoute) -> Value {
+fn route(evidence: &Evidence, route: &MatchedRoute) -> Value {
     let mut json = json!({
         "path": route.path.iter().map(|step| route_name(step)).collect::<Vec<_>>(),
         "receiver": route.options.receiver,
+        "fallback": evidence.config.routing.mode == Mode::Fallback,
         "groupWait": format_duration(route.options.group_wait),
         "groupInterval": format_duration(route.options.group_interval),
         "repeatInterval": format_duration(route.options.repeat_interval),
@@ -190,6 +191,13 @@ fn notes(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String>
         notes.push(format!(
             "The configuration last changed at {at} and now routes this alert to {to}."
         ));
+    }
+    if evidence.config.has_failed_reload {
+        notes.push(
+            "The last reload failed, so the files on disk are not in effect. Run tocsin check-config \
+             on them to see the error."
+                .to_owned(),
+        );
     }
     let is_said = matches!(verdict.doubt, Some(Doubt::ConfigNotRecorded));
     if !evidence.config.is_recorded && !is_said && !evidence.config.routing.routes.is_empty() {

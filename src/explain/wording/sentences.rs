@@ -37,7 +37,9 @@ impl Sentences<'_> {
                 parts.insert(0, format!("The fallback has not notified. {}", self.cause(local)));
             }
             Some(local) => {
-                parts.push(format!("tocsin itself has not notified. {}", self.cause(local)));
+                let is_fallback = self.evidence.config.routing.mode == Mode::Fallback;
+                let who = if is_fallback { "The fallback" } else { "tocsin itself" };
+                parts.push(format!("{who} has not notified. {}", self.cause(local)));
             }
             None => {}
         }

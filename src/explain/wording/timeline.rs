@@ -1,10 +1,11 @@
 //! Renders the events of a firing, and what happens next.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::text::{add_rule, capitalize, host, list, seconds};
+use super::text::{Zone, add_rule, capitalize, host, list, seconds};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{Evidence, Mode};
 use crate::history::{
@@ -15,13 +16,15 @@ use crate::model::{EscalateWhen, Escalation, Outcome, Silence, Suppression, Time
 
 /// If more integrations than this have the same outcome in one flush, they share one event.
 const MAX_SEPARATE_TARGETS: usize = 5;
+/// A shorter delay in forwarding is not worth a mention.
+const MIN_FORWARD_DELAY: Duration = Duration::from_secs(5);
 
 type Event = (Timestamp, Value);
 
 /// Returns the events, newest first.
-pub(super) fn events(evidence: &Evidence) -> Vec<Value> {
-    let mut events = notifications(evidence);
-    events.extend(evidence.past.forwards.iter().map(forwarded));
+pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Value> {
+    let mut events = notifications(evidence, zone);
+    events.extend(evidence.past.forwards.iter().map(|record| forwarded(evidence, record)));
     events.extend(evidence.silences.iter().flat_map(|silence| silence_events(evidence, silence)));
     events.extend(reloads(evidence));
     events.extend(changes(evidence));
@@ -34,7 +37,15 @@ pub(super) fn next(evidence: &Evidence) -> Vec<Value> {
     let is_shadow = evidence.config.routing.mode == Mode::Shadow;
     let current = evidence.current.as_ref().filter(|current| current.mute.is_none() && !is_shadow);
     let Some(current) = current else { return Vec::new() };
-    let expiry = "Resolve, unless the rule engine resends it";
+    let expiry = if current
+        .statuses
+        .iter()
+        .all(|found| matches!(found.status, NotifyStatus::Pending { .. }))
+    {
+        "Drop the alert without a notification, unless the rule engine resends it"
+    } else {
+        "Resolve, unless the rule engine resends it"
+    };
     let mut next = Vec::from_iter(current.restored_until.map(|at| (at, expiry.to_owned())));
     for found in &current.statuses {
         let name = &found.receiver;
@@ -171,7 +182,7 @@ fn reloads(evidence: &Evidence) -> Vec<Event> {
     changes.collect()
 }
 
-fn notifications(evidence: &Evidence) -> Vec<Event> {
+fn notifications(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
     let all =
         without_repeated_failures(evidence.past.notifications.iter().chain(&evidence.earlier));
     let flush = |record: &NotificationRecord| {
@@ -181,10 +192,10 @@ fn notifications(evidence: &Evidence) -> Vec<Event> {
         let is_same = |(other, _): &&(&NotificationRecord, usize)| flush(other) == flush(record);
         let count = all.iter().filter(is_same).count();
         if count <= MAX_SEPARATE_TARGETS {
-            return Some(notification(record, None, *repeats));
+            return Some(notification(record, None, *repeats, zone));
         }
         let is_first = !all[..index].iter().any(|other| is_same(&other));
-        is_first.then(|| notification(record, Some(count), *repeats))
+        is_first.then(|| notification(record, Some(count), *repeats, zone))
     });
     events.collect()
 }
@@ -214,7 +225,12 @@ fn without_repeated_failures<'a>(
 }
 
 /// Renders a notification. If `shared_by` is set, it stands for that many integrations.
-fn notification(record: &NotificationRecord, shared_by: Option<usize>, repeats: usize) -> Event {
+fn notification(
+    record: &NotificationRecord,
+    shared_by: Option<usize>,
+    repeats: usize,
+    zone: &Zone,
+) -> Event {
     let to =
         shared_by.map_or_else(|| record.receiver.clone(), |count| format!("{count} integrations"));
     let of_resolve = if record.firing { "" } else { " of the resolve" };
@@ -236,7 +252,7 @@ fn notification(record: &NotificationRecord, shared_by: Option<usize>, repeats: 
         NotificationOutcome::Pending => ("pending", format!("Notifying {to}")),
         muted => (muted.as_str(), capitalize(&record.reason)),
     };
-    let (at, mut event) = event(record.at, kind, &text, &detail(record, repeats));
+    let (at, mut event) = event(record.at, kind, &text, &detail(record, repeats, zone));
     match record.outcome {
         NotificationOutcome::Silenced => event["silence"] = json!(record.cause),
         NotificationOutcome::Inhibited => event["alert"] = json!(record.cause),
@@ -257,30 +273,38 @@ fn notification(record: &NotificationRecord, shared_by: Option<usize>, repeats: 
     (at, event)
 }
 
-fn detail(record: &NotificationRecord, repeats: usize) -> String {
+fn detail(record: &NotificationRecord, repeats: usize, zone: &Zone) -> String {
     if record.integration.is_empty() {
         return if record.comment.is_empty() { &record.rule.text } else { &record.comment }.clone();
     }
     let mut parts = vec![format!("{}: {}", record.integration, record.reason)];
     if record.outcome == NotificationOutcome::Failed {
-        let (count, took) = (record.attempts, seconds(record.at.since(record.flushed_at)));
-        parts.extend((count > 1).then(|| format!("{count} attempts in {took}")));
+        let (count, first) = (record.attempts, zone.time(record.flushed_at));
+        parts.extend((count > 1).then(|| format!("{count} attempts since {first}")));
     } else {
         let late = record.at.since(record.flushed_at);
         parts.extend(describe_attempts(record.attempts, late, &record.last_error));
     }
     parts.extend((repeats > 0).then(|| format!("{repeats} identical failures are not shown")));
+    parts.extend(record.fallback.then(|| "as the fallback".to_owned()));
     parts.extend(record.escalation.iter().map(ToString::to_string));
     parts.extend(record.warnings.iter().cloned());
     parts.join("; ")
 }
 
-fn forwarded(record: &ForwardRecord) -> Event {
+fn forwarded(evidence: &Evidence, record: &ForwardRecord) -> Event {
+    let received_at =
+        evidence.firing().map(|firing| firing.received_at[usize::from(!record.firing)]);
+    let pending = received_at.filter(|at| !at.is_zero()).map(|at| record.at.since(at));
+    let delivered = match pending.filter(|pending| *pending >= MIN_FORWARD_DELAY) {
+        Some(pending) => format!("Delivered {} after tocsin received it", seconds(pending)),
+        None => "Delivered".to_owned(),
+    };
     let to = host(&record.url);
     let (sent, not_sent) =
         if record.firing { ("Sent", "Not sent") } else { ("Resolve sent", "Resolve not sent") };
     let (kind, text, detail) = match record.outcome {
-        Outcome::Delivered => ("sent", format!("{sent} to {to}"), "Delivered".to_owned()),
+        Outcome::Delivered => ("sent", format!("{sent} to {to}"), delivered),
         Outcome::Rejected => ("failed", format!("Rejected by {to}"), record.reason.clone()),
         Outcome::Suppressed(Suppression::Relabel) => {
             ("muted", format!("{not_sent} to {to}"), "Dropped by alert_relabel_configs".to_owned())
