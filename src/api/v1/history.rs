@@ -142,6 +142,9 @@ pub(super) fn event(entry: &SearchEntry) -> Value {
     if entry.fallback {
         event["fallback"] = json!(true);
     }
+    if entry.are_matches_resolved {
+        event["matchesResolved"] = json!(true);
+    }
     add_rule(&mut event, &entry.rule);
     event
 }

@@ -211,6 +211,9 @@ fn row(event: &Value) -> [String; 6] {
         },
         match text(&event["why"]) {
             "" => outcome.to_owned(),
+            why if event["matchesResolved"] == true => {
+                format!("{why}; the matching alerts only as resolved")
+            }
             why if event["fallback"] == true => format!("{why} (fallback)"),
             why => why.to_owned(),
         },

@@ -78,6 +78,8 @@ pub struct SearchEntry {
     alert: u64,
     /// The number of alerts.
     pub count: u64,
+    /// True if it had firing alerts, but those that match the search were all resolved.
+    pub are_matches_resolved: bool,
     /// What triggered the notification.
     pub why: String,
     /// The service's response, or what muted the notification.
@@ -134,7 +136,10 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
             counts[outcome] += 1;
             if outcomes[outcome] {
                 matches += 1;
-                newest.push((entry.at, entry.id));
+                let has_firing_match = wanted.as_ref().is_none_or(|wanted| {
+                    alerts.iter().any(|(alert, firing)| firing && wanted.contains_key(&alert))
+                });
+                newest.push((entry.at, entry.id, has_firing_match));
             }
         }
         if outcomes[outcome] && entry.at >= hours_from {
@@ -155,7 +160,7 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
 
 /// Keeps the newest `limit` rows.
 struct NewestRows {
-    rows: BinaryHeap<Reverse<(i64, u32)>>,
+    rows: BinaryHeap<Reverse<(i64, u32, bool)>>,
     limit: usize,
 }
 
@@ -164,8 +169,8 @@ impl NewestRows {
         Self { rows: BinaryHeap::new(), limit }
     }
 
-    /// Adds a row, given as (time, ID).
-    fn push(&mut self, row: (i64, u32)) {
+    /// Adds a row, given as (time, ID, whether a matching alert was firing).
+    fn push(&mut self, row: (i64, u32, bool)) {
         if self.rows.len() < self.limit {
             self.rows.push(Reverse(row));
         } else if let Some(mut oldest) = self.rows.peek_mut().filter(|oldest| oldest.0 < row) {
@@ -182,8 +187,10 @@ fn page(
 ) -> rusqlite::Result<(Vec<SearchEntry>, u64)> {
     let mut entries = Vec::new();
     let mut shown = 0;
-    for Reverse((_, id)) in newest.rows.into_sorted_vec() {
-        let Some(entry) = entry_by_id(connection, id.into())? else { continue };
+    for Reverse((_, id, has_firing_match)) in newest.rows.into_sorted_vec() {
+        let Some(mut entry) = entry_by_id(connection, id.into())? else { continue };
+        entry.are_matches_resolved =
+            !has_firing_match && entry.outcome == NotificationOutcome::Notified;
         if !merge(&mut entries, &entry) {
             if entries.len() >= limit {
                 break;
@@ -224,6 +231,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         labels: None,
         alert: row.get::<_, i64>("alert")?.cast_unsigned(),
         count: row.get::<_, i64>("alerts")?.cast_unsigned(),
+        are_matches_resolved: false,
         why: row.get("why")?,
         reason: row.get("reason")?,
         attempts: row.get("attempts")?,
