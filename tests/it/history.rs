@@ -92,7 +92,7 @@ fn firing(name: &str) -> Value {
         "labels": { "alertname": name, "instance": "db1" },
         "annotations": { if name == "Message" { "message" } else { "summary" }: format!("{name} on db1") },
         "generatorURL": "http://prometheus-1:9090/graph",
-        "startsAt": ago(2),
+        "startsAt": ago(0),
     }])
 }
 

@@ -40,7 +40,7 @@ impl FallbackPolicy {
     }
 
     /// Returns true if the alert strands all alerts while it fires.
-    pub(super) fn is_trigger(&self, labels: &LabelSet) -> bool {
+    pub(crate) fn is_trigger(&self, labels: &LabelSet) -> bool {
         self.triggers.iter().any(|matchers| matches_all(matchers, labels))
     }
 

@@ -142,6 +142,13 @@ impl StatusView {
         Some(self.alerts.iter().filter(|alert| !alert.is_covered).count())
     }
 
+    /// A firing alert that matches `--delivery.fallback-on`.
+    #[must_use]
+    pub fn fallback_trigger(&self) -> Option<&Alert> {
+        let policy = self.delivery.as_ref()?.plan().fallback.as_ref()?;
+        self.alerts.iter().map(|live| &*live.alert).find(|alert| policy.is_trigger(&alert.labels))
+    }
+
     /// The alerts that an integration was notified of, or that an Alertmanager has accepted.
     #[must_use]
     pub fn known(&self) -> HashSet<AlertId> {

@@ -21,6 +21,8 @@ pub(crate) struct CurrentState {
     pub(crate) mute: Option<Mute>,
     /// True if tocsin is a fallback and leaves the alert to the Alertmanagers.
     pub(crate) is_covered: bool,
+    /// The name of a firing alert that matches `--delivery.fallback-on`.
+    pub(crate) fallback_trigger: Option<String>,
     pub(crate) acknowledged_by: Option<String>,
     /// For a muted group, only the integrations that were notified before.
     pub(crate) statuses: Vec<IntegrationStatus>,
@@ -145,6 +147,9 @@ impl CurrentState {
             mute: Mute::of_alert(live, rules, alert)
                 .or_else(|| muted_in_all(group_mutes).as_ref().map(Mute::of_group)),
             is_covered: alert.is_covered,
+            fallback_trigger: live
+                .fallback_trigger()
+                .map(|alert| truncate_for_display(alert.name()).into_owned()),
             acknowledged_by: live.acknowledgement(alert).map(|ack| ack.created_by.clone()),
             statuses,
             escalations: escalations.cloned().collect(),

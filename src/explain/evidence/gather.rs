@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::current::CurrentState;
 use super::episode::{reconcile, take_earlier};
@@ -13,6 +14,9 @@ use crate::history::{
     AlertContent, AlertHistory, ConfigHistory, Firing, Gap, History, HistoryError,
 };
 use crate::model::{LabelSet, Matchers, Silence, Timestamp};
+
+/// Clients may round `startsAt` down to whole seconds.
+const START_TOLERANCE: Duration = Duration::from_secs(1);
 
 /// Finds the alert that `question` is about, and collects the evidence. Blocks on I/O.
 pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evidence, ExplainError> {
@@ -94,8 +98,7 @@ fn of_alert(
         missing: Missing {
             is_history_disabled: sources.history.is_none(),
             gaps: gaps.cloned().collect(),
-            predates_history: past.lacks_start
-                && configs.first_at.is_none_or(|first| began < first),
+            predates_history: predates_history(&past, began, configs.first_at),
             has_peers: sources.has_peers,
         },
         config: configurations(sources, labels, &configs, current.is_some()),
@@ -115,6 +118,17 @@ fn of_alert(
         dropped: None,
         unmatched: None,
     }))
+}
+
+/// Returns true if the alert was firing before the history began at `first`, as after an
+/// installation or the loss of the data directory.
+fn predates_history(past: &AlertHistory, began: Timestamp, first: Option<Timestamp>) -> bool {
+    if past.lacks_start {
+        return first.is_none_or(|first| began < first);
+    }
+    // A migrated history is older than its first recorded configuration.
+    let arrived = past.firings.first().map(|firing| firing.accepted_at);
+    first.is_some_and(|first| began + START_TOLERANCE < first && Some(first) <= arrived)
 }
 
 fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
@@ -194,6 +208,7 @@ fn restrict_to(
         routing.routes.retain(|route| *route.options.receiver == *receiver);
     } else if evidence.past.notifications.is_empty()
         && routing.rules.plan().is_none_or(|plan| plan.receiver(receiver).is_none())
+        && routing.disabled_escalations().iter().all(|rule| *rule.to != *receiver)
     {
         check_receiver(&sources.live, receiver)?;
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use crate::engine::{Plan, RouteOptions};
+use crate::engine::{EscalationDefinition, Plan, RouteOptions};
 use crate::history::{Rule, Rules};
 use crate::model::{Escalation, LabelSet, Matcher};
 
@@ -37,6 +37,8 @@ pub(crate) struct MatchedRoute {
     pub(crate) sends_resolved: bool,
     /// The escalation rules that watch the alert on this route.
     pub(crate) escalations: Vec<Arc<Escalation>>,
+    /// The route's other escalation rules, each with the first matcher that excludes the alert.
+    pub(crate) excluded: Vec<(Arc<Escalation>, Matcher)>,
 }
 
 /// A route or an inhibition rule that does not apply to the alert.
@@ -69,15 +71,22 @@ impl Routing {
         let routes = plan.routes.matching(labels).into_iter().filter_map(|index| {
             let route = plan.routes.get(index)?;
             let options = Arc::clone(&route.options);
-            let derived = plan.routes.derived_from(route).map(|(_, derived)| derived);
-            let derived = derived.filter(|derived| derived.matchers.matches(labels));
+            let (mut escalations, mut excluded) = (Vec::new(), Vec::new());
+            for (_, derived) in plan.routes.derived_from(route) {
+                let Some(rule) = derived.options.escalation.clone() else { continue };
+                match derived.matchers.iter().find(|matcher| !matcher.matches(labels)) {
+                    Some(matcher) => excluded.push((rule, matcher.clone())),
+                    None => escalations.push(rule),
+                }
+            }
             let integrations = &plan.receiver(&options.receiver)?.integrations;
             Some(MatchedRoute {
                 path: rules.path(index),
                 rule: rules.route(Some(index)).clone(),
                 has_integrations: !integrations.is_empty(),
                 sends_resolved: integrations.iter().any(|(_, send_resolved)| *send_resolved),
-                escalations: derived.filter_map(|route| route.options.escalation.clone()).collect(),
+                escalations,
+                excluded,
                 options,
             })
         });
@@ -106,6 +115,18 @@ impl Routing {
             *route.options.receiver == *receiver
                 || route.escalations.iter().any(|rule| *rule.to == *receiver)
         })
+    }
+
+    /// Returns the escalation rules that watch one of the alert's receivers, but whose `to` does not
+    /// exist.
+    pub(crate) fn disabled_escalations(&self) -> Vec<&EscalationDefinition> {
+        let Some(plan) = self.rules.plan() else { return Vec::new() };
+        let receivers = self.receivers();
+        let is_disabled = |rule: &&EscalationDefinition| {
+            plan.receiver(&rule.to).is_none()
+                && rule.from.iter().any(|name| receivers.contains(name))
+        };
+        plan.definition().escalations.iter().filter(is_disabled).collect()
     }
 
     /// Returns an integration's `send_resolved`, or `None` if the configuration lacks it.

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::instance::{Instance, Reply, assert_verdict, at, rendered, timeline};
+use super::instance::{Instance, Reply, assert_verdict, at, question, rendered, timeline};
+use crate::history::Search;
 
 const PAGER: &str = "route: {receiver: pager}";
 
@@ -118,4 +119,39 @@ fn an_alert_that_expired_during_downtime_is_not_promised_a_resolve() {
     tocsin.restart(Duration::from_mins(2));
     let response = tocsin.explain("Disk");
     assert!(response["next"][0]["text"].as_str().unwrap().starts_with("Drop the"), "{response:#}");
+}
+
+#[test]
+fn an_alert_that_is_older_than_the_history_may_have_been_notified() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.silence("Disk", Duration::from_hours(1));
+    tocsin.push("Disk", at(0) - Duration::from_mins(5), at(600));
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "already firing when it began");
+}
+
+#[test]
+fn a_receiver_that_the_alert_did_not_last_for_is_named() {
+    let mut tocsin = Instance::new(
+        "route: {receiver: void, routes: [{receiver: quiet, continue: true}, {receiver: pager, group_wait: 5m}]}",
+    );
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    tocsin.resolve("Disk", 0);
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ended before pager was notified.");
+}
+
+#[test]
+fn the_history_marks_a_notification_that_had_the_searched_alert_only_as_resolved() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk node=a");
+    tocsin.fire("Disk node=b");
+    tocsin.run_until(at(60));
+    tocsin.resolve("Disk node=a", 0);
+    tocsin.run_until(at(400));
+    let search = Search { labels: question("Disk node=a").matchers, ..Search::default() };
+    let entries = tocsin.sources().history.unwrap().search(&search).unwrap().entries;
+    assert_eq!(
+        Vec::from_iter(entries.iter().map(|entry| entry.are_matches_resolved)),
+        [true, false]
+    );
 }

@@ -78,3 +78,18 @@ fn a_failed_escalation_is_decided_by_its_rule() {
     assert_verdict(&response, "failed", 1, "quiet/webhook[0] failed: 400.");
     assert_eq!(response["verdict"]["decidedBy"], "escalation from pager");
 }
+
+#[test]
+fn a_rule_that_excludes_the_alert_or_lacks_its_receiver_is_named() {
+    let mut tocsin = Instance::with(None, None);
+    let matchers = question("Down").matchers.iter().map(Into::into).collect();
+    tocsin.escalate_with("pager", Unacknowledged, |rule| rule.matchers = matchers);
+    tocsin.fire("Disk");
+    assert_verdict(&to_backup(&tocsin), "nobody", 1, r#"matcher alertname="Down" excludes it."#);
+
+    tocsin.escalate_with("pager", Unacknowledged, |rule| rule.to = "typo".into());
+    let response = tocsin.ask(&Question { receiver: Some("typo"), ..question("Disk") });
+    let note =
+        "The escalation rule at tocsin.yml:3 is disabled, because there is no receiver typo.";
+    assert_eq!(response["notes"][0], note);
+}

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::instance::{Instance, Reply, assert_verdict, at, destination, question, rendered};
 use crate::daemon::UpstreamStatus;
-use crate::engine::Event;
+use crate::engine::{Event, Options};
 use crate::explain::Question;
 use crate::explain::evidence::Mode;
 use crate::model::{Accepted, AlertStatus, ForwardOutcome, Outcome, Silence, Suppression};
@@ -37,6 +37,7 @@ fn an_unreachable_alertmanager_may_have_the_alert_from_prometheus() {
     tocsin.run_until(at(9));
     tocsin.resolve("Disk", 0);
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "Prometheus may have");
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "from tocsin: connection refused.");
 }
 
 #[test]
@@ -185,4 +186,27 @@ fn a_failure_of_the_fallback_stays_in_the_verdict_after_an_alertmanager_accepts(
     );
     assert_eq!(response["routes"][0]["fallback"], true);
     assert_eq!(response["events"][0]["detail"], "Delivered 40s after tocsin received it");
+}
+
+#[test]
+fn the_fallback_names_its_timer_and_its_trigger() {
+    let mut tocsin = sidecar(&["am"]);
+    let options = Options {
+        fallback_after: Some(Duration::from_mins(2)),
+        fallback_name: Some("a".into()),
+        fallback_on: vec![question("Broken").matchers.iter().map(Into::into).collect()],
+        ..Options::default()
+    };
+    tocsin.reload_with("route: {receiver: pager}", options);
+    tocsin.fire("Blip");
+    tocsin.run_until(at(5));
+    tocsin.resolve("Blip", 0);
+    let response = tocsin.explain("Blip");
+    assert_verdict(&response, "unknown", 3, "(--delivery.fallback-after=2m).");
+    assert!(response["verdict"]["decidedBy"].is_null());
+
+    tocsin.fire("Broken");
+    let mut evidence = tocsin.evidence("Broken");
+    evidence.current.as_mut().unwrap().is_covered = false;
+    assert_verdict(&rendered(&evidence), "unknown", 3, "stranded while Broken is firing");
 }

@@ -167,7 +167,16 @@ impl Instance {
 
     /// Reloads with one escalation rule from `from` to `quiet`, after 2m.
     pub(super) fn escalate(&mut self, from: &str, when: EscalateWhen) {
-        let rule = EscalationDefinition {
+        self.escalate_with(from, when, |_| {});
+    }
+
+    pub(super) fn escalate_with(
+        &mut self,
+        from: &str,
+        when: EscalateWhen,
+        change: impl FnOnce(&mut EscalationDefinition),
+    ) {
+        let mut rule = EscalationDefinition {
             from: vec![from.into()],
             to: "quiet".into(),
             when,
@@ -176,6 +185,7 @@ impl Instance {
             file: "tocsin.yml".into(),
             line: 3,
         };
+        change(&mut rule);
         self.load(&format!("route: {{receiver: {from}}}"), Options::default(), vec![rule]);
     }
 

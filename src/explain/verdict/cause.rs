@@ -1,6 +1,6 @@
 //! Finds what decided whether a receiver was notified.
 
-use super::escalations::not_escalated;
+use super::escalations::{excluded, not_escalated};
 use super::types::{Cause, Delivery, Failure, Hold, RuleKind, UpstreamMute, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::NotifyStatus;
@@ -85,7 +85,8 @@ fn may_be_unrecorded(
 /// Returns why tocsin has not notified, if it has decided or attempted anything.
 fn local<'a>(evidence: &'a Evidence, failures: &[Failure<'_>]) -> Option<Cause<'a>> {
     if let Some(receiver) = evidence.unrouted_receiver() {
-        return Some(Cause::NotRouted(receiver));
+        let excluded = excluded(evidence, receiver).map(Cause::NotEscalated);
+        return excluded.or(Some(Cause::NotRouted(receiver)));
     }
     let mute = evidence.last_mute();
     // A failure before the mute counts more. One that only concerns the alert's group does not.
@@ -235,6 +236,7 @@ fn unattempted(evidence: &Evidence) -> Cause<'_> {
         // A resolve in a message with firing alerts may be of an alert that was never sent.
         Some(resolve)
             if evidence.missing.predates_history
+                && evidence.past.lacks_start
                 && resolve.outcome == NotificationOutcome::Resolved =>
         {
             Cause::DeliveredBeforeHistory(resolve)
@@ -285,6 +287,12 @@ pub(super) fn deciding_rule(
         }
         Cause::Waiting { receivers, .. } => {
             (RuleKind::Route, route_to(receivers.first().copied())?)
+        }
+        // The fallback waits for its own timer, which no route sets.
+        Cause::ResolvedFirst { .. } | Cause::NotYet
+            if evidence.config.routing.mode == Mode::Fallback =>
+        {
+            return None;
         }
         Cause::NoIntegrations(_)
         | Cause::NotRouted(_)

@@ -38,7 +38,11 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
             caveats.extend(is_replaced.then_some(Caveat::AlertmanagersReplaced));
             caveats.extend(forward_pending(evidence).filter(|_| !is_replaced));
         }
-        Cause::ResolvedFirst { .. } | Cause::NotYet => caveats.extend(delays(evidence)),
+        Cause::ResolvedFirst { .. } | Cause::NotYet => {
+            caveats.extend(forward_pending(evidence));
+            caveats.extend(delays(evidence));
+        }
+        Cause::RelabelledAway(_) => caveats.extend(forward_pending(evidence)),
         _ => {}
     }
     if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence) {
@@ -73,6 +77,7 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
     caveats.extend(
         delivery.firsts.iter().copied().find(may_be_duplicate).map(Caveat::PossibleDuplicate),
     );
+    caveats.extend(ended_before(evidence));
     caveats.extend(warnings(delivery));
     caveats.extend(received_late(evidence));
     if let Some(first) = delivery.first.filter(|first| first.fallback) {
@@ -118,6 +123,20 @@ fn mutes<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>>
     earlier.map(|mute| Caveat::Muted(MuteEffect::Delayed, mute)).into_iter().chain(others).collect()
 }
 
+/// Finds the receivers for which nothing was attempted or decided while the alert was firing.
+fn ended_before(evidence: &Evidence) -> Option<Caveat<'_>> {
+    let is_certain = evidence.missing.is_history_complete() && !evidence.missing.has_peers;
+    evidence.ended().filter(|_| is_certain)?;
+    let routes = evidence.routes().iter().filter(|route| route.has_integrations);
+    let mut receivers: Vec<&str> = routes.map(|route| &*route.options.receiver).collect();
+    receivers.retain(|name| {
+        let mut records = evidence.while_firing().chain(&evidence.to_others);
+        !records.any(|record| record.receiver == *name)
+    });
+    receivers.dedup();
+    (!receivers.is_empty()).then_some(Caveat::EndedBefore(receivers))
+}
+
 /// Finds the Alertmanagers that have yet to accept the firing alert or its resolve.
 fn forward_pending(evidence: &Evidence) -> Option<Caveat<'_>> {
     let alertmanagers = &evidence.alertmanagers;
@@ -129,6 +148,10 @@ fn forward_pending(evidence: &Evidence) -> Option<Caveat<'_>> {
         // An Alertmanager is never sent a timeout.
         evidence.firing().filter(|firing| !firing.timed_out && !firing.received_at[1].is_zero())?;
         let mut urls = evidence.accepted_by();
+        if urls.is_empty() {
+            urls.extend(alertmanagers.errors.keys().map(String::as_str));
+            urls.sort_unstable();
+        }
         urls.retain(|url| {
             alertmanagers.discovered.iter().any(|known| **known == **url)
                 && !evidence.past.forwards.iter().any(|record| !record.firing && record.url == *url)
@@ -136,7 +159,7 @@ fn forward_pending(evidence: &Evidence) -> Option<Caveat<'_>> {
         urls
     };
     let error = urls.iter().find_map(|url| alertmanagers.errors.get(*url)).map(String::as_str);
-    let is_resolve = evidence.current.is_none();
+    let is_resolve = evidence.current.is_none() && !evidence.accepted_by().is_empty();
     (!urls.is_empty()).then_some(Caveat::ForwardPending { urls, error, is_resolve })
 }
 

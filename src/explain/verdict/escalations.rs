@@ -19,6 +19,13 @@ pub(super) fn not_escalated(evidence: &Evidence) -> impl Iterator<Item = NotEsca
         .map(move |(route, rule)| NotEscalated { rule, why: hold(evidence, route, rule) })
 }
 
+/// Returns a rule that would lead to `receiver` if its matchers did not exclude the alert.
+pub(super) fn excluded<'a>(evidence: &'a Evidence, receiver: &str) -> Option<NotEscalated<'a>> {
+    let mut all = evidence.routes().iter().flat_map(|route| &route.excluded);
+    let (rule, matcher) = all.find(|(rule, _)| *rule.to == *receiver)?;
+    Some(NotEscalated { rule, why: Hold::Excluded(matcher) })
+}
+
 /// Iterates over a receiver's records while the alert was firing, newest first.
 fn sent_to<'a>(
     evidence: &'a Evidence,

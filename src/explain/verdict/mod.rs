@@ -29,7 +29,7 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict<'_> {
     }
     let mut caveats = caveats::caveats(evidence, &cause);
     caveats.extend(obsolete.into_iter().map(Caveat::FailedBeforeReload));
-    let rule = cause::deciding_rule(evidence, &cause, &failures);
+    let rule = cause::deciding_rule(evidence, local.as_ref().unwrap_or(&cause), &failures);
     Verdict {
         cause,
         local,

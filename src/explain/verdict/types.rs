@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::explain::evidence::{Evidence, Mute, MuteKind, Timer};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Rule};
-use crate::model::{Escalation, Timestamp};
+use crate::model::{Escalation, Matcher, Timestamp};
 
 /// Whether a receiver was notified that the alert fires, and why or why not.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct Verdict<'a> {
     pub(crate) doubt: Option<Doubt<'a>>,
     pub(crate) failures: Vec<Failure<'a>>,
     pub(crate) caveats: Vec<Caveat<'a>>,
-    /// The part of the configuration that decided.
+    /// The part of the configuration that decided `local`, or else `cause`.
     pub(crate) rule: Option<(RuleKind, Rule)>,
     pub(crate) is_firing_now: bool,
 }
@@ -106,6 +106,8 @@ pub(crate) struct NotEscalated<'a> {
 pub(crate) enum Hold<'a> {
     /// The rule's `after` has not elapsed. It does so at this time, if that is known.
     NotDue(Option<Timestamp>),
+    /// The first of the rule's matchers that the alert fails.
+    Excluded(&'a Matcher),
     /// The author of the acknowledgement.
     Acknowledged(&'a str),
     Muted(Mute),
@@ -242,6 +244,8 @@ pub(crate) enum Caveat<'a> {
     PossibleDuplicate(&'a NotificationRecord),
     /// A warning about a delivered message.
     Warning(&'a NotificationRecord, &'a str),
+    /// The alert ended before these receivers were notified, although another was.
+    EndedBefore(Vec<&'a str>),
     /// Receivers that are still to be notified.
     StillPending(Vec<&'a str>),
     Muted(MuteEffect<'a>, Mute),

@@ -28,6 +28,9 @@ impl Sentences<'_> {
                 name(record.target())
             ),
             Caveat::Warning(record, text) => warning(record, text),
+            Caveat::EndedBefore(receivers) => {
+                format!("The alert ended before {} notified.", subject(receivers, "was", "were"))
+            }
             Caveat::StillPending(receivers) => {
                 format!("{} not been notified yet.", subject(receivers, "has", "have"))
             }
@@ -95,10 +98,15 @@ impl Sentences<'_> {
     }
 
     fn stranded(&self) -> String {
-        let stranded = "The alert is stranded, so tocsin decides in place of the Alertmanagers";
+        let trigger = self.evidence.current.as_ref().and_then(|now| now.fallback_trigger.as_ref());
+        let why = trigger.map(|name| format!(" while {name} is firing (--delivery.fallback-on)"));
+        let stranded = format!(
+            "The alert is stranded{}, so tocsin decides in place of the Alertmanagers",
+            why.unwrap_or_default()
+        );
         sentence(&match self.evidence.alertmanagers.errors.iter().min() {
             Some((url, error)) => format!("{stranded}. Forwarding to {} fails: {error}", host(url)),
-            None => stranded.to_owned(),
+            None => stranded,
         })
     }
 }

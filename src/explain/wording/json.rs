@@ -199,6 +199,12 @@ fn notes(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String>
                 .to_owned(),
         );
     }
+    notes.extend(evidence.config.routing.disabled_escalations().iter().map(|rule| {
+        let (file, line, to) = (&rule.file, rule.line, &rule.to);
+        format!(
+            "The escalation rule at {file}:{line} is disabled, because there is no receiver {to}."
+        )
+    }));
     let is_said = matches!(verdict.doubt, Some(Doubt::ConfigNotRecorded));
     if !evidence.config.is_recorded && !is_said && !evidence.config.routing.routes.is_empty() {
         notes.push("The routes of that time were not recorded.".to_owned());

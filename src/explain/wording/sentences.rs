@@ -139,6 +139,7 @@ impl Sentences<'_> {
         let why = match why {
             Hold::NotDue(Some(at)) => format!("that is due at {}", self.zone.time(*at)),
             Hold::NotDue(None) => format!("that {} not due yet", self.is()),
+            Hold::Excluded(matcher) => format!("the rule's matcher {matcher} excludes it"),
             Hold::Acknowledged(by) => format!("{by} acknowledged it"),
             Hold::Muted(mute) => format!("it {} {}", self.is(), self.mute(mute)),
             Hold::Delivered => format!("{from} was notified"),
@@ -243,7 +244,16 @@ impl Sentences<'_> {
     fn awaited(&self) -> String {
         match self.evidence.config.routing.mode {
             Mode::Never => "an Alertmanager accepted it from tocsin".to_owned(),
-            Mode::Fallback => "an Alertmanager accepted it or the fallback notified".to_owned(),
+            Mode::Fallback => {
+                let plan = self.evidence.config.routing.rules.plan();
+                let after =
+                    plan.and_then(|plan| plan.options().fallback_after).map(format_duration);
+                let flag = after.map(|after| format!(" (--delivery.fallback-after={after})"));
+                format!(
+                    "an Alertmanager accepted it or the fallback notified{}",
+                    flag.unwrap_or_default()
+                )
+            }
             Mode::Always | Mode::Shadow => format!("tocsin sent a notification{}", self.timers()),
         }
     }
