@@ -11,7 +11,7 @@ use crate::engine::{
 };
 use crate::explain::mute::GroupMute;
 use crate::history::{Rule, Rules};
-use crate::model::{Alert, Timestamp, truncate_for_display};
+use crate::model::{Alert, Silence, Timestamp, truncate_for_display};
 
 /// The state of a firing alert.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub(crate) struct CurrentState {
     pub(crate) is_covered: bool,
     /// The name of a firing alert that matches `--delivery.fallback-on`.
     pub(crate) fallback_trigger: Option<String>,
-    pub(crate) acknowledged_by: Option<String>,
+    pub(crate) acknowledgement: Option<Arc<Silence>>,
     /// For a muted group, only the integrations that were notified before.
     pub(crate) statuses: Vec<IntegrationStatus>,
     pub(crate) escalations: Vec<NextEscalation>,
@@ -150,7 +150,11 @@ impl CurrentState {
             fallback_trigger: live
                 .fallback_trigger()
                 .map(|alert| truncate_for_display(alert.name()).into_owned()),
-            acknowledged_by: live.acknowledgement(alert).map(|ack| ack.created_by.clone()),
+            acknowledgement: live
+                .acknowledgements(alert)
+                .into_iter()
+                .max_by_key(|ack| ack.ends_at)
+                .cloned(),
             statuses,
             escalations: escalations.cloned().collect(),
             restored_until: alert.restored_until,

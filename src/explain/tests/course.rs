@@ -155,3 +155,13 @@ fn the_history_marks_a_notification_that_had_the_searched_alert_only_as_resolved
         [true, false]
     );
 }
+
+#[test]
+fn a_notified_alert_that_expired_during_downtime_says_so() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.push("Disk", at(0), at(90));
+    tocsin.run_until(at(60));
+    tocsin.restart(Duration::from_mins(1));
+    let text = "has not been resent. It counts as firing until 12:17:00 UTC.";
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+}

@@ -43,6 +43,7 @@ fn an_acknowledgement_that_stops_an_escalation_is_named() {
     let text = "to quiet (when unacknowledged for 2m): ana acknowledged it.";
     assert_verdict(&to_backup(&tocsin), "nobody", 1, text);
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ends at 2026-01-06 12:11:00 UTC.");
     tocsin.run_until(at(1200));
     assert_verdict(&tocsin.explain_at("Disk", 400), "notified", 0, text);
     let expected = [

@@ -204,6 +204,8 @@ fn the_fallback_names_its_timer_and_its_trigger() {
     let response = tocsin.explain("Blip");
     assert_verdict(&response, "unknown", 3, "(--delivery.fallback-after=2m).");
     assert!(response["verdict"]["decidedBy"].is_null());
+    let text = "the fallback had not notified (--delivery.fallback-after=2m).";
+    assert_verdict(&tocsin.explain_at("Blip", 3), "unknown", 3, text);
 
     tocsin.fire("Broken");
     let mut evidence = tocsin.evidence("Broken");

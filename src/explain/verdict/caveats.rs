@@ -92,11 +92,16 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
         if !pending.is_empty() && current.mute.is_none() {
             caveats.push(Caveat::StillPending(pending));
         }
-        if let Some(by) = &current.acknowledged_by {
+        caveats.extend(current.restored_until.map(Caveat::Restored));
+        if let Some(ack) = &current.acknowledgement {
             // Another alert of the group may still cause repeats.
             let repeated = current
                 .receivers(|status| matches!(status, NotifyStatus::Notified { next: Some(_), .. }));
-            caveats.push(Caveat::Acknowledged { by, stops_repeats: repeated.is_empty() });
+            caveats.push(Caveat::Acknowledged {
+                by: &ack.created_by,
+                until: ack.ends_at,
+                stops_repeats: repeated.is_empty(),
+            });
         }
     }
     caveats.extend(muted_later.map(|mute| Caveat::Muted(MuteEffect::Later, mute)));

@@ -229,6 +229,8 @@ pub(crate) enum Impact {
 pub(crate) enum Caveat<'a> {
     /// The rule engine stopped resending the alert.
     TimedOut(Timestamp),
+    /// The alert expired during downtime, and counts as firing until this time.
+    Restored(Timestamp),
     /// These receivers were notified, but have not been sent the resolve.
     UnsentResolve(Vec<&'a str>, UnsentResolve),
     /// These Alertmanagers have not accepted the alert's latest state.
@@ -251,6 +253,7 @@ pub(crate) enum Caveat<'a> {
     Muted(MuteEffect<'a>, Mute),
     Acknowledged {
         by: &'a str,
+        until: Timestamp,
         stops_repeats: bool,
     },
     /// The alert arrived this long after its `startsAt`.

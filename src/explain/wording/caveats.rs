@@ -35,10 +35,16 @@ impl Sentences<'_> {
                 format!("{} not been notified yet.", subject(receivers, "has", "have"))
             }
             Caveat::Muted(effect, mute) => self.muted(effect, mute),
-            Caveat::Acknowledged { by, stops_repeats: true } => {
-                format!("{by} acknowledged the alert, so it is not repeated.")
+            Caveat::Acknowledged { by, until, stops_repeats } => {
+                let effect = if *stops_repeats { ", so it is not repeated" } else { "" };
+                let until = self.zone.date_time(*until);
+                format!("{by} acknowledged the alert{effect}. The acknowledgement ends at {until}.")
             }
-            Caveat::Acknowledged { by, .. } => format!("{by} acknowledged the alert."),
+            Caveat::Restored(until) => format!(
+                "The alert expired while tocsin was down and has not been resent. It counts as \
+                 firing until {}.",
+                self.zone.time(*until)
+            ),
             Caveat::ReceivedLate(late) => {
                 format!("tocsin received the alert {} after it started.", seconds(*late))
             }

@@ -98,10 +98,7 @@ impl Sentences<'_> {
                     self.awaited()
                 )
             }
-            Cause::NotYet if self.evidence.config.routing.mode == Mode::Never => {
-                "No Alertmanager had accepted the alert from tocsin yet.".to_owned()
-            }
-            Cause::NotYet => format!("tocsin had not sent a notification yet{}.", self.timers()),
+            Cause::NotYet => self.not_yet(),
             Cause::NoEvidence => "No notification is recorded.".to_owned(),
             Cause::Forwarded { urls, mute } => forwarded(urls, mute.as_ref()),
             Cause::SilencedUpstream { url, id, author } => {
@@ -240,26 +237,37 @@ impl Sentences<'_> {
         }
     }
 
+    fn not_yet(&self) -> String {
+        let not_accepted = "No Alertmanager had accepted the alert from tocsin yet";
+        match self.evidence.config.routing.mode {
+            Mode::Never => format!("{not_accepted}."),
+            Mode::Fallback => {
+                format!("{not_accepted}, and the fallback had not notified{}.", self.timers())
+            }
+            Mode::Always | Mode::Shadow => {
+                format!("tocsin had not sent a notification yet{}.", self.timers())
+            }
+        }
+    }
+
     /// Returns what had not happened when the alert ended.
     fn awaited(&self) -> String {
         match self.evidence.config.routing.mode {
             Mode::Never => "an Alertmanager accepted it from tocsin".to_owned(),
             Mode::Fallback => {
-                let plan = self.evidence.config.routing.rules.plan();
-                let after =
-                    plan.and_then(|plan| plan.options().fallback_after).map(format_duration);
-                let flag = after.map(|after| format!(" (--delivery.fallback-after={after})"));
-                format!(
-                    "an Alertmanager accepted it or the fallback notified{}",
-                    flag.unwrap_or_default()
-                )
+                format!("an Alertmanager accepted it or the fallback notified{}", self.timers())
             }
             Mode::Always | Mode::Shadow => format!("tocsin sent a notification{}", self.timers()),
         }
     }
 
-    /// Names both timers, because the history does not record which one the group was waiting for.
+    /// Names the fallback's timer, or else both of the route's: the history does not record which
+    /// one the group was waiting for.
     fn timers(&self) -> String {
+        let plan = self.evidence.config.routing.rules.plan();
+        if let Some(after) = plan.and_then(|plan| plan.options().fallback_after) {
+            return format!(" (--delivery.fallback-after={})", format_duration(after));
+        }
         let route = self.evidence.routes().iter().find(|route| route.has_integrations);
         let timers = route.map(|route| {
             let [wait, interval] =
