@@ -237,8 +237,13 @@ fn render(response: &Value) -> String {
         table.row(row(event));
     }
     let counts = response["counts"].as_object().into_iter().flatten();
-
-    let counts: Vec<String> = counts.map(|(outcome, count)| format!("{count} {outcome}")).collect();
+    // The server counts an unconfirmed notification as failed, although it may have arrived.
+    let has_unconfirmed = events(response).any(|event| event["unconfirmed"] == true);
+    let counts = counts.map(|(outcome, count)| match outcome.as_str() {
+        "failed" if has_unconfirmed => format!("{count} failed or unconfirmed"),
+        _ => format!("{count} {outcome}"),
+    });
+    let counts: Vec<String> = counts.collect();
     let counts = match text(&response["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
         "alertmanagers" | "fallback" => {
@@ -269,6 +274,16 @@ mod tests {
         let row = row(&event);
         assert!(row[1].ends_with(":14") && row[2] == "team/slack[0]", "{row:?}");
         assert_eq!(row[5], "200 OK; 7 attempts, 14s late; last error: 503; warning: title cut");
+    }
+
+    #[test]
+    fn the_total_does_not_call_an_unconfirmed_notification_failed() {
+        let total = |unconfirmed: bool| {
+            let event = json!({ "outcome": "failed", "unconfirmed": unconfirmed });
+            let text = render(&json!({ "events": [event], "counts": { "failed": 1 } }));
+            text.lines().last().unwrap().to_owned()
+        };
+        assert_eq!([total(false), total(true)], ["1 failed.", "1 failed or unconfirmed."]);
     }
 
     #[test]
