@@ -24,16 +24,16 @@ use super::{ONE_ROUTE, configuration};
 /// Each count's name, its limit in thousands of instructions, and the limit's headroom over the
 /// last count. Lower a limit when its count drops.
 const LIMITS: [(&str, f64, f64); 8] = [
-    ("new alert", 62.9, 1.05),
-    ("resend", 48.2, 1.05),
+    ("new alert", 45.6, 1.05),
+    ("resend", 30.9, 1.05),
     ("alert in a list", 33.8, 1.05),
     ("notification", 404.1, 1.05),
-    ("history: new alert", 8.6, 1.05),
+    ("history: new alert", 7.42, 1.05),
     // Each transaction rewrites a growing block, so the last costs 22% more than the first. Any of
     // them may be the lowest.
     ("history: notification", 157.3, 1.25),
-    ("fallback mode: new alert", 93.0, 1.05),
-    ("fallback mode: resend", 78.7, 1.05),
+    ("fallback mode: new alert", 76.0, 1.05),
+    ("fallback mode: resend", 62.1, 1.05),
 ];
 /// What the limits were measured with. They also apply to other compilers, because users run what
 /// the compiler makes.
