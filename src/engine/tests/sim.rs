@@ -144,9 +144,14 @@ pub(super) struct Sim {
 
 impl Sim {
     pub(super) fn new(definition: PlanDefinition) -> Self {
+        Self::starting(definition, Cluster::default(), START)
+    }
+
+    /// An instance that starts without data.
+    pub(super) fn starting(definition: PlanDefinition, cluster: Cluster, now: Timestamp) -> Self {
         let mut sim = Self {
             engine: Engine::new(StoreLimits::default()),
-            now: START,
+            now,
             clock_offset: Duration::ZERO,
             sent: Vec::new(),
             notices: Vec::new(),
@@ -157,7 +162,7 @@ impl Sim {
             records: Vec::new(),
             gossip: Vec::new(),
             attempts: 0,
-            cluster: Cluster::default(),
+            cluster,
             ambiguous: 0,
             budget: None,
             pushes: 0,

@@ -51,6 +51,8 @@ pub(super) struct Alertmanager {
     /// When the log was last saved to disk, and its entries at that time.
     saved: (Timestamp, Vec<(LogKey, LogEntry)>),
     responses: BTreeMap<String, Answer>,
+    /// Each alert that is muted at present, as its receiver and its name.
+    pub(super) muted: Vec<(&'static str, &'static str)>,
     messages: Vec<Message>,
     gossip: Vec<(LogKey, LogEntry)>,
 }
@@ -66,6 +68,7 @@ impl Alertmanager {
             log: Nflog::default(),
             saved: (now, Vec::new()),
             responses: BTreeMap::new(),
+            muted: Vec::new(),
             messages: Vec::new(),
             gossip: Vec::new(),
         }
@@ -142,10 +145,14 @@ impl Alertmanager {
             failed: false,
         };
         group.next_flush = self.now + options.group_interval;
-        group.flush = Some(Flush {
+        let is_muted = |alert: &String| self.muted.contains(&(&*options.receiver, alert.as_str()));
+        group.alerts.retain(|name, alert| !(is_muted(name) && alert.is_resolved_at(self.now)));
+        let unmuted = group.alerts.iter().filter(|(name, _)| !is_muted(name));
+        let alerts: Vec<Arc<Alert>> = unmuted.map(|(_, alert)| Arc::clone(alert)).collect();
+        group.flush = (!alerts.is_empty()).then(|| Flush {
             at: self.now,
             deadline: self.now + options.group_interval + wait,
-            alerts: group.alerts.values().cloned().collect(),
+            alerts,
             runs: receiver.integrations.iter().map(run).collect(),
         });
     }

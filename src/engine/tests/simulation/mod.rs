@@ -2,12 +2,13 @@
 //! recovered, what each receiver and the Alertmanager last received matches the rule engines.
 //!
 //! Each scenario runs twice: with tocsin, and in a baseline that has only rule engines and
-//! Alertmanagers.
+//! Alertmanagers. `paging` checks what happens before the end: that every due page is sent.
 
 mod alertmanager;
 mod checker;
 mod fallback;
 mod notifier;
+mod paging;
 mod process;
 mod rule_engine;
 mod sidecar;
