@@ -6,7 +6,6 @@ use super::engine::Engine;
 use super::event::{DeliveryEvent, Event, Handled};
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::persist::delivery_record::DeliveryRecord;
-use super::persist::legacy::v2;
 use super::persist::record;
 use super::report::Report;
 use super::routing::plan::Plan;
@@ -162,7 +161,6 @@ impl Engine {
         let mut alerts: Vec<(AlertId, Arc<Alert>)> =
             self.alerts.iter().map(|stored| (stored.id, Arc::clone(&stored.alert))).collect();
         alerts.sort_unstable_by_key(|(id, _)| *id);
-        v2::thaw_gate(&mut self.delivery, now);
         self.delivery.apply_plan(now, plan, &alerts);
         self.configure_fallback(now);
     }

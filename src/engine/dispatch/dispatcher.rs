@@ -173,7 +173,8 @@ impl Dispatcher {
     /// Updates `exempt` after alerts have left or were orphaned. Returns true if the group has
     /// stopped counting against the limit.
     pub(super) fn update_exempt(&mut self, slot: GroupSlot) -> bool {
-        let is_exempt = |group: &AggregationGroup| group.is_derived() || group.has_only_orphans();
+        let is_exempt =
+            |group: &AggregationGroup| !group.kind().is_routed() || group.has_only_orphans();
         if self.group(slot).is_some_and(|group| group.admitted && is_exempt(group)) {
             return self.exempt.insert(slot);
         }

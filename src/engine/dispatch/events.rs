@@ -6,11 +6,7 @@ use super::local_delivery::LocalDelivery;
 use crate::engine::action::Action;
 use crate::engine::cluster::Cluster;
 use crate::engine::event::DeliveryEvent;
-use crate::engine::persist::delivery_record::DeliveryRecord;
-use crate::model::{DeliveryId, DeliveryOutcome, LogEntry, LogKey, Timestamp};
-
-/// Longer error messages are truncated before they are recorded.
-const MAX_ERROR_BYTES: usize = 512;
+use crate::model::{DeliveryId, LogEntry, LogKey, Timestamp};
 
 impl LocalDelivery {
     /// Applies an event. Returns true if durable state changed.
@@ -38,30 +34,6 @@ impl LocalDelivery {
                 true
             }
         }
-    }
-
-    /// Handles an event and returns what the journal must record, if anything.
-    pub(in crate::engine) fn handle_recorded(
-        &mut self,
-        now: Timestamp,
-        mut event: DeliveryEvent,
-    ) -> Option<DeliveryRecord> {
-        if let DeliveryEvent::Finished { outcome, .. } = &mut event
-            && let DeliveryOutcome::Retry { error, .. } | DeliveryOutcome::Failed { error, .. } =
-                outcome
-        {
-            error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
-        }
-        if let DeliveryEvent::Finished { delivery, outcome: DeliveryOutcome::Delivered(data) } =
-            event
-        {
-            let key = self.key_of(delivery)?;
-            let changed = data.is_some();
-            self.finished(now, delivery, DeliveryOutcome::Delivered(data));
-            let entry = self.nflog.get(&key.group_key, &key.integration)?.clone();
-            return Some(DeliveryRecord::Delivered(delivery, changed, key, entry));
-        }
-        self.handle(now, event.clone()).then_some(DeliveryRecord::Event(event))
     }
 
     pub(in crate::engine) fn key_of(&self, delivery: DeliveryId) -> Option<LogKey> {

@@ -1,11 +1,6 @@
 //! An aggregation group: alerts that are notified together.
 //!
-//! A group is identified by its route's key, its receiver and its group labels. When a reload
-//! routes an alert elsewhere, the alert stays behind as an *orphan*. Orphans cause no notifications
-//! and appear in none, until all of the group's orphans have been resolved for a `group_interval`.
-//! The integrations that were sent them as firing then get a resolve under the old group key. That
-//! resolve is postponed if an orphan fires again, and while another group with the same key is
-//! firing.
+//! A group is identified by its route's key, its receiver and its group labels.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -21,12 +16,36 @@ use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::report::GroupOrigin;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
-use crate::engine::routing::route::{Route, RouteOptions};
+use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Alert, AlertId, Balance, Change, EscalateWhen, LabelSet, Outcome, Timestamp};
+use crate::model::{Alert, AlertId, Balance, Change, LabelSet, Outcome, Timestamp};
 
 /// A group's index in the dispatcher's table. It is reused after the group is removed.
 pub(crate) type GroupSlot = u32;
+
+/// Why a group exists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum GroupKind {
+    /// A route leads to it, and an Alertmanager would give it the same key.
+    Routed,
+    /// A route leads to it, and its key has the fallback's label.
+    Fallback,
+    /// It belongs to a derived route. Alerts join it when they escalate.
+    Escalation,
+}
+
+impl GroupKind {
+    /// Returns true if routing leads to it. The API and the group limit ignore the other groups.
+    pub(crate) fn is_routed(self) -> bool {
+        self != Self::Escalation
+    }
+
+    /// No Alertmanager can resolve a fallback incident or an escalation, so tocsin does, even under
+    /// a silence.
+    pub(super) fn resolves_when_muted(self) -> bool {
+        self != Self::Routed
+    }
+}
 
 #[derive(Debug)]
 pub struct AggregationGroup {
@@ -66,45 +85,29 @@ pub struct AggregationGroup {
 }
 
 impl AggregationGroup {
-    /// Returns true if it belongs to an escalation rule.
-    pub(crate) fn is_derived(&self) -> bool {
-        self.options.escalation.is_some()
+    pub(crate) fn kind(&self) -> GroupKind {
+        match (&self.options.escalation, &self.options.fallback) {
+            (Some(_), _) => GroupKind::Escalation,
+            (None, Some(_)) => GroupKind::Fallback,
+            (None, None) => GroupKind::Routed,
+        }
+    }
+
+    /// Returns true if its key has the fallback's label. An escalation's key may have it too.
+    pub(super) fn has_fallback_key(&self) -> bool {
+        self.options.fallback.is_some()
     }
 
     /// The alerts that are in it although their routes do not lead to it.
     pub(crate) fn unrouted_ids(&self) -> Vec<AlertId> {
-        let members = self.members.iter().filter(|member| member.orphaned || self.is_derived());
+        let members =
+            self.members.iter().filter(|member| member.orphaned || !self.kind().is_routed());
         members.map(|member| member.id).collect()
-    }
-
-    pub(crate) fn escalation_check(&self) -> Option<Timestamp> {
-        self.clocks.as_ref()?.check_at
-    }
-
-    /// The alerts that a route derived from this group's applies to, and when each is due.
-    pub(crate) fn deadlines<'a>(
-        &'a self,
-        route: &'a Route,
-    ) -> impl Iterator<Item = (&'a GroupMember, Timestamp)> {
-        let all = self.receiver.all();
-        let clocks = self.clocks.as_deref().zip(route.options.escalation.as_deref());
-        clocks.into_iter().flat_map(move |(clocks, rule)| {
-            clocks.deadlines(rule).filter_map(move |(id, at)| {
-                let member = self.member(id).filter(|member| !member.orphaned)?;
-                let is_met = rule.when == EscalateWhen::Unacknowledged
-                    || !(all - member.notified).is_empty();
-                (is_met && route.matchers.matches(&member.alert.labels)).then_some((member, at))
-            })
-        })
     }
 
     /// Returns true if a notification failed and the group is waiting for its next flush.
     pub(crate) fn has_failed(&self) -> bool {
         !self.failing.is_empty() && self.admitted && self.flush.is_none()
-    }
-
-    pub(crate) fn has_only_orphans(&self) -> bool {
-        !self.members.is_empty() && self.members.iter().all(|member| member.orphaned)
     }
 
     /// Returns true if the group has flushed, but an integration has not been sent one of its
@@ -225,23 +228,6 @@ impl AggregationGroup {
         }
     }
 
-    /// When all orphans will have been resolved for a `group_interval`. `None` without orphans.
-    pub(super) fn orphans_due(&self, grace: RestartGrace) -> Option<Timestamp> {
-        let orphans = self.members.iter().filter(|member| member.orphaned);
-        let last = orphans.map(|member| grace.end_of(&member.alert)).max()?;
-        Some(last + self.options.group_interval)
-    }
-
-    /// The tick after the one at `at`. A group with only orphans flushes earlier if they are due.
-    pub(crate) fn tick_after(&self, at: Timestamp, grace: RestartGrace) -> Timestamp {
-        let next = at + self.options.group_interval;
-        let due = self.orphans_due(grace).filter(|due| *due > at);
-        match due {
-            Some(due) if self.has_only_orphans() => next.min(due),
-            _ => next,
-        }
-    }
-
     /// Copies the alerts for a flush at `at`, in notification order.
     pub(crate) fn take_alerts(
         &mut self,
@@ -309,25 +295,12 @@ impl AggregationGroup {
         removed.into_iter().map(|alert| Arc::clone(&alert.alert)).collect()
     }
 
-    /// Removes the alerts that a derived group's flush dropped before they were escalated. They join
-    /// again if they are due later.
-    pub(crate) fn remove_unescalated(&mut self, flush: &Flush, balance: &mut Balance) {
-        let dropped = flush.batch.alerts.iter().filter(|alert| alert.muted.is_some());
-        let dropped: HashSet<AlertId> = dropped.map(|alert| alert.id).collect();
-        self.remove_unknown(|member| dropped.contains(&member.id), balance);
-    }
-
-    /// Removes the orphans that no integration knows of, except for those `sent` by the running
-    /// flush.
-    pub(crate) fn remove_unnotified_orphans(
+    /// Removes the alerts that may leave and that no integration knows of.
+    pub(super) fn remove_unknown(
         &mut self,
-        sent: &HashSet<AlertId>,
+        may_leave: impl Fn(&GroupMember) -> bool,
         balance: &mut Balance,
     ) {
-        self.remove_unknown(|member| member.orphaned && !sent.contains(&member.id), balance);
-    }
-
-    fn remove_unknown(&mut self, may_leave: impl Fn(&GroupMember) -> bool, balance: &mut Balance) {
         self.members.retain(|member| {
             let stays = member.is_known() || !may_leave(member);
             if !stays {

@@ -66,7 +66,7 @@ impl LocalDelivery {
         if group.members.len() > before {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
             self.outbox.reports.note_event(now, report);
-            if !group.is_derived() {
+            if group.kind().is_routed() {
                 self.dispatcher.exempt.remove(&slot);
             }
         }

@@ -31,6 +31,8 @@ use crate::model::{AlertId, Balance, Fingerprint, IntegrationId, Timestamp};
 #[derive(Debug, Default)]
 pub struct LocalDelivery {
     pub(in crate::engine) plan: Option<Arc<Plan>>,
+    /// No group flushes until the next plan. Set for a stored plan that this version cannot run.
+    pub(in crate::engine) is_suspended: bool,
     pub(in crate::engine) cluster: Cluster,
     pub(in crate::engine) dispatcher: Dispatcher,
     pub(in crate::engine) inhibitor: Inhibitor,

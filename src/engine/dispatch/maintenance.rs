@@ -27,7 +27,7 @@ impl LocalDelivery {
     fn renew_fallback_entries(&mut self, now: Timestamp, next: Timestamp) {
         let retention = self.options().retention;
         let is_open = |group: &&AggregationGroup| {
-            group.options.fallback.is_some() && group.members.iter().any(GroupMember::is_known)
+            group.has_fallback_key() && group.members.iter().any(GroupMember::is_known)
         };
         for group in self.dispatcher.groups().filter(is_open) {
             for (integration, _) in &group.receiver.integrations {

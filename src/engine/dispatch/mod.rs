@@ -3,6 +3,9 @@
 //! `LocalDelivery` owns the state, and several files extend it, one subject each. `grouping` adds
 //! alerts to groups. `due` fires their timers, and `tick` starts a flush. `flush` and `batch` hold
 //! the data of a running flush, which `pipeline` advances.
+//!
+//! Alertmanager has none of the following, and each has a module of its own: `escalation`,
+//! `fallback`, `orphans` (alerts that a reload has moved) and `restored` (alerts after a startup).
 
 pub(super) mod balance;
 pub(super) mod batch;
@@ -10,6 +13,7 @@ pub(super) mod dispatcher;
 pub(super) mod due;
 pub(super) mod escalation;
 pub(super) mod events;
+pub(super) mod fallback;
 pub(super) mod flush;
 pub(super) mod group;
 pub(super) mod grouping;
@@ -19,10 +23,12 @@ pub(super) mod maintenance;
 pub(super) mod marker;
 pub(super) mod member;
 pub(super) mod nflog;
+mod orphans;
 pub(super) mod outbox;
 pub(super) mod pipeline;
 pub(super) mod reload;
 pub(super) mod restart;
+mod restored;
 pub(super) mod schedule;
 pub(super) mod send_queue;
 pub(super) mod silences;

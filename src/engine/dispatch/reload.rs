@@ -35,6 +35,7 @@ impl LocalDelivery {
         plan: Arc<Plan>,
         alerts: &[(AlertId, Arc<Alert>)],
     ) {
+        self.end_suspension(now);
         if !plan.options().shadow {
             // Leaving shadow mode: no receiver has seen what it recorded as sent.
             if self.plan.as_ref().is_some_and(|old| old.options().shadow) {
@@ -90,6 +91,17 @@ impl LocalDelivery {
         }
         self.admit(now);
         self.drain_send_queue(now);
+    }
+
+    fn end_suspension(&mut self, now: Timestamp) {
+        if !std::mem::take(&mut self.is_suspended) {
+            return;
+        }
+        for slot in self.dispatcher.slots() {
+            if self.dispatcher.group(slot).is_some_and(|group| group.admitted) {
+                self.dispatcher.schedule(slot, Some(now));
+            }
+        }
     }
 
     /// Flushes again the groups whose notifications are being retried: a reloaded receiver may

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use super::flush::RunState;
 use super::group::{AggregationGroup, GroupSlot};
-use super::last_notification::LastNotification;
 use super::local_delivery::LocalDelivery;
-use super::nflog::Nflog;
 use super::pipeline::driver::FlushEvent;
+use super::restored::has_pending;
 use crate::engine::cluster::Cluster;
 use crate::model::Timestamp;
 
@@ -91,23 +90,7 @@ impl LocalDelivery {
             if group.awaits_change { self.grace.ends_at() } else { now + Duration::from_nanos(1) };
         self.dispatcher.schedule(slot, Some(at));
     }
-}
 
-/// Returns true if a request is unconfirmed or a change has not been sent. The flush decides
-/// whether it is still worth sending.
-fn has_pending(group: &AggregationGroup, nflog: &Nflog, now: Timestamp) -> bool {
-    let members = || group.members.iter().filter(|member| !member.orphaned);
-    group.members.iter().any(|member| !member.unconfirmed.is_empty())
-        || (0..).zip(&group.receiver.integrations).any(|(bit, (integration, _))| {
-            let last = LastNotification::of(nflog.get(&group.key, integration));
-            members().any(|member| {
-                let is_pending = member.pending.contains(bit) && !last.has_firing(member.hash);
-                is_pending || last.needs_first_notification(&member.alert, member.hash, now)
-            })
-        })
-}
-
-impl LocalDelivery {
     pub(in crate::engine) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         self.dispatcher.set_clock_back(now, by);
         self.coverage.iter_mut().for_each(|coverage| coverage.set_clock_back(by));

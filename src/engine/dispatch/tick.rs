@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::batch::FlushBatch;
 use super::flush::{Flush, IntegrationRun, RunState, flush_timeout};
-use super::group::{AggregationGroup, GroupSlot};
+use super::group::GroupSlot;
 use super::local_delivery::LocalDelivery;
 use super::member::GroupMember;
 use super::pipeline::context::FlushContext;
@@ -15,101 +15,78 @@ use super::pipeline::settle::NOT_SETTLED;
 use super::pipeline::wait::peer_wait;
 use crate::engine::action::{Action, Notice};
 use crate::engine::fallback::coverage::Coverage;
-use crate::engine::persist::legacy::v2;
 use crate::engine::report::{Report, ReportLevel};
 use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
 
 impl LocalDelivery {
-    /// Starts a flush unless one is still running. As in Alertmanager, the next tick is scheduled
-    /// at once.
+    /// Starts a flush. As in Alertmanager, the next tick is scheduled at once.
     pub(in crate::engine) fn tick(&mut self, slot: GroupSlot, at: Timestamp) {
-        let Some(plan) = self.plan.clone() else {
-            self.dispatcher.schedule(slot, None);
+        if self.hold(slot, at) {
             return;
+        }
+        let batch = self.collect(slot, at);
+        let next = self.dispatcher.group(slot).map(|group| group.tick_after(at, self.grace));
+        self.dispatcher.schedule(slot, next);
+        if let Some(batch) = batch {
+            self.advance_flush(slot, Box::new(Flush::new(batch)), FlushEvent::Start, at);
+        }
+    }
+
+    /// Returns true, and postpones the tick, if the group may not flush yet.
+    fn hold(&mut self, slot: GroupSlot, at: Timestamp) -> bool {
+        let Some(plan) = self.plan.as_ref().filter(|_| !self.is_suspended) else {
+            self.dispatcher.schedule(slot, None);
+            return true;
         };
         let held_until = self.coverage.as_ref().and_then(Coverage::held_until).unwrap_or_default();
-        let held_until = held_until.max(self.grace.started_at + v2::start_delay(plan.options()));
+        let held_until = held_until.max(self.grace.started_at + plan.options().start_delay);
         if at < held_until {
             self.dispatcher.schedule(slot, Some(held_until));
-            return;
+            return true;
         }
+        // This may end a running flush, which would otherwise make up for the tick when it ends.
         self.adopt_for(slot, at);
-        let with_orphans = self.are_orphans_due(slot, at);
-        let Some(group) = self.dispatcher.group_mut(slot) else { return };
-        if group.flush.is_some() {
+        let is_flushing = self.dispatcher.group(slot).is_some_and(|group| group.flush.is_some());
+        if is_flushing {
             self.dispatcher.schedule(slot, None);
-            return;
         }
+        is_flushing
+    }
+
+    /// Copies the group's alerts for a flush. `None` if there are none.
+    fn collect(&mut self, slot: GroupSlot, at: Timestamp) -> Option<FlushBatch> {
+        let with_orphans = self.are_orphans_due(slot, at);
+        let (flags, group) = (self.plan.as_ref()?.options(), self.dispatcher.group_mut(slot)?);
         group.has_flushed = true;
         group.awaits_change = false;
-        // No Alertmanager can resolve a fallback incident or an escalation, so tocsin does, even
-        // under a silence.
-        let is_own_incident = group.options.fallback.is_some() || group.is_derived();
-        if is_own_incident {
+        let resolves_when_muted = group.kind().resolves_when_muted();
+        if resolves_when_muted {
             group.mark_logged(&self.nflog);
         }
         let mut alerts = group.take_alerts(with_orphans, at, self.grace);
-        if is_own_incident || self.coverage.is_some() || plan.options().resolve_when_muted {
+        if alerts.is_empty() {
+            return None;
+        }
+        if resolves_when_muted || self.coverage.is_some() || flags.resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.restored) {
                 alert.unmutable |= group.member(alert.id).is_some_and(GroupMember::is_known);
             }
         }
-        let options = Arc::clone(&group.options);
-        let next = group.tick_after(at, self.grace);
-        let key = Arc::clone(&group.key);
-        self.dispatcher.schedule(slot, Some(next));
-        if alerts.is_empty() {
-            return;
-        }
         if self.outbox.reports.detail == ReportLevel::Everything {
             let alerts = alerts.iter().map(|alert| Arc::clone(&alert.alert)).collect();
-            self.outbox.reports.push(at, Report::Flushing { group: key, alerts });
+            self.outbox
+                .reports
+                .push(at, Report::Flushing { group: Arc::clone(&group.key), alerts });
         }
-        let deadline =
-            at + peer_wait(self.cluster, plan.options().peer_timeout) + flush_timeout(&options);
-        let flush = Flush::new(FlushBatch { at, deadline, options, alerts });
-        self.advance_flush(slot, Box::new(flush), FlushEvent::Start, at);
-    }
-
-    /// Returns true if the orphans' resolve should be sent now.
-    ///
-    /// Services identify an incident by the group key, which does not include the receiver. The
-    /// resolve therefore waits while it would close the incident of the group's successor.
-    fn are_orphans_due(&self, slot: GroupSlot, at: Timestamp) -> bool {
-        let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group(slot)) else {
-            return false;
-        };
-        let is_incident_open = || {
-            let routes =
-                plan.routes.iter().enumerate().filter(|(_, route)| route.key == group.route_key);
-            let groups = routes.filter_map(|(index, _)| {
-                self.dispatcher.group(self.dispatcher.find(index, &group.labels)?)
-            });
-            let is_notified = |member: &GroupMember| {
-                member.is_known()
-                    || self.coverage.as_ref().is_none_or(|coverage| coverage.is_stranded(member.id))
-            };
-            // The Alertmanagers share a key that has no fallback label, so any firing alert may be
-            // in it.
-            let is_shared = group.options.fallback.is_none();
-            groups
-                .filter(|other| is_shared || other.key == group.key)
-                .flat_map(|other| &other.members)
-                .any(|member| {
-                    self.grace.is_firing(&member.alert, at) && (is_shared || is_notified(member))
-                })
-        };
-        group.orphans_due(self.grace).is_some_and(|due| due <= at)
-            && !(group.has_only_orphans() && is_incident_open())
+        let options = Arc::clone(&group.options);
+        let deadline = at + peer_wait(self.cluster, flags.peer_timeout) + flush_timeout(&options);
+        Some(FlushBatch { at, deadline, options, alerts })
     }
 
     /// Passes an event to a group's flush, if it has one.
     pub(super) fn on_flush(&mut self, slot: GroupSlot, event: FlushEvent, now: Timestamp) {
-        // Do not retry the resolve of orphans if it is no longer due. No later flush would correct
-        // it.
-        let is_outdated = matches!(event, FlushEvent::Retry(_))
-            && self.dispatcher.group(slot).is_some_and(AggregationGroup::has_only_orphans)
-            && !self.are_orphans_due(slot, now);
+        let is_outdated =
+            matches!(event, FlushEvent::Retry(_)) && self.is_resolve_postponed(slot, now);
         let event = if is_outdated { FlushEvent::Outdated } else { event };
         if let Some(flush) = self.dispatcher.take_flush(slot) {
             self.advance_flush(slot, flush, event, now);
@@ -194,9 +171,7 @@ impl LocalDelivery {
             }));
         }
         group.remove_unnotified_orphans(&HashSet::new(), &mut self.balance);
-        if group.is_derived() {
-            group.remove_unescalated(flush, &mut self.balance);
-        }
+        group.remove_unescalated(flush, &mut self.balance);
         let missed = flush.is_stale || group.next_flush.is_none();
         if missed && group.admitted && !group.members.is_empty() {
             // Make up for a tick that was missed during this flush, or replace an outdated batch.

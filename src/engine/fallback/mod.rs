@@ -8,5 +8,3 @@
 pub(super) mod coverage;
 pub(super) mod events;
 pub(super) mod policy;
-pub(super) mod schedule;
-pub(super) mod status;

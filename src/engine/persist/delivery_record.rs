@@ -2,8 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::event::DeliveryEvent;
-use crate::model::{DeliveryId, LogEntry, LogKey, Silence, Timestamp};
+use crate::model::{DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Timestamp};
+
+/// Longer error messages are truncated before they are recorded.
+const MAX_ERROR_BYTES: usize = 512;
 
 /// Records store this as MessagePack, so the variant names are part of the journal format.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -21,4 +25,30 @@ pub(crate) enum DeliveryRecord {
     /// The group with this serial was postponed to this time, because its alerts had not been
     /// compared with all silences.
     Waits(u64, Timestamp),
+}
+
+impl LocalDelivery {
+    /// Handles an event and returns what the journal must record, if anything.
+    pub(in crate::engine) fn handle_recorded(
+        &mut self,
+        now: Timestamp,
+        mut event: DeliveryEvent,
+    ) -> Option<DeliveryRecord> {
+        if let DeliveryEvent::Finished { outcome, .. } = &mut event
+            && let DeliveryOutcome::Retry { error, .. } | DeliveryOutcome::Failed { error, .. } =
+                outcome
+        {
+            error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
+        }
+        if let DeliveryEvent::Finished { delivery, outcome: DeliveryOutcome::Delivered(data) } =
+            event
+        {
+            let key = self.key_of(delivery)?;
+            let changed = data.is_some();
+            self.finished(now, delivery, DeliveryOutcome::Delivered(data));
+            let entry = self.nflog.get(&key.group_key, &key.integration)?.clone();
+            return Some(DeliveryRecord::Delivered(delivery, changed, key, entry));
+        }
+        self.handle(now, event.clone()).then_some(DeliveryRecord::Event(event))
+    }
 }

@@ -140,4 +140,5 @@ fn read_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
         delivery.inhibitor.update(&plan, stored.id, &stored.alert);
     }
     delivery.plan = Some(Arc::new(plan));
+    v2::suspend_gate(delivery);
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::alerts_record::AlertEntry;
 use super::codec::DecodeError;
 use super::delivery_record::DeliveryRecord;
+use super::legacy::v2;
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -93,7 +94,7 @@ impl Engine {
                     .and_then(|definition| Plan::new(definition).ok());
                 count(plan.is_some());
                 if let Some(plan) = plan {
-                    self.apply_plan(now, Arc::new(plan));
+                    self.apply_stored_plan(now, Arc::new(plan));
                 }
             }
             Record::Delivery(DeliveryRecord::Event(event)) => {
@@ -105,6 +106,11 @@ impl Engine {
         // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();
         Ok(replayed)
+    }
+
+    pub(super) fn apply_stored_plan(&mut self, now: Timestamp, plan: Arc<Plan>) {
+        self.apply_plan(now, plan);
+        v2::suspend_gate(&mut self.delivery);
     }
 
     pub(super) fn replay_entry(

@@ -168,10 +168,9 @@ impl LocalDelivery {
     /// The admitted, non-empty groups, oldest first. Derived groups are hidden.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupView> {
-        let groups = self
-            .dispatcher()
-            .groups()
-            .filter(|group| group.admitted && !group.members.is_empty() && !group.is_derived());
+        let groups = self.dispatcher().groups().filter(|group| {
+            group.admitted && !group.members.is_empty() && group.kind().is_routed()
+        });
         groups
             .map(|group| GroupView {
                 labels: group.labels().clone(),

@@ -9,4 +9,5 @@
 //! being due before the receiver was notified.
 
 pub(in crate::engine) mod clocks;
+mod group;
 mod join;

@@ -11,6 +11,7 @@ use super::set_notifies;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::last_notification::LastNotification;
+use crate::engine::dispatch::{orphans, restored};
 use crate::model::{LogEntry, NotificationReason, Outcome, Suppression, Timestamp};
 
 /// How long a resolve is repeated to an integration whose requests keep timing out.
@@ -37,21 +38,15 @@ pub(super) fn dedup(
     let entry = context.nflog.query(&context.group.key, &run.integration);
     let last = LastNotification::of(entry.as_ref());
     run.logged_at = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
-    classify_restored(run.bit, batch, &last, context);
+    restored::classify(run.bit, batch, &last, context.group, context.grace);
     let entry = entry.map(|entry| with_quiet_alerts(entry, run.bit, &last, batch, context));
     let has_state = |alert: &FlushAlert| (alert.firing_for | alert.resolved_for).contains(run.bit);
     run.reason = if !batch.unmuted().any(has_state) {
         // All alerts are restored and unknown to the integration. That does not resolve what the
         // log lists.
         NotificationReason::None
-    } else if is_left_to_peer(&last, context) {
-        // Resolves that the peer does not know of are kept, and sent after the peer's own.
-        let is_logged = |hash| {
-            last.has_firing(hash) || entry.iter().any(|entry| entry.resolved.contains(&hash))
-        };
-        for alert in batch.alerts.iter_mut().filter(|alert| !is_logged(alert.hash)) {
-            alert.resolved_for.remove(run.bit);
-        }
+    } else if context.group.is_left_to_peer(&last) {
+        orphans::keep_unlogged_resolves(run.bit, batch, entry.as_ref());
         NotificationReason::None
     } else {
         reason(run, batch, entry.as_ref(), &last, context)
@@ -194,29 +189,6 @@ fn is_missing_from_log(
             && !last.is_by_peer_after(unconfirmed_at))
 }
 
-/// Decides whether each restored alert counts as firing, resolved or absent for one integration.
-/// After an unconfirmed request the stored state counts. Otherwise the log decides.
-fn classify_restored(
-    bit: u8,
-    batch: &mut FlushBatch,
-    last: &LastNotification,
-    context: &FlushContext<'_>,
-) {
-    let unconfirmed_at = context.group.unconfirmed_at.min(context.grace.previous_run.1);
-    for alert in batch.alerts.iter_mut().filter(|alert| alert.restored) {
-        let member = context.group.member(alert.id);
-        let is_unconfirmed = member.is_some_and(|member| member.unconfirmed.contains(bit))
-            && !last.is_by_peer_after(unconfirmed_at);
-        let is_firing = if is_unconfirmed {
-            !alert.resolved
-        } else {
-            last.counts_as_firing(&alert.alert, alert.hash, batch.at)
-        };
-        alert.firing_for.set(bit, is_firing);
-        alert.resolved_for.set(bit, is_unconfirmed && alert.resolved);
-    }
-}
-
 /// Adds the quiet alerts that the log forgot while they were muted. The end of a silence is no
 /// reason to notify them again.
 fn with_quiet_alerts(
@@ -264,14 +236,4 @@ fn is_reminder_due(
         let due = coverage.reminder_at(alert.id, batch.options.group_interval);
         due.is_some_and(|due| entry.timestamp < due && due <= batch.at) && !is_quiet(alert, context)
     })
-}
-
-/// Returns true if a peer must send the group's final resolve. The group has only orphans, and the
-/// peer has notified them together with alerts that this instance never received. Only the peer
-/// knows when those have resolved.
-fn is_left_to_peer(last: &LastNotification, context: &FlushContext<'_>) -> bool {
-    let members = &context.group.members;
-    last.is_by_peer()
-        && members.iter().all(|member| member.orphaned)
-        && last.has_others_firing(members.iter().map(|member| member.hash))
 }

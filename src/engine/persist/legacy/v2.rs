@@ -27,27 +27,14 @@ fn is_gate(options: &Options) -> bool {
     options.fallback_after.is_some() && options.fallback_name.is_none()
 }
 
-fn has_gate(delivery: &LocalDelivery) -> bool {
-    delivery.plan.as_ref().is_some_and(|plan| is_gate(plan.options()))
-}
-
-/// The start delay that applies, which for a plan of the gate never ends.
-pub(in crate::engine) fn start_delay(options: &Options) -> Duration {
-    if is_gate(options) { Duration::from_hours(1_000_000) } else { options.start_delay }
-}
-
-/// Lets the groups flush again, if the plan that is about to be replaced is one of the gate.
-pub(in crate::engine) fn thaw_gate(delivery: &mut LocalDelivery, now: Timestamp) {
-    for slot in if has_gate(delivery) { delivery.dispatcher.slots() } else { Vec::new() } {
-        if delivery.dispatcher.group(slot).is_some_and(|group| group.admitted) {
-            delivery.dispatcher.schedule(slot, Some(now));
-        }
-    }
+/// Suspends a plan that was read from the journal, if it is one of the gate.
+pub(in crate::engine::persist) fn suspend_gate(delivery: &mut LocalDelivery) {
+    delivery.is_suspended = delivery.plan.as_ref().is_some_and(|plan| is_gate(plan.options()));
 }
 
 /// Ends the flushes that a snapshot of the gate contains.
 pub(in crate::engine) fn end_gate_flushes(delivery: &mut LocalDelivery) {
-    if !has_gate(delivery) {
+    if !delivery.is_suspended {
         return;
     }
     delivery.outbox.forget_all();

@@ -114,7 +114,7 @@ pub(super) fn restore(
         engine.delivery.put(now, (slot, stored.id), &stored.alert, change);
     }
     // Finds the orphaned members and fills the inhibitor.
-    engine.apply_plan(now, Arc::clone(plan));
+    engine.apply_stored_plan(now, Arc::clone(plan));
     Ok(())
 }
 

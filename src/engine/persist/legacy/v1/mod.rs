@@ -84,7 +84,7 @@ impl Migration {
                 // A reload keeps an alert in its old group only if that group has notified it.
                 self.notified.apply(engine);
                 match plan(json) {
-                    Some(plan) => engine.apply_plan(now, plan),
+                    Some(plan) => engine.apply_stored_plan(now, plan),
                     None => _ = engine.delivery.remove_plan(),
                 }
             }

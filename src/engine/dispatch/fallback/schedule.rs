@@ -15,7 +15,7 @@ const MIN_FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 impl LocalDelivery {
     /// Flushes the groups of alerts that have just become stranded. `are_first` is true if no alert
     /// was stranded before.
-    pub(super) fn flush_stranded(
+    pub(in crate::engine) fn flush_stranded(
         &mut self,
         alerts: &[Arc<Alert>],
         are_first: bool,
@@ -55,7 +55,7 @@ impl LocalDelivery {
     }
 
     /// Flushes the groups that were held back until `held_until` after a startup.
-    pub(super) fn flush_held(&mut self, held_until: Timestamp, now: Timestamp) {
+    pub(in crate::engine) fn flush_held(&mut self, held_until: Timestamp, now: Timestamp) {
         for slot in self.dispatcher.slots() {
             if self.dispatcher.group(slot).is_some_and(|group| group.next_flush == Some(held_until))
             {

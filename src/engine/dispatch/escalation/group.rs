@@ -1,0 +1,43 @@
+//! What escalation asks of a source group and of a derived group.
+
+use std::collections::HashSet;
+
+use crate::engine::dispatch::flush::Flush;
+use crate::engine::dispatch::group::{AggregationGroup, GroupKind};
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::routing::route::Route;
+use crate::model::{AlertId, Balance, EscalateWhen, Timestamp};
+
+impl AggregationGroup {
+    pub(crate) fn escalation_check(&self) -> Option<Timestamp> {
+        self.clocks.as_ref()?.check_at
+    }
+
+    /// The alerts that a route derived from this group's applies to, and when each is due.
+    pub(crate) fn deadlines<'a>(
+        &'a self,
+        route: &'a Route,
+    ) -> impl Iterator<Item = (&'a GroupMember, Timestamp)> {
+        let all = self.receiver.all();
+        let clocks = self.clocks.as_deref().zip(route.options.escalation.as_deref());
+        clocks.into_iter().flat_map(move |(clocks, rule)| {
+            clocks.deadlines(rule).filter_map(move |(id, at)| {
+                let member = self.member(id).filter(|member| !member.orphaned)?;
+                let is_met = rule.when == EscalateWhen::Unacknowledged
+                    || !(all - member.notified).is_empty();
+                (is_met && route.matchers.matches(&member.alert.labels)).then_some((member, at))
+            })
+        })
+    }
+
+    /// Removes the alerts that a derived group's flush dropped before they were escalated. They join
+    /// again if they are due later.
+    pub(crate) fn remove_unescalated(&mut self, flush: &Flush, balance: &mut Balance) {
+        if self.kind() != GroupKind::Escalation {
+            return;
+        }
+        let dropped = flush.batch.alerts.iter().filter(|alert| alert.muted.is_some());
+        let dropped: HashSet<AlertId> = dropped.map(|alert| alert.id).collect();
+        self.remove_unknown(|member| dropped.contains(&member.id), balance);
+    }
+}

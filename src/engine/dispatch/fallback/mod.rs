@@ -1,0 +1,5 @@
+//! What local delivery does differently as a fallback, apart from the pipeline's `fallback` stage.
+//! `engine::fallback` decides which alerts are stranded.
+
+mod schedule;
+pub(in crate::engine) mod status;
