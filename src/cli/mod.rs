@@ -18,6 +18,7 @@ mod cluster;
 mod config;
 mod connection;
 mod demo;
+mod dry_run;
 mod explain;
 mod history;
 mod listen;
@@ -32,7 +33,6 @@ mod template_render;
 mod test;
 mod time;
 mod unack;
-mod virtual_run;
 
 use std::ffi::OsString;
 use std::fmt;

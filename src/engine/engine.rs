@@ -16,6 +16,18 @@ use crate::model::{Sequence, Timestamp};
 
 /// The alert store, the forwarding ledger and local delivery, as a pure function of events and
 /// their times.
+///
+/// The caller passes each event to [`Self::handle`] and appends the returned record to the journal.
+/// When [`Self::next_timeout`] is reached, it calls [`Self::poll`]. After either, it calls these in
+/// order:
+///
+/// 1. [`Self::record_requests`], whose record must be durable before any request is sent.
+/// 2. [`Self::take_reports`], for the history.
+/// 3. [`Self::next_action`], until it returns `None`.
+///
+/// Between events it calls [`Self::compare_silences`] while [`Self::is_behind`], and writes a
+/// snapshot if [`Self::take_snapshot_request`] asks for one. The daemon's task does this on the wall
+/// clock, and [`VirtualRun`](super::VirtualRun) in virtual time.
 #[derive(Debug)]
 pub struct Engine {
     pub(super) limits: StoreLimits,

@@ -31,6 +31,7 @@ mod routing;
 mod stopwatch;
 mod store;
 mod view;
+mod virtual_run;
 
 pub use action::{Action, Notice};
 pub use cluster::Cluster;
@@ -66,6 +67,7 @@ pub use view::live::{ForwardStatus, MuteReason, StatusView, muted_in_all};
 pub use view::live_alert::LiveAlert;
 pub use view::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 pub use view::version::StateVersion;
+pub use virtual_run::{Scheduled, VirtualRun};
 #[cfg(test)]
 pub use {
     dispatch::marker::GroupMarker,

@@ -170,7 +170,7 @@ fn converge(inputs: &str, plan: &Arc<Plan>) -> anyhow::Result<Option<(String, Ve
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::virtual_run::load;
+    use crate::cli::dry_run::load;
 
     const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
 

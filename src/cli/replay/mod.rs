@@ -22,8 +22,8 @@ use self::receivers::changed_integrations;
 use self::report::Comparison;
 use self::self_check::SelfCheck;
 use self::simulation::{FiringIndex, Simulation, WARM_UP};
+use super::dry_run::{load, max_notify_delay};
 use super::time::{Since, parse_since};
-use super::virtual_run::{load, max_notify_delay};
 use crate::history::{HistoryReader, RecordedPeriod, Rules};
 use crate::model::{EscalateWhen, LabelSet, Timestamp, printable};
 

@@ -5,7 +5,8 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cli::virtual_run::{FOREVER, VirtualRun};
+use crate::cli::dry_run::{DryRun, FOREVER};
+use crate::engine::VirtualRun as _;
 use crate::engine::{Plan, Report, RequestStatus};
 use crate::history::{Firing, RecordedPeriod, Rule, Rules, mute_reason};
 use crate::model::{LabelSet, Silence, Timestamp, hash_labels};
@@ -143,12 +144,12 @@ impl Simulation {
         let recorded = firings.recorded;
         let mut simulation = Self::new(recorded);
         let start = recorded.since - WARM_UP;
-        let mut run = VirtualRun::new(plan, start);
+        let mut run = DryRun::new(plan, start);
         let known = recorded.silences.iter().filter(|silence| silence.updated_at <= start);
         known.for_each(|silence| run.silence(silence.clone()));
         let steps = steps(recorded, start);
         for together in steps.chunk_by(|(one, _), (next, _)| one == next) {
-            run.advance(together[0].0);
+            run.run_until(together[0].0);
             simulation.collect_reports(firings, rules, &mut run);
             for (_, step) in together {
                 if let Step::Silence(silence) = step {
@@ -157,12 +158,12 @@ impl Simulation {
             }
             run.push(together.iter().filter_map(|(_, step)| step.pushed()));
         }
-        run.advance(end);
+        run.run_until(end);
         simulation.collect_reports(firings, rules, &mut run);
         simulation
     }
 
-    fn collect_reports(&mut self, firings: &FiringIndex<'_>, rules: &Rules, run: &mut VirtualRun) {
+    fn collect_reports(&mut self, firings: &FiringIndex<'_>, rules: &Rules, run: &mut DryRun) {
         for (at, report) in run.take_reports() {
             if let Some(sent) = SentNotification::of(&report) {
                 self.notify(firings, &sent);

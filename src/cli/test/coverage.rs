@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::cases::{Case, TestAlert};
 use super::simulation::Simulation;
-use crate::cli::virtual_run::load;
+use crate::cli::dry_run::load;
 use crate::engine::{EscalationDefinition, Plan};
 use crate::history::{Rule, Rules};
 

@@ -19,7 +19,7 @@ use self::cases::{Case, Expected, TestAlert, TestFile};
 use self::coverage::Coverage;
 use self::junit::Suite;
 use self::simulation::{SentNotification, Simulation};
-use super::virtual_run::max_notify_delay;
+use super::dry_run::max_notify_delay;
 use crate::engine::{DeliveryView, Plan};
 use crate::model::{LabelSet, Timestamp, format_duration, printable, quote};
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cases::{Case, TestAlert, TestSilence};
-use crate::cli::virtual_run::{FOREVER, VirtualRun};
+use crate::cli::dry_run::{DryRun, FOREVER};
+use crate::engine::VirtualRun as _;
 use crate::engine::{LiveGroup, NotifyRequest, NotifyStatus, Plan, Report, RequestStatus};
 use crate::model::{ACKNOWLEDGEMENT, Alert, LabelSet, Silence, Timestamp};
 
@@ -30,7 +31,7 @@ pub(super) struct SentNotification {
 }
 
 pub(super) struct Simulation {
-    pub(super) run: VirtualRun,
+    pub(super) run: DryRun,
     start: Timestamp,
     /// How far the simulation has run.
     elapsed: Option<Duration>,
@@ -42,7 +43,7 @@ pub(super) struct Simulation {
 impl Simulation {
     pub(super) fn new(plan: &Arc<Plan>, case: &Case) -> Self {
         let start = case.start;
-        let mut run = VirtualRun::new(plan, start);
+        let mut run = DryRun::new(plan, start);
         run.outages.extend(case.failures.iter().map(|outage| {
             let until = outage.until.map_or(Timestamp::MAX, |until| start + until);
             (outage.receiver.clone(), start + outage.from..until)
@@ -56,7 +57,7 @@ impl Simulation {
         steps.retain(|(at, _)| self.elapsed.is_none_or(|elapsed| *at > elapsed));
         steps.sort_by_key(|(at, _)| *at);
         for (at, step) in steps {
-            self.run.advance(self.start + at);
+            self.run.run_until(self.start + at);
             match step {
                 Step::Silence(silence) => self.silence(silence, &[]),
                 Step::Acknowledge(silence) => self.silence(silence, &[(ACKNOWLEDGEMENT, "true")]),
@@ -64,7 +65,7 @@ impl Simulation {
                 Step::Resolves(alert, until) => self.push(alert, self.start + until),
             }
         }
-        self.run.advance(self.start + end);
+        self.run.run_until(self.start + end);
         self.elapsed = Some(end);
         for (_, report) in self.run.take_reports() {
             if let Report::Notify { request, answer: RequestStatus::Accepted } = report {

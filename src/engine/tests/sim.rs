@@ -1,6 +1,6 @@
 //! An engine with a journal, a virtual clock and scripted receivers.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,11 +9,12 @@ use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record::{Record, decode};
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Engine, Event, Handled, Integration, MatcherDefinition, Notice,
-    Plan, PlanDefinition, Receiver, RouteDefinition, StoreLimits, WorkBudget,
+    Plan, PlanDefinition, Receiver, RouteDefinition, Scheduled, StoreLimits, VirtualRun,
+    WorkBudget,
 };
 use crate::model::{
-    Accepted, Alert, DeliveryId, DeliveryOutcome, FailureReason, LabelSet, Notification,
-    SilenceMatcher, Timestamp,
+    Accepted, Alert, DeliveryOutcome, FailureReason, LabelSet, Notification, SilenceMatcher,
+    Timestamp,
 };
 
 /// The start of every test: Tuesday, 2026-01-06T12:00:00Z.
@@ -126,8 +127,8 @@ pub(super) struct Sim {
     pub(super) answers: BTreeMap<String, Answer>,
     /// How long a request takes.
     pub(super) latency: Duration,
-    /// The outcomes of requests in flight, earliest first.
-    reports: VecDeque<(Timestamp, DeliveryId, DeliveryOutcome)>,
+    /// The outcomes of requests in flight.
+    responses: Scheduled,
     pub(super) snapshot: Option<Vec<u8>>,
     pub(super) records: Vec<Vec<u8>>,
     pub(super) gossip: Vec<Action>,
@@ -157,7 +158,7 @@ impl Sim {
             notices: Vec::new(),
             answers: BTreeMap::new(),
             latency: Duration::ZERO,
-            reports: VecDeque::new(),
+            responses: Scheduled::default(),
             snapshot: None,
             records: Vec::new(),
             gossip: Vec::new(),
@@ -183,11 +184,7 @@ impl Sim {
     }
 
     pub(super) fn handle(&mut self, event: Event) -> Handled {
-        let handled = self.engine.handle(self.now, event);
-        self.records.extend(handled.record.clone());
-        self.engine.poll(self.now);
-        self.drain();
-        handled
+        self.submit(event)
     }
 
     /// Pushes an alert that keeps firing until long after the test.
@@ -221,107 +218,12 @@ impl Sim {
 
     /// The time of the next timer or response.
     pub(super) fn next_due(&self) -> Option<Timestamp> {
-        let report = self.reports.front().map(|(at, ..)| *at);
-        [report, self.engine.next_timeout()].into_iter().flatten().min()
+        let response = self.responses.0.front().map(|(at, _)| *at);
+        response.into_iter().chain(self.engine.next_timeout()).min()
     }
 
-    /// Advances the clock, and runs each timer exactly when it is due.
     pub(super) fn advance(&mut self, duration: Duration) {
-        let end = self.now + duration;
-        loop {
-            let report = self.reports.front().map(|(at, ..)| *at);
-            let Some(due) = self.next_due().filter(|due| *due <= end) else { break };
-            self.now = self.now.max(due);
-            if report.is_some_and(|report| report <= due) {
-                self.report();
-            } else {
-                self.engine.poll(self.now);
-                self.drain();
-            }
-        }
-        self.now = end;
-        self.engine.poll(end);
-        self.drain();
-    }
-
-    fn report(&mut self) {
-        if let Some((_, delivery, outcome)) = self.reports.pop_front() {
-            self.handle(Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
-        }
-    }
-
-    fn drain(&mut self) {
-        while self.budget.is_none() && self.engine.is_behind() {
-            self.engine.compare_silences();
-        }
-        self.records.extend(self.engine.record_requests());
-        while let Some(action) = self.engine.next_action() {
-            match action {
-                Action::Deliver(notification) => self.deliver(*notification),
-                Action::Cancel(delivery) => {
-                    let error = "context deadline exceeded".to_owned();
-                    let reason = FailureReason::ContextDeadlineExceeded;
-                    let late = self.now + secs(4);
-                    if let Some(report) =
-                        self.reports.iter_mut().find(|(at, id, _)| *id == delivery && *at > late)
-                    {
-                        self.ambiguous += 1;
-                        report.2 = DeliveryOutcome::Failed { error, reason, unconfirmed: true };
-                    }
-                }
-                Action::Raise(alert) => {
-                    if let Some(alert) = self.engine.raised(self.now, *alert) {
-                        self.handle(Event::Alerts { alerts: vec![alert], path: None });
-                    }
-                }
-                Action::Notice(notice) => self.notices.push(notice),
-                other => self.gossip.push(other),
-            }
-        }
-        // Without latency, responses arrive immediately.
-        if self.latency.is_zero() && self.reports.front().is_some_and(|(at, ..)| *at <= self.now) {
-            self.report();
-        }
-    }
-
-    fn deliver(&mut self, notification: Notification) {
-        self.attempts += 1;
-        let answer = self.answers.get(&notification.integration.to_string());
-        let answer = answer.or_else(|| self.answers.get(&*notification.integration.receiver));
-        let answer = answer.copied().unwrap_or(Answer::Ok);
-        let outcome = match answer {
-            Answer::Ok => DeliveryOutcome::Delivered(None),
-            Answer::Retry => DeliveryOutcome::Retry {
-                error: "503 Service Unavailable".to_owned(),
-                reason: FailureReason::ServerError,
-                unconfirmed: false,
-                after: None,
-            },
-            Answer::Refuse => DeliveryOutcome::Failed {
-                error: "400 Bad Request".to_owned(),
-                reason: FailureReason::ClientError,
-                unconfirmed: false,
-            },
-            Answer::Lost => {
-                self.ambiguous += 1;
-                DeliveryOutcome::Retry {
-                    error: "connection lost".to_owned(),
-                    reason: FailureReason::Other,
-                    unconfirmed: true,
-                    after: None,
-                }
-            }
-            Answer::Never => {
-                self.sent.push(Sent { at: self.now, notification, is_confirmed: false });
-                return;
-            }
-        };
-        let at = self.now + self.latency;
-        let index = self.reports.partition_point(|(other, ..)| *other <= at);
-        self.reports.insert(index, (at, notification.delivery, outcome));
-        if matches!(answer, Answer::Ok | Answer::Lost) {
-            self.sent.push(Sent { at: self.now, notification, is_confirmed: answer == Answer::Ok });
-        }
+        self.run_until(self.now + duration);
     }
 
     /// Turns off eager silence matching, and limits each step to `budget`.
@@ -333,7 +235,7 @@ impl Sim {
     /// Sets the clock back. Requests in flight keep their remaining latency.
     pub(super) fn set_clock_back(&mut self, by: Duration) {
         (self.now, self.clock_offset) = (self.now - by, self.clock_offset + by);
-        for (at, ..) in &mut self.reports {
+        for (at, _) in &mut self.responses.0 {
             *at = *at - by;
         }
         self.handle(Event::Delivery(DeliveryEvent::ClockSetBack(by)));
@@ -342,7 +244,7 @@ impl Sim {
     /// Suspends the process. Responses are delayed by the same time.
     pub(super) fn freeze(&mut self, length: Duration) {
         self.now = self.now + length;
-        for (at, ..) in &mut self.reports {
+        for (at, _) in &mut self.responses.0 {
             *at = *at + length;
         }
         self.handle(Event::Delivery(DeliveryEvent::Gap(length)));
@@ -392,13 +294,85 @@ impl Sim {
     pub(super) fn kill(&mut self) {
         self.engine = self.recovered();
         self.engine.set_budget(self.budget.clone().unwrap_or_default());
-        self.reports.clear();
+        self.responses.0.clear();
         self.start();
     }
 
     /// The notifications since the last call, as seconds since `START` and alert names.
     pub(super) fn take_sent(&mut self) -> Vec<(u64, Vec<String>)> {
         self.sent.drain(..).map(|sent| (sent.at.since(START).as_secs(), sent.names())).collect()
+    }
+}
+
+impl VirtualRun for Sim {
+    fn parts(&mut self) -> (&mut Engine, &mut Timestamp, &mut Scheduled) {
+        (&mut self.engine, &mut self.now, &mut self.responses)
+    }
+
+    fn deliver(&mut self, notification: Notification) {
+        self.attempts += 1;
+        let answer = self.answers.get(&notification.integration.to_string());
+        let answer = answer.or_else(|| self.answers.get(&*notification.integration.receiver));
+        let answer = answer.copied().unwrap_or(Answer::Ok);
+        let outcome = match answer {
+            Answer::Ok => DeliveryOutcome::Delivered(None),
+            Answer::Retry => DeliveryOutcome::Retry {
+                error: "503 Service Unavailable".to_owned(),
+                reason: FailureReason::ServerError,
+                unconfirmed: false,
+                after: None,
+            },
+            Answer::Refuse => DeliveryOutcome::Failed {
+                error: "400 Bad Request".to_owned(),
+                reason: FailureReason::ClientError,
+                unconfirmed: false,
+            },
+            Answer::Lost => {
+                self.ambiguous += 1;
+                DeliveryOutcome::Retry {
+                    error: "connection lost".to_owned(),
+                    reason: FailureReason::Other,
+                    unconfirmed: true,
+                    after: None,
+                }
+            }
+            Answer::Never => {
+                self.sent.push(Sent { at: self.now, notification, is_confirmed: false });
+                return;
+            }
+        };
+        self.responses.respond(self.now + self.latency, notification.delivery, outcome);
+        if matches!(answer, Answer::Ok | Answer::Lost) {
+            self.sent.push(Sent { at: self.now, notification, is_confirmed: answer == Answer::Ok });
+        }
+    }
+
+    fn act(&mut self, action: Action) {
+        match action {
+            Action::Cancel(cancelled) => {
+                let late = self.responses.0.iter_mut().filter(|(at, _)| *at > self.now + secs(4));
+                for (_, event) in late {
+                    if let DeliveryEvent::Finished { delivery, outcome } = event
+                        && *delivery == cancelled
+                    {
+                        self.ambiguous += 1;
+                        let error = "context deadline exceeded".to_owned();
+                        let reason = FailureReason::ContextDeadlineExceeded;
+                        *outcome = DeliveryOutcome::Failed { error, reason, unconfirmed: true };
+                    }
+                }
+            }
+            Action::Notice(notice) => self.notices.push(notice),
+            other => self.gossip.push(other),
+        }
+    }
+
+    fn append_record(&mut self, record: Vec<u8>) {
+        self.records.push(record);
+    }
+
+    fn is_idle(&self) -> bool {
+        self.budget.is_none()
     }
 }
 

@@ -1,6 +1,6 @@
 //! An engine with its history and mock receivers.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,16 +10,16 @@ use tempfile::TempDir;
 
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Engine, EscalationDefinition, Event, Options, Plan,
-    PlanDefinition, Report, ReportLevel, StoreLimits,
+    Cluster, DeliveryEvent, Engine, EscalationDefinition, Event, Options, Plan, PlanDefinition,
+    Report, ReportLevel, Scheduled, StoreLimits, VirtualRun,
 };
 use crate::explain::evidence::Evidence;
 use crate::explain::{ExplainError, Question, Sources, Zone, gather, render, render_absence};
 use crate::history::{History, HistoryEvent, Rules, Settings};
 use crate::model::{
-    ACKNOWLEDGEMENT, Accepted, Alert, DeliveryOutcome, Destination, EscalateWhen, FailureReason,
-    LabelSet, MatchType, MatcherMode, Notification, Receipt, Silence, SilenceMatcher, Timestamp,
-    hash_labels,
+    ACKNOWLEDGEMENT, Accepted, Alert, DeliveryId, DeliveryOutcome, Destination, EscalateWhen,
+    FailureReason, LabelSet, MatchType, MatcherMode, Notification, Receipt, Silence,
+    SilenceMatcher, Timestamp, hash_labels,
 };
 
 /// 2026-01-06 12:00:00 UTC
@@ -94,8 +94,9 @@ pub(super) struct Instance {
     pub(super) pages: Vec<Page>,
     pub(super) has_peers: bool,
     pub(super) forwarding_errors: HashMap<String, String>,
-    /// The responses to come, by time and delivery ID.
-    responses: BTreeMap<(Timestamp, u64), (DeliveryEvent, Receipt)>,
+    responses: Scheduled,
+    /// The receipts of the responses to come.
+    receipts: HashMap<DeliveryId, Receipt>,
 }
 
 impl Instance {
@@ -125,7 +126,8 @@ impl Instance {
             pages: Vec::new(),
             has_peers: false,
             forwarding_errors: HashMap::new(),
-            responses: BTreeMap::new(),
+            responses: Scheduled::default(),
+            receipts: HashMap::new(),
         };
         instance.start(Timestamp::ZERO);
         if let Some(hosts) = alertmanagers {
@@ -151,7 +153,8 @@ impl Instance {
     pub(super) fn restart(&mut self, downtime: Duration) {
         let snapshot = self.engine.snapshot().into_bytes();
         self.engine = Engine::restore(StoreLimits::default(), &snapshot[..]).unwrap();
-        self.responses.clear();
+        self.responses.0.clear();
+        self.receipts.clear();
         let stopped_at = self.now;
         self.now = self.now + downtime;
         self.start(stopped_at);
@@ -202,14 +205,11 @@ impl Instance {
 
     pub(super) fn note(&mut self, report: Report) {
         self.engine.note(self.now, report);
-        self.run_actions(None);
+        self.report();
     }
 
     pub(super) fn handle(&mut self, event: Event) -> Vec<Accepted> {
-        let accepted = self.engine.handle(self.now, event).accepted;
-        self.engine.poll(self.now);
-        self.run_actions(None);
-        accepted
+        self.submit(event).accepted
     }
 
     pub(super) fn push(
@@ -268,78 +268,7 @@ impl Instance {
     }
 
     pub(super) fn run_until(&mut self, end: Timestamp) {
-        while self.now < end {
-            let due = [self.responses.keys().next().map(|(at, _)| *at), self.engine.next_timeout()];
-            self.now = due.into_iter().flatten().fold(end, Timestamp::min).max(self.now);
-            if let Some(due) = self.responses.first_entry().filter(|due| due.key().0 <= self.now) {
-                let (finished, receipt) = due.remove();
-                self.engine.handle(self.now, Event::Delivery(finished));
-                self.run_actions(Some(&receipt));
-            }
-            self.engine.poll(self.now);
-            self.run_actions(None);
-        }
-    }
-
-    fn run_actions(&mut self, receipt: Option<&Receipt>) {
-        while self.engine.is_behind() {
-            self.engine.compare_silences();
-        }
-        self.engine.record_requests();
-        let events = self.engine.take_reports().into_iter().map(|(at, report)| {
-            let is_response =
-                matches!(&report, Report::Notify { request, .. } if report.is_response_to(request.delivery));
-            let receipt = receipt.filter(|_| is_response).cloned().map(Box::new);
-            HistoryEvent { receipt, ..HistoryEvent::new(at, report, &self.rules) }
-        });
-        if let Some(history) = &self.history {
-            history.record(events);
-        }
-        while let Some(action) = self.engine.next_action() {
-            if let Action::Deliver(notification) = action {
-                self.receive(&notification);
-            }
-        }
-    }
-
-    fn receive(&mut self, notification: &Notification) {
-        let id = &notification.integration;
-        let mut replies = self.replies.iter();
-        let reply = replies.find(|((name, index), _)| (*name, *index) == (&*id.receiver, id.index));
-        let reply = reply.map(|(_, reply)| *reply).unwrap_or_default();
-        let count = match reply {
-            Reply::Ok | Reply::PlainText | Reply::Lost => notification.alerts.len(),
-            Reply::FirstAlertOnly => 1,
-            Reply::Unavailable | Reply::BadRequest => 0,
-        };
-        let (arrived, omitted) = notification.alerts.split_at(count);
-        for alert in arrived.iter().filter(|alert| !notification.is_resolved(alert)) {
-            let (receiver, alert) = (Arc::clone(&id.receiver), Arc::clone(alert));
-            self.pages.push(Page { at: self.now, receiver, alert });
-        }
-        let mut receipt = Receipt::new("200 OK".to_owned(), self.latency);
-        receipt.omitted = omitted.iter().map(|alert| hash_labels(&alert.labels)).collect();
-        receipt.warnings.extend((reply == Reply::PlainText).then(|| "template failed".to_owned()));
-        let reason = FailureReason::Other;
-        let retry = |error: &str, unconfirmed| DeliveryOutcome::Retry {
-            error: error.into(),
-            reason,
-            unconfirmed,
-            after: None,
-        };
-        let outcome = match reply {
-            Reply::Ok | Reply::PlainText | Reply::FirstAlertOnly => {
-                DeliveryOutcome::Delivered(None)
-            }
-            Reply::Unavailable => retry("503", false),
-            Reply::Lost => retry("no response", true),
-            Reply::BadRequest => {
-                DeliveryOutcome::Failed { error: "400".into(), reason, unconfirmed: false }
-            }
-        };
-        let delivery = notification.delivery;
-        let finished = DeliveryEvent::Finished { delivery, outcome };
-        self.responses.insert((self.now + self.latency, delivery.0), (finished, receipt));
+        VirtualRun::run_until(self, end);
     }
 
     pub(super) fn sources(&self) -> Sources {
@@ -407,4 +336,60 @@ pub(super) fn timeline(response: &Value) -> Vec<String> {
 
 pub(super) fn rendered(evidence: &Evidence) -> Value {
     render(evidence, &Zone::named(None))
+}
+
+impl VirtualRun for Instance {
+    fn parts(&mut self) -> (&mut Engine, &mut Timestamp, &mut Scheduled) {
+        (&mut self.engine, &mut self.now, &mut self.responses)
+    }
+
+    fn deliver(&mut self, notification: Notification) {
+        let id = &notification.integration;
+        let mut replies = self.replies.iter();
+        let reply = replies.find(|((name, index), _)| (*name, *index) == (&*id.receiver, id.index));
+        let reply = reply.map(|(_, reply)| *reply).unwrap_or_default();
+        let count = match reply {
+            Reply::Ok | Reply::PlainText | Reply::Lost => notification.alerts.len(),
+            Reply::FirstAlertOnly => 1,
+            Reply::Unavailable | Reply::BadRequest => 0,
+        };
+        let (arrived, omitted) = notification.alerts.split_at(count);
+        for alert in arrived.iter().filter(|alert| !notification.is_resolved(alert)) {
+            let (receiver, alert) = (Arc::clone(&id.receiver), Arc::clone(alert));
+            self.pages.push(Page { at: self.now, receiver, alert });
+        }
+        let mut receipt = Receipt::new("200 OK".to_owned(), self.latency);
+        receipt.omitted = omitted.iter().map(|alert| hash_labels(&alert.labels)).collect();
+        receipt.warnings.extend((reply == Reply::PlainText).then(|| "template failed".to_owned()));
+        let reason = FailureReason::Other;
+        let retry = |error: &str, unconfirmed| DeliveryOutcome::Retry {
+            error: error.into(),
+            reason,
+            unconfirmed,
+            after: None,
+        };
+        let outcome = match reply {
+            Reply::Ok | Reply::PlainText | Reply::FirstAlertOnly => {
+                DeliveryOutcome::Delivered(None)
+            }
+            Reply::Unavailable => retry("503", false),
+            Reply::Lost => retry("no response", true),
+            Reply::BadRequest => {
+                DeliveryOutcome::Failed { error: "400".into(), reason, unconfirmed: false }
+            }
+        };
+        self.receipts.insert(notification.delivery, receipt);
+        self.responses.respond(self.now + self.latency, notification.delivery, outcome);
+    }
+
+    fn report(&mut self) {
+        let events = self.engine.take_reports().into_iter().map(|(at, report)| {
+            let mut receipts = self.receipts.extract_if(|id, _| report.is_response_to(*id));
+            let receipt = receipts.next().map(|(_, receipt)| Box::new(receipt));
+            HistoryEvent { receipt, ..HistoryEvent::new(at, report, &self.rules) }
+        });
+        if let Some(history) = &self.history {
+            history.record(events);
+        }
+    }
 }

@@ -9,11 +9,13 @@ use super::*;
 use crate::config::AlertmanagerFile;
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, ReportLevel,
-    StoreLimits,
+    Scheduled, StoreLimits, VirtualRun,
 };
 use crate::history::{History, HistoryEvent, Settings};
 use crate::journal::{self, Disk, Journal};
-use crate::model::{Alert, DeliveryOutcome, FailureReason, LogEntry, MatcherMode, NotifiedBy};
+use crate::model::{
+    Alert, DeliveryOutcome, FailureReason, LogEntry, MatcherMode, Notification, NotifiedBy,
+};
 
 #[tokio::test]
 async fn the_journal_reproduces_the_history_and_rebuilds_a_damaged_one() {
@@ -91,13 +93,12 @@ struct Instance {
     now: Timestamp,
     engine: Engine,
     /// The peer at position 0. Half of its log entries arrive.
-    peer: Engine,
+    peer: Peer,
     journal: Journal,
     history: History,
     /// The last snapshot, and the records since.
     durable: (Vec<u8>, Vec<Vec<u8>>),
-    /// Future events, by arrival time.
-    scheduled: BTreeMap<Timestamp, DeliveryEvent>,
+    scheduled: Scheduled,
     /// When each firing alert started.
     firing: BTreeMap<usize, Timestamp>,
     /// How many notifications were sent.
@@ -114,10 +115,15 @@ impl Instance {
             now: NOON,
             durable: (engine.snapshot().into_bytes(), Vec::new()),
             engine,
-            peer,
+            peer: Peer {
+                engine: peer,
+                now: NOON,
+                scheduled: Scheduled::default(),
+                gossip: Vec::new(),
+            },
             journal: recovery.finish().unwrap().0,
             history: history(storage),
-            scheduled: BTreeMap::new(),
+            scheduled: Scheduled::default(),
             firing: BTreeMap::new(),
             sent: 0,
         };
@@ -132,10 +138,10 @@ impl Instance {
             self.engine.replay(record).unwrap();
         }
         self.engine.set_report_level(ReportLevel::Changes);
-        self.scheduled.clear();
+        self.scheduled.0.clear();
         let cluster = Cluster { position: 1, ..Cluster::default() };
         let stopped_at = self.engine.ran_until();
-        self.handle(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+        self.submit(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
     }
 
     fn random_delay(&mut self, seconds: u64) -> Duration {
@@ -157,7 +163,7 @@ impl Instance {
             }
             8 => {
                 self.now = self.now + downtime;
-                self.handle(Event::Delivery(DeliveryEvent::Gap(downtime)));
+                self.submit(Event::Delivery(DeliveryEvent::Gap(downtime)));
             }
             _ => {}
         }
@@ -212,82 +218,80 @@ impl Instance {
 
     fn advance(&mut self, end: Timestamp) {
         while self.now < end {
-            let due = [
-                self.scheduled.keys().next().copied(),
-                self.engine.next_timeout(),
-                self.peer.next_timeout(),
-            ];
-            self.now = due.into_iter().flatten().fold(end, Timestamp::min).max(self.now);
-            self.run_peer();
-            if let Some(event) =
-                self.scheduled.first_entry().filter(|event| *event.key() <= self.now)
-            {
-                let event = event.remove();
-                self.handle(Event::Delivery(event));
-            }
-            self.engine.poll(self.now);
-            self.act(None);
-        }
-    }
-
-    fn run_peer(&mut self) {
-        self.peer.poll(self.now);
-        while let Some(action) = self.peer.next_action() {
-            match action {
-                Action::Deliver(notification) => {
-                    let delivery = notification.delivery;
-                    let outcome = DeliveryOutcome::Delivered(None);
-                    self.peer.handle(
-                        self.now,
-                        Event::Delivery(DeliveryEvent::Finished { delivery, outcome }),
-                    );
+            let next = self.peer.next_event_at().map_or(end, |next| next.min(end)).max(self.now);
+            self.run_until(next);
+            self.peer.run_until(next);
+            for event in std::mem::take(&mut self.peer.gossip) {
+                if self.random.bool() {
+                    self.schedule(event);
                 }
-                Action::GossipEntry(key, entry) if self.random.bool() => {
-                    self.schedule(DeliveryEvent::PeerEntry {
-                        key,
-                        entry: LogEntry { by: NotifiedBy::Peer, ..entry },
-                    });
-                }
-                _ => {}
             }
         }
     }
 
     fn schedule(&mut self, event: DeliveryEvent) {
         let at = self.now + self.random_delay(20);
-        self.scheduled.insert(at, event);
+        self.scheduled.add(at, event);
     }
 
     fn send_to_both(&mut self, event: Event) {
-        self.peer.handle(self.now, event.clone());
-        self.handle(event);
+        self.peer.run_until(self.now);
+        self.peer.submit(event.clone());
+        self.submit(event);
+    }
+}
+
+impl VirtualRun for Instance {
+    fn parts(&mut self) -> (&mut Engine, &mut Timestamp, &mut Scheduled) {
+        (&mut self.engine, &mut self.now, &mut self.scheduled)
     }
 
-    fn handle(&mut self, event: Event) {
-        let record = self.engine.handle(self.now, event).record;
-        self.act(record);
+    fn deliver(&mut self, notification: Notification) {
+        self.sent += usize::from(notification.attempt == 1);
+        let error = "503".to_owned();
+        let reason = FailureReason::ServerError;
+        let unconfirmed = self.random.bool();
+        let outcome = match self.random.u8(..) {
+            0..25 => DeliveryOutcome::Retry { error, reason, unconfirmed, after: None },
+            25..40 => DeliveryOutcome::Failed { error, reason, unconfirmed },
+            _ => DeliveryOutcome::Delivered(None),
+        };
+        self.schedule(DeliveryEvent::Finished { delivery: notification.delivery, outcome });
     }
 
-    fn act(&mut self, record: Option<Vec<u8>>) {
+    fn append_record(&mut self, record: Vec<u8>) {
+        self.journal.append_later(record.clone());
+        self.durable.1.push(record);
+    }
+
+    fn report(&mut self) {
         let reports = self.engine.take_reports().into_iter();
         self.history
             .record(reports.map(|(at, report)| HistoryEvent::new(at, report, &Rules::default())));
-        for record in record.into_iter().chain(self.engine.record_requests()) {
-            self.journal.append_later(record.clone());
-            self.durable.1.push(record);
-        }
-        while let Some(action) = self.engine.next_action() {
-            let Action::Deliver(notification) = action else { continue };
-            self.sent += usize::from(notification.attempt == 1);
-            let error = "503".to_owned();
-            let reason = FailureReason::ServerError;
-            let unconfirmed = self.random.bool();
-            let outcome = match self.random.u8(..) {
-                0..25 => DeliveryOutcome::Retry { error, reason, unconfirmed, after: None },
-                25..40 => DeliveryOutcome::Failed { error, reason, unconfirmed },
-                _ => DeliveryOutcome::Delivered(None),
-            };
-            self.schedule(DeliveryEvent::Finished { delivery: notification.delivery, outcome });
+    }
+}
+
+/// Its receivers accept everything at once.
+struct Peer {
+    engine: Engine,
+    now: Timestamp,
+    scheduled: Scheduled,
+    gossip: Vec<DeliveryEvent>,
+}
+
+impl VirtualRun for Peer {
+    fn parts(&mut self) -> (&mut Engine, &mut Timestamp, &mut Scheduled) {
+        (&mut self.engine, &mut self.now, &mut self.scheduled)
+    }
+
+    fn deliver(&mut self, notification: Notification) {
+        self.scheduled.respond(self.now, notification.delivery, DeliveryOutcome::Delivered(None));
+    }
+
+    fn act(&mut self, action: Action) {
+        if let Action::GossipEntry(key, entry) = action {
+            let entry = LogEntry { by: NotifiedBy::Peer, ..entry };
+            self.gossip.push(DeliveryEvent::PeerEntry { key, entry });
         }
     }
 }

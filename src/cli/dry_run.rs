@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use crate::config::{AlertmanagerFile, TocsinFile};
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, Report,
-    ReportLevel, StoreLimits,
+    Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, Report, ReportLevel,
+    Scheduled, StoreLimits, VirtualRun,
 };
 use crate::model::{
-    Alert, DeliveryOutcome, FailureReason, LabelSet, MatcherMode, Silence, Timestamp,
+    Alert, DeliveryOutcome, FailureReason, LabelSet, MatcherMode, Notification, Silence, Timestamp,
 };
 
 /// The duration of an alert or a silence that has no known end.
@@ -44,20 +44,25 @@ pub(super) fn max_notify_delay(plan: &Plan) -> Duration {
     route.unwrap_or_default() + escalation.unwrap_or_default()
 }
 
-pub(super) struct VirtualRun {
+pub(super) struct DryRun {
     pub(super) engine: Engine,
     pub(super) now: Timestamp,
+    scheduled: Scheduled,
     /// When receivers reject every notification.
     pub(super) outages: Vec<(String, Range<Timestamp>)>,
 }
 
-impl VirtualRun {
+impl DryRun {
     pub(super) fn new(plan: &Arc<Plan>, start: Timestamp) -> Self {
-        let mut run =
-            Self { engine: Engine::new(StoreLimits::default()), now: start, outages: Vec::new() };
+        let mut run = Self {
+            engine: Engine::new(StoreLimits::default()),
+            now: start,
+            scheduled: Scheduled::default(),
+            outages: Vec::new(),
+        };
         run.engine.set_report_level(ReportLevel::Changes);
-        run.handle(Event::PlanApplied(Arc::clone(plan)));
-        run.handle(Event::Delivery(DeliveryEvent::Started {
+        run.submit(Event::PlanApplied(Arc::clone(plan)));
+        run.submit(Event::Delivery(DeliveryEvent::Started {
             cluster: Cluster::default(),
             stopped_at: start,
         }));
@@ -79,62 +84,40 @@ impl VirtualRun {
             timeout: false,
         });
         let alerts = states.collect();
-        self.handle(Event::Alerts { alerts, path: None });
+        self.submit(Event::Alerts { alerts, path: None });
     }
 
     /// Adds a silence, which may start in the future.
     pub(super) fn silence(&mut self, silence: Silence) {
         let expires_at = silence.ends_at + SILENCE_RETENTION;
-        self.handle(Event::Delivery(DeliveryEvent::PeerSilence {
+        self.submit(Event::Delivery(DeliveryEvent::PeerSilence {
             silence: Box::new(silence),
             expires_at,
         }));
-    }
-
-    /// Advances the clock to `end`, running every timer that is due.
-    pub(super) fn advance(&mut self, end: Timestamp) {
-        while let Some(next) = self.engine.next_timeout().filter(|next| *next <= end) {
-            self.now = self.now.max(next);
-            self.engine.poll(self.now);
-            self.run_actions();
-        }
-        self.now = self.now.max(end);
     }
 
     /// The engine's decisions since the last call.
     pub(super) fn take_reports(&mut self) -> Vec<(Timestamp, Report)> {
         self.engine.take_reports()
     }
+}
 
-    fn handle(&mut self, event: Event) {
-        self.engine.handle(self.now, event);
-        self.engine.poll(self.now);
-        self.run_actions();
+impl VirtualRun for DryRun {
+    fn parts(&mut self) -> (&mut Engine, &mut Timestamp, &mut Scheduled) {
+        (&mut self.engine, &mut self.now, &mut self.scheduled)
     }
 
     /// A failure is permanent, so the next attempt is at the next flush instead of a random time.
-    fn outcome(&self, receiver: &str) -> DeliveryOutcome {
-        if self.outages.iter().any(|(name, times)| name == receiver && times.contains(&self.now)) {
+    fn deliver(&mut self, notification: Notification) {
+        let receiver = &*notification.integration.receiver;
+        let mut outages = self.outages.iter();
+        let outcome = if outages.any(|(name, times)| name == receiver && times.contains(&self.now))
+        {
             let error = "simulated failure".to_owned();
             DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false }
         } else {
             DeliveryOutcome::Delivered(None)
-        }
-    }
-
-    fn run_actions(&mut self) {
-        while self.engine.is_behind() {
-            self.engine.compare_silences();
-        }
-        while let Some(action) = self.engine.next_action() {
-            if let Action::Deliver(notification) = action {
-                let delivery = notification.delivery;
-                let outcome = self.outcome(&notification.integration.receiver);
-                self.engine.handle(
-                    self.now,
-                    Event::Delivery(DeliveryEvent::Finished { delivery, outcome }),
-                );
-            }
-        }
+        };
+        self.scheduled.respond(self.now, notification.delivery, outcome);
     }
 }
