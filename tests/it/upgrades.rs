@@ -9,33 +9,47 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Sink, Tocsin, TocsinBuilder, eventually};
+use crate::harness::{MockServer, Sink, Tocsin, TocsinBuilder, ago, eventually, ok};
 
-const RELEASES: [&str; 2] = ["e485d82", "dd421ce"];
+const RELEASES: [&str; 3] = ["e485d82", "dd421ce", "fa136ed"];
 
 /// The alerts that fire at the end of the `always` scenario.
 const FIRING: [&str; 7] =
     ["Acknowledged", "Moved", "Notified", "Silenced", "SilencedLater", "Unforwarded", "Unnotified"];
 
+/// The alerts of the `escalation` scenario that are not acknowledged. Their clocks are running.
+const UNACKNOWLEDGED: [&str; 6] =
+    ["Escalated", "EscalatedLater", "Refired", "Unacknowledged", "Undelivered", "Waiting"];
+/// Its other alerts.
+const ACKNOWLEDGED: [&str; 2] = ["Acknowledged", "EscalatedAcknowledged"];
+
 #[derive(Debug, Clone, Copy)]
 struct Fixture {
     release: &'static str,
-    mode: &'static str,
+    scenario: &'static str,
     ending: &'static str,
 }
 
 impl Fixture {
-    fn all(mode: &'static str) -> impl Iterator<Item = Self> {
+    fn all(scenario: &'static str) -> impl Iterator<Item = Self> {
         let endings =
-            move |release| ["clean", "killed"].map(|ending| Self { release, mode, ending });
-        RELEASES.into_iter().flat_map(endings).inspect(|fixture| println!("{fixture:?}"))
+            move |release| ["clean", "killed"].map(|ending| Self { release, scenario, ending });
+        let all = RELEASES.into_iter().flat_map(endings);
+        all.filter(move |fixture| scenario != "escalation" || !fixture.is_before_0_2())
+            .inspect(|fixture| println!("{fixture:?}"))
+    }
+
+    /// These have no escalation rules and no silence to hand over, and their fallback used the
+    /// Alertmanagers' group keys.
+    fn is_before_0_2(self) -> bool {
+        RELEASES[..2].contains(&self.release)
     }
 
     /// Unpacks into `directory/data`, and returns that path.
     fn unpack(self, directory: &Path) -> PathBuf {
-        let Self { release, mode, ending } = self;
+        let Self { release, scenario, ending } = self;
         let archive = format!(
-            "{}/tests/fixtures/releases/{release}/{mode}-{ending}.tar.gz",
+            "{}/tests/fixtures/releases/{release}/{scenario}-{ending}.tar.gz",
             env!("CARGO_MANIFEST_DIR")
         );
         let status = Command::new("tar").args(["-xzmf", &archive]).current_dir(directory).status();
@@ -50,16 +64,22 @@ impl Fixture {
 
     /// A tocsin on this data, not started. Nothing in the data expires under its flags.
     fn tocsin(self, alertmanager: &Sink, receiver: &Sink) -> Tocsin {
+        self.builder(alertmanager.address().to_string(), receiver).build()
+    }
+
+    fn builder(self, alertmanager: String, receiver: &Sink) -> TocsinBuilder {
         let config = include_str!("../fixtures/releases/alertmanager.yml");
-        let builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
+        let mode = if self.scenario == "fallback" { "fallback" } else { "always" };
+        let builder = TocsinBuilder::forwarding_to(&[alertmanager])
             .file("alertmanager.yml", config.replace("RECEIVER", &receiver.address().to_string()))
             .flag("--config.file=alertmanager.yml")
-            .flag(format!("--delivery.local={}", self.mode))
+            .flag(format!("--delivery.local={mode}"))
+            .flag("--delivery.fallback-after=1h")
             .flag("--data.retention=36500d")
             .flag("--history.retention.time=36500d")
             .flag("--alertmanager.resolved-retention=36500d");
         self.unpack(builder.directory());
-        builder.build()
+        builder
     }
 }
 
@@ -77,7 +97,7 @@ fn notifications(receiver: &Sink) -> Vec<String> {
     let line = |body: &Value| {
         [&body["receiver"], &body["status"], &body["groupLabels"]["alertname"]].map(text).join(" ")
     };
-    sorted(receiver.bodies().iter().map(line))
+    sorted(receiver.bodies().iter().map(line).filter(|line| !line.ends_with(" Marker")))
 }
 
 async fn silences(tocsin: &Tocsin) -> Vec<String> {
@@ -98,6 +118,17 @@ async fn resend(tocsin: &Tocsin, names: &[&str]) {
     let alerts = alerts.filter(|alert| names.contains(&text(&alert["labels"]["alertname"])));
     let posted = |alert: &Value| json!({"labels": alert["labels"], "startsAt": alert["startsAt"], "endsAt": alert["endsAt"]});
     assert_eq!(tocsin.push(&alerts.map(posted).collect()).await, Ok(200));
+}
+
+/// Waits until a new alert has been notified and resolved. Every older group has flushed by then.
+async fn let_groups_flush(tocsin: &Tocsin, receiver: &Sink) {
+    for (status, ends_at) in [("firing", "2100-01-01T00:00:00Z"), ("resolved", &ago(0))] {
+        let marker = json!([{ "labels": { "alertname": "Marker" }, "endsAt": ends_at,
+            "startsAt": "2000-01-01T00:00:00Z" }]);
+        assert_eq!(tocsin.push(&marker).await, Ok(200));
+        let is_marker = |body: &Value| body["groupLabels"]["alertname"] == "Marker";
+        receiver.wait_for_body(|body| is_marker(body) && body["status"] == status).await;
+    }
 }
 
 #[tokio::test]
@@ -148,5 +179,58 @@ async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
         assert_eq!(tocsin.firing("alertname").await, FIRING);
         let history = tocsin.printed(&["history", "--since=36500d"]).await;
         assert_eq!(history.contains("Closed"), fixture.release != "e485d82", "{history}");
+    }
+}
+
+#[tokio::test]
+async fn the_binary_keeps_acknowledgements_and_escalation_clocks() {
+    for fixture in Fixture::all("escalation") {
+        let (alertmanager, receiver) = (Sink::start().await, Sink::start().await);
+        let rules = include_str!("../fixtures/releases/tocsin.yml")
+            .replace("RECEIVER", &receiver.address().to_string());
+        let tocsin = fixture
+            .builder(alertmanager.address().to_string(), &receiver)
+            .file("tocsin.yml", rules.replace("after: 1h", "after: 36500d"))
+            .flag("--config.file=tocsin.yml")
+            .start()
+            .await;
+        resend(&tocsin, &[&UNACKNOWLEDGED[..], &ACKNOWLEDGED].concat()).await;
+        receiver.wait_for_body(|body| body["groupLabels"]["alertname"] == "Undelivered").await;
+        let_groups_flush(&tocsin, &receiver).await;
+        assert_eq!(notifications(&receiver), ["team firing Undelivered"]);
+        assert_eq!(tocsin.json("/api/v1/groups").await["counts"]["acknowledged"], 2);
+
+        tocsin.set_file("tocsin.yml", &rules.replace("after: 1h", "after: 1s"));
+        assert_eq!(tocsin.reload().await.0, 200);
+        let mut expected = UNACKNOWLEDGED.map(|name| format!("manager firing {name}")).to_vec();
+        expected.push("team firing Undelivered".to_owned());
+        let sent = eventually("the running clocks escalate", || async {
+            Some(notifications(&receiver)).filter(|sent| sent.len() >= expected.len())
+        });
+        assert_eq!(sent.await, expected);
+    }
+}
+
+#[tokio::test]
+async fn the_binary_ends_a_fallback_and_hands_over_its_silence_before_the_alerts() {
+    for fixture in Fixture::all("fallback") {
+        let receiver = Sink::start().await;
+        let alertmanager = MockServer::start(|request| match request.uri.path() {
+            "/api/v2/status" => ok(r#"{"uptime":"2026-01-01T00:00:00.000Z"}"#),
+            "/api/v2/silences" if request.method == "POST" => ok(r#"{"silenceID":"copy"}"#),
+            _ => ok("[]"),
+        })
+        .await;
+        let mut tocsin = fixture.builder(alertmanager.address(), &receiver).start().await;
+        assert_eq!(tocsin.firing("alertname").await, ["Forwarded", "Incident"]);
+        resend(&tocsin, &["Forwarded", "Incident"]).await;
+        alertmanager.wait_for(2).await;
+        assert_eq!(tocsin.stop().await, Some(0));
+
+        let first: Value = serde_json::from_slice(&alertmanager.pushes()[0].body).unwrap();
+        assert_eq!(first["comment"] == "HandedOver", !fixture.is_before_0_2(), "{first}");
+        // Without its list, tocsin would find the same silence in the journal.
+        assert!(!tocsin.log().contains("Cannot read the list"), "{}", tocsin.log());
+        assert_eq!(notifications(&receiver), [""; 0]);
     }
 }

@@ -8,7 +8,7 @@ use tocsin::journal::{Disk, Journal, Options};
 use super::{FIRING, Fixture, sorted};
 use crate::harness::{Sink, Tocsin, eventually};
 
-const KILLED: Fixture = Fixture { release: "e485d82", mode: "always", ending: "killed" };
+const KILLED: Fixture = Fixture { release: "e485d82", scenario: "always", ending: "killed" };
 
 fn files_ending(directory: &Path, ending: &str) -> Vec<PathBuf> {
     let paths =

@@ -17,7 +17,7 @@ use tocsin::model::{
 };
 
 use super::unreadable::set_aside;
-use super::{FIRING, Fixture, sorted};
+use super::{ACKNOWLEDGED, FIRING, Fixture, UNACKNOWLEDGED, sorted};
 
 const MINUTE: Duration = Duration::from_mins(1);
 /// Longer than a restored alert waits to be resent.
@@ -175,14 +175,57 @@ fn only_pending_notifications_are_sent() {
     }
 }
 
-/// Starts on a fallback fixture as the daemon does: with a plan that has a fallback name.
+/// Starts on an escalation fixture. Returns when its last record was written, too.
+fn start_escalation(engine: Engine) -> (Running, Timestamp) {
+    let stopped_at = engine.ran_until();
+    let all = sorted([&UNACKNOWLEDGED[..], &ACKNOWLEDGED].concat());
+    assert_eq!(firing(&engine), all);
+    let mut running = Running::start(engine);
+    running.resend(&all);
+    (running, stopped_at)
+}
+
+/// That includes Unacknowledged and Refired, which the release that stored them did not page again.
+#[test]
+fn an_upgrade_makes_no_page_due_and_escalation_clocks_keep_running() {
+    for fixture in Fixture::all("escalation") {
+        let (mut running, stopped_at) = start_escalation(recovered(fixture));
+        // The clocks started in the last minute before the stop, and run for 1h.
+        let until_due = (stopped_at + MINUTE * 59).since(running.now);
+        assert_eq!(running.run_for(until_due), ["team firing Undelivered"]);
+        let escalated = UNACKNOWLEDGED.map(|name| format!("manager firing {name}"));
+        assert_eq!(running.run_for(MINUTE + Duration::from_secs(2)), escalated);
+        assert_eq!(running.run_for(MINUTE * 5), [""; 0]);
+    }
+}
+
+#[test]
+fn escalations_from_before_an_upgrade_are_resolved() {
+    for fixture in Fixture::all("escalation") {
+        let (mut running, _) = start_escalation(recovered(fixture));
+        running.run_for(MINUTE);
+        for (name, to) in [
+            ("Escalated", "lead"),
+            ("EscalatedLater", "lead"),
+            ("EscalatedAcknowledged", "lead"),
+            ("Undelivered", "backup"),
+        ] {
+            running.resolve(name);
+            let resolved = [to, "team"].map(|receiver| format!("{receiver} resolved {name}"));
+            assert_eq!(running.run_for(MINUTE), resolved);
+        }
+    }
+}
+
+/// Starts on a fallback fixture as the daemon does: with a plan that has a fallback name. Since
+/// 0.2.0 that name is stored.
 fn start_fallback(fixture: Fixture, is_back: bool) -> Running {
     let engine = recovered(fixture);
     assert_eq!(firing(&engine), ["Forwarded", "Incident"]);
     assert_eq!(engine.ledger().balance().pending, 1);
     let destination = engine.ledger().balances().next().expect("an Alertmanager").0.clone();
     let mut definition = engine.delivery().plan().expect("a plan").definition().clone();
-    definition.options.fallback_name = Some("new".into());
+    definition.options.fallback_name.get_or_insert_with(|| "new".into());
     definition.entries = vec![EntryDefinition::new(destination.set, &[], NameValidation::Utf8)];
     let mut running = Running::start(engine);
     running.handle(Event::PlanApplied(Plan::new(definition).expect("a plan").into()));
@@ -192,21 +235,35 @@ fn start_fallback(fixture: Fixture, is_back: bool) -> Running {
     running
 }
 
+/// The resolves of both incidents, under the name in the fixture's `fallback-name`.
+fn resolves_under_stored_name(fixture: Fixture) -> Vec<String> {
+    let directory = tempfile::tempdir().expect("a directory");
+    let name = std::fs::read_to_string(fixture.unpack(directory.path()).join("fallback-name"));
+    let name = name.expect("the fallback's name");
+    let resolve = |alert| format!("team resolved {alert} fallback:{}", name.trim());
+    ["Forwarded", "Incident"].map(resolve).into()
+}
+
 #[test]
 fn an_open_fallback_incident_is_resolved_under_its_old_key() {
     for fixture in Fixture::all("fallback") {
         let mut running = start_fallback(fixture, true);
         assert_eq!(running.run_for(SETTLED), [""; 0]);
+        let resolved = if fixture.is_before_0_2() {
+            vec!["team resolved Incident".to_owned()]
+        } else {
+            resolves_under_stored_name(fixture)
+        };
         running.resolve("Incident");
         running.resolve("Forwarded");
-        assert_eq!(running.run_for(MINUTE), ["team resolved Incident"]);
+        assert_eq!(running.run_for(MINUTE), resolved);
         assert_eq!(running.run_for(SETTLED), [""; 0]);
     }
 }
 
 #[test]
 fn an_outage_that_outlasts_the_upgrade_opens_new_incidents_and_resolves_all() {
-    for fixture in Fixture::all("fallback") {
+    for fixture in Fixture::all("fallback").filter(|fixture| fixture.is_before_0_2()) {
         let mut running = start_fallback(fixture, false);
         let opened = ["team firing Forwarded fallback:new", "team firing Incident fallback:new"];
         assert_eq!(running.run_for(SETTLED), opened);
@@ -218,6 +275,18 @@ fn an_outage_that_outlasts_the_upgrade_opens_new_incidents_and_resolves_all() {
             "team resolved Incident fallback:new",
         ];
         assert_eq!(running.run_for(SETTLED), resolved);
+    }
+}
+
+#[test]
+fn an_outage_that_outlasts_the_upgrade_keeps_its_own_incidents() {
+    for fixture in Fixture::all("fallback").filter(|fixture| !fixture.is_before_0_2()) {
+        let mut running = start_fallback(fixture, false);
+        assert_eq!(silences(&running.engine), ["HandedOver"]);
+        assert_eq!(running.run_for(SETTLED), [""; 0]);
+        running.resolve("Incident");
+        running.resolve("Forwarded");
+        assert_eq!(running.run_for(MINUTE), resolves_under_stored_name(fixture));
     }
 }
 
@@ -241,6 +310,16 @@ fn contents(fixture: Fixture) -> (Vec<u8>, Vec<Vec<u8>>) {
     (snapshot, records)
 }
 
+/// Recovers from the fixture's journal, followed by the records of `running`.
+fn after_crash(fixture: Fixture, running: &Running) -> Engine {
+    let (snapshot, records) = contents(fixture);
+    let mut loader = Loader::restore(StoreLimits::default(), &snapshot[..]).expect("a snapshot");
+    for record in records.iter().chain(&running.records) {
+        loader.replay(record).expect("a record");
+    }
+    loader.finish()
+}
+
 #[test]
 fn a_crash_before_the_first_new_snapshot_repeats_nothing() {
     for fixture in Fixture::all("always") {
@@ -248,13 +327,15 @@ fn a_crash_before_the_first_new_snapshot_repeats_nothing() {
         running.resend(&FIRING);
         assert_eq!(running.run_for(SETTLED).len(), 2);
 
-        let (snapshot, records) = contents(fixture);
-        let mut loader = Loader::restore(StoreLimits::default(), &snapshot[..]).unwrap();
-        for record in records.iter().chain(&running.records) {
-            loader.replay(record).unwrap();
-        }
-        let mut running = Running::start(loader.finish());
+        let mut running = Running::start(after_crash(fixture, &running));
         running.resend(&FIRING);
+        assert_eq!(running.run_for(SETTLED), [""; 0]);
+    }
+    for fixture in Fixture::all("escalation") {
+        let (mut running, _) = start_escalation(recovered(fixture));
+        assert_eq!(running.run_for(MINUTE).len(), 1);
+
+        let (mut running, _) = start_escalation(after_crash(fixture, &running));
         assert_eq!(running.run_for(SETTLED), [""; 0]);
     }
 }
@@ -264,7 +345,8 @@ fn corrupt_version_1_data_does_not_panic() {
     let mut random = fastrand::Rng::with_seed(1);
     let mut results = BTreeSet::new();
     for ending in ["clean", "killed"] {
-        let (snapshot, records) = contents(Fixture { release: "e485d82", mode: "always", ending });
+        let (snapshot, records) =
+            contents(Fixture { release: "e485d82", scenario: "always", ending });
         for _ in 0..200 {
             let mut parts = [std::slice::from_ref(&snapshot), &records].concat();
             let part = &mut parts[random.usize(..=records.len())];
