@@ -18,9 +18,14 @@ struct Format {
     arguments: Option<&'static str>,
 }
 
-const FORMATS: [Format; 5] = [
+const FORMATS: [Format; 6] = [
     Format { name: "alertmanager.yml", marker: Some("route"), arguments: None },
     Format { name: "prometheus.yml", marker: Some("alerting"), arguments: None },
+    Format {
+        name: "tocsin.yml",
+        marker: None,
+        arguments: Some("check-config alertmanager.yml {}"),
+    },
     Format { name: "tests.yml", marker: None, arguments: Some("test {}") },
     Format {
         name: "web.yml",
@@ -42,6 +47,8 @@ const FORMATS: [Format; 5] = [
 pub(super) async fn facts() -> Facts {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::write(directory.path().join("prometheus.yml"), "alerting: {}").expect("a file");
+    let minimal = "{route: {receiver: team}, receivers: [{name: team}]}";
+    std::fs::write(directory.path().join("alertmanager.yml"), minimal).expect("a file");
     let candidates: Facts = released("config_keys.txt").into_iter().map(|(_, fact)| fact).collect();
     let mut facts = Facts::new();
     for format in &FORMATS {

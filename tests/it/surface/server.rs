@@ -55,6 +55,7 @@ impl Scenario {
         receiver.set_reply_at("/broken", Reply::Status(400));
         let mut builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
             .flag("--config.file=alertmanager.yml")
+            .flag("--config.file=tocsin.yml")
             .flag("--delivery.local=always")
             .flag("--enable-feature=event-recorder")
             .flag(format!("--cluster.listen-address={}", free_addr()))
