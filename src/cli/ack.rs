@@ -1,17 +1,20 @@
 //! `tocsin ack`: acknowledges firing alerts.
 
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use clap::Args;
 use http::StatusCode;
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::connection::Connection;
 use super::selector::selector;
-use super::silence::{end_after, postable, user};
+use super::silence::{end_after, user};
 use super::time::format_local;
-use crate::client::{ApiTime, PostableSilence};
-use crate::model::{ACKNOWLEDGEMENT, printable};
+use crate::client::{ApiTime, PostableMatcher, PostableSilence};
+use crate::model::{ACKNOWLEDGEMENT, format_label_set, printable};
 use crate::net::now;
 
 /// Acknowledge firing alerts: stop repeat notifications until they resolve.
@@ -38,18 +41,82 @@ pub(super) struct Ack {
     duration: String,
 }
 
+/// The response of `GET /api/v1/acknowledgements`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Selected {
+    alerts: Vec<Listed>,
+    to_acknowledge: Cover,
+}
+
+#[derive(Deserialize)]
+struct Listed {
+    labels: BTreeMap<String, String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Cover {
+    matcher_sets: Vec<Vec<PostableMatcher>>,
+    /// How many alerts the matcher sets cover.
+    alerts: usize,
+    /// How many unacknowledged alerts did not fit.
+    left: usize,
+}
+
 impl Ack {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let wanted = selector(&self.matchers)?;
-        let matchers = wanted.iter().map(postable).collect();
-        let starts_at = ApiTime::utc(now());
-        let ends_at = end_after(starts_at, &self.duration)?;
+        let filter = selector(&self.matchers)?.to_string();
+        let ends_at = end_after(ApiTime::utc(now()), &self.duration)?;
+        let wanted = self.matchers.join(" ");
+        let muted = self.count_muted(&filter)?;
+        let query = [("filter", filter), ("state", "firing,acknowledged".to_owned())];
+        let Selected { alerts, to_acknowledge: cover } =
+            serde_json::from_value(self.get("/api/v1/acknowledgements", &query)?)
+                .context("the server is older than this command: use the server's own binary")?;
+        let ids = cover.matcher_sets.into_iter().map(|matchers| self.create(matchers, ends_at));
+        let ids = ids.collect::<anyhow::Result<Vec<String>>>()?;
+        let Some(id) = ids.first() else {
+            if muted > 0 {
+                bail!("every alert that matches {wanted} is silenced, inhibited or muted");
+            }
+            bail!("no firing alert matches {wanted}");
+        };
 
-        let filter = [("filter", wanted.to_string())];
-        let (status, firing) = self.connection.get("/api/v1/groups", &filter)?;
-        if status != StatusCode::OK {
-            bail!("{} returned {status}: {}", self.connection.display_url(), firing["error"]);
+        // With --web.user-from, the server chooses the author.
+        let (_, stored) = self.connection.get(&format!("/api/v2/silence/{id}"), &[])?;
+        let author = stored["createdBy"].as_str().filter(|author| !author.is_empty());
+        let by = author.map(|author| format!(" by {author}")).unwrap_or_default();
+        let they = if cover.alerts == 1 { "it resolves" } else { "they resolve" };
+        let latest = format_local(&ends_at.at.to_rfc3339_millis());
+        let covered = count(cover.alerts);
+        let mut lines =
+            vec![format!("{covered} acknowledged{by} until {they}, {latest} at the latest.")];
+        let labels = |alert: &Listed| format_label_set(&alert.labels.iter().collect());
+        lines.extend(alerts.iter().map(|alert| format!("  {}", labels(alert))));
+        if cover.alerts > alerts.len() {
+            lines.push(format!("  and {} more", cover.alerts - alerts.len()));
         }
+        if muted > 0 {
+            lines.push(format!("Left out: {} (silenced, inhibited or muted).", count(muted)));
+        }
+        lines.push(format!(
+            "Groups with no other firing alerts send no repeats until then. To undo, use \
+             tocsin unack, or:\n  tocsin silence expire --alertmanager.url={} {}",
+            self.connection.display_url(),
+            ids.join(" ")
+        ));
+        println!("{}", printable(&lines.join("\n")));
+        if cover.left > 0 {
+            bail!("{} left unacknowledged: run the command again", count(cover.left));
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+
+    /// Counts the matching alerts that are silenced, inhibited or muted. Fails if this tocsin does
+    /// not send the notifications.
+    fn count_muted(&self, filter: &str) -> anyhow::Result<usize> {
+        let firing = self.get("/api/v1/groups", &[("filter", filter.to_owned())])?;
         if firing["notifies"] == "shadow" {
             bail!(
                 "this tocsin sends no notifications (--delivery.local=shadow): acknowledge the \
@@ -62,40 +129,39 @@ impl Ack {
                  create a silence there instead (tocsin silence add)"
             );
         }
-        let counts = firing["counts"].as_object().into_iter().flatten();
-        let count: u64 = counts.filter_map(|(_, count)| count.as_u64()).sum();
-        if count == 0 {
-            bail!("no firing alert matches {}", self.matchers.join(" "));
+        let counts = ["silenced", "inhibited", "muted"].map(|state| &firing["counts"][state]);
+        Ok(counts.into_iter().flat_map(usize::deserialize).sum())
+    }
+
+    fn get(&self, path: &str, query: &[(&str, String)]) -> anyhow::Result<Value> {
+        let (status, body) = self.connection.get(path, query)?;
+        if status != StatusCode::OK {
+            bail!("{} returned {status}: {}", self.connection.display_url(), body["error"]);
         }
+        Ok(body)
+    }
+
+    /// Creates one acknowledgement, and returns its ID.
+    fn create(&self, matchers: Vec<PostableMatcher>, ends_at: ApiTime) -> anyhow::Result<String> {
         let acknowledgement = PostableSilence {
             annotations: Some(
                 [(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into_iter().collect(),
             ),
-            comment: Some(self.comment),
-            created_by: Some(self.author.unwrap_or_else(user)),
+            comment: Some(self.comment.clone()),
+            created_by: Some(self.author.clone().unwrap_or_else(user)),
             ends_at: Some(ends_at),
             matchers: Some(matchers),
-            starts_at: Some(starts_at),
+            starts_at: Some(ApiTime::utc(now())),
             ..PostableSilence::default()
         };
         let (status, created) = self.connection.post("/api/v2/silences", &[], &acknowledgement)?;
-        let Some(id) = created["silenceID"].as_str() else {
-            bail!("{} returned {status}: {created}", self.connection.display_url());
-        };
-        // With --web.user-from, the server chooses the author.
-        let (_, stored) = self.connection.get(&format!("/api/v2/silence/{id}"), &[])?;
-        let author = stored["createdBy"].as_str().filter(|author| !author.is_empty());
-        let by = author.map(|author| format!(" by {author}")).unwrap_or_default();
-        let (alerts, they) =
-            if count == 1 { ("alert", "it resolves") } else { ("alerts", "they resolve") };
-        let latest = format_local(&ends_at.at.to_rfc3339_millis());
-        let text = format!(
-            "{count} {alerts} acknowledged{by} until {they}, {latest} at the latest.\n\
-             Groups with no other firing alerts send no repeats until then. To undo, use \
-             tocsin unack, or:\n  tocsin silence expire --alertmanager.url={} {id}",
-            self.connection.display_url()
-        );
-        println!("{}", printable(&text));
-        Ok(ExitCode::SUCCESS)
+        let id = created["silenceID"].as_str().map(str::to_owned);
+        id.with_context(|| {
+            format!("{} returned {status}: {created}", self.connection.display_url())
+        })
     }
+}
+
+fn count(alerts: usize) -> String {
+    format!("{alerts} {}", if alerts == 1 { "alert" } else { "alerts" })
 }

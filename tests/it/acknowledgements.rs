@@ -1,4 +1,4 @@
-//! Acknowledgements: the link in notifications, `tocsin unack`, and who is recorded as the author.
+//! Acknowledgements: what they cover, the link in notifications, `tocsin unack`, and who is recorded as the author.
 
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
@@ -77,6 +77,96 @@ async fn a_link_selects_only_the_alerts_of_its_group() {
     assert_eq!(group["labelSets"], json!(eu), "{group}");
 }
 
+/// Creates an acknowledgement or a silence by ana.
+async fn create(tocsin: &Tocsin, matchers: &Value, is_acknowledgement: bool) {
+    let silence = json!({
+        "matchers": matchers, "startsAt": ago(0), "endsAt": ago(-600), "createdBy": "ana",
+        "comment": "", "annotations": { "acknowledgement": is_acknowledgement.to_string() },
+    });
+    let response = tocsin.request(Method::POST, "/api/v2/silences").json(&silence).send().await;
+    assert_eq!(response.expect("a response").status(), 200);
+}
+
+/// How many of the alerts that match `filter` an acknowledgement covers, even if they are muted.
+async fn acknowledged(tocsin: &Tocsin, filter: &str) -> u64 {
+    let found = tocsin.json(&format!("/api/v1/acknowledgements?filter={filter}")).await;
+    let all = found["acknowledgements"].as_array().expect("a list");
+    all.iter().filter_map(|one| one["alerts"].as_u64()).sum()
+}
+
+fn nodes(numbers: std::ops::Range<usize>) -> Vec<Value> {
+    numbers.map(|node| json!({ "alertname": "Down", "node": node.to_string() })).collect()
+}
+
+#[tokio::test]
+async fn a_link_or_a_row_does_not_cover_an_alert_with_more_labels() {
+    let row = "row=%7B%22alertname%22:%22Down%22%7D&state=firing";
+    let link = "notified-group=true&receiver=on+call&filter=alertname=Down";
+    // Few alerts get an acknowledgement each, and many share one.
+    for (query, count, silences) in [(row, 2, 2), (link, 2, 2), (row, 30, 1), (link, 30, 1)] {
+        let sink = Sink::start().await;
+        let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).start().await;
+        push(&tocsin, &nodes(0..count)).await;
+        push(&tocsin, &[json!({ "alertname": "Down", "node": "0", "cluster": "eu" })]).await;
+        let selected = tocsin.json(&format!("/api/v1/acknowledgements?{query}")).await;
+        let sets = selected["toAcknowledge"]["matcherSets"].as_array().expect("a list");
+        assert_eq!(sets.len(), silences, "{selected}");
+        for matchers in sets {
+            create(&tocsin, matchers, true).await;
+        }
+        assert_eq!(acknowledged(&tocsin, "alertname=Down").await, count as u64, "{selected}");
+        assert_eq!(acknowledged(&tocsin, "cluster=eu").await, 0, "{selected}");
+    }
+}
+
+#[tokio::test]
+async fn ack_lists_what_it_covers_and_leaves_out_silenced_alerts() {
+    for count in [3, 30] {
+        let sink = Sink::start().await;
+        let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).start().await;
+        push(&tocsin, &nodes(0..count)).await;
+        create(&tocsin, &json!([{ "name": "node", "value": "0", "isRegex": false }]), false).await;
+        let output = tocsin.command(&["ack", "node=0"]).await;
+        let error = "tocsin: every alert that matches node=0 is silenced, inhibited or muted\n";
+        assert_eq!((output.status.code(), &*output.stderr), (Some(1), error.as_bytes()));
+
+        let printed = tocsin.printed(&["ack", "Down"]).await;
+        assert!(printed.starts_with(&format!("{} alerts acknowledged", count - 1)), "{printed}");
+        assert_eq!(printed.matches("\n  {alertname=\"Down\", node=").count(), 20.min(count - 1));
+        assert_eq!(printed.contains("\n  and 9 more\n"), count == 30, "{printed}");
+        assert!(printed.contains("Left out: 1 alert (silenced"), "{printed}");
+        assert_eq!(acknowledged(&tocsin, "alertname=Down").await, count as u64 - 1);
+        assert_eq!(acknowledged(&tocsin, "node=0").await, 0);
+    }
+}
+
+#[tokio::test]
+async fn ack_does_not_cover_an_older_alert_that_arrives_later() {
+    let sink = Sink::start().await;
+    let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).start().await;
+    push(&tocsin, &nodes(0..1)).await;
+    tocsin.printed(&["ack", "Down"]).await;
+    let late = json!([{ "labels": nodes(1..2)[0], "startsAt": ago(3600) }]);
+    assert_eq!(tocsin.push(&late).await, Ok(200));
+    assert_eq!(
+        [acknowledged(&tocsin, "node=0").await, acknowledged(&tocsin, "node=1").await],
+        [1, 0]
+    );
+}
+
+#[tokio::test]
+async fn what_one_response_cannot_cover_is_counted_and_comes_first_in_the_next() {
+    let sink = Sink::start().await;
+    let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).start().await;
+    // Too many others to keep out of a shared acknowledgement.
+    push(&tocsin, &nodes(0..350)).await;
+    let path = "/api/v1/acknowledgements?state=firing,acknowledged&filter=node=~\"1?.?.|20.\"";
+    let cover = tocsin.json(path).await["toAcknowledge"].take();
+    assert_eq!([&cover["alerts"], &cover["left"]], [200, 10]);
+    create(&tocsin, &cover["matcherSets"][0], true).await;
+    assert_eq!(tocsin.json(path).await["toAcknowledge"]["left"], 9);
+}
+
 #[tokio::test]
 async fn unack_removes_every_acknowledgement_and_repeats_resume() {
     let sink = Sink::start().await;
@@ -91,7 +181,8 @@ async fn unack_removes_every_acknowledgement_and_repeats_resume() {
     assert_eq!(unack("Down").await, (Some(1), not_acknowledged.to_owned()));
     assert_eq!(unack("Up").await, (Some(1), "tocsin: no firing alert matches Up\n".to_owned()));
 
-    tocsin.printed(&["ack", "Down", "--author=ana"]).await;
+    let both = json!([{ "name": "alertname", "value": "Down", "isRegex": false }]);
+    create(&tocsin, &both, true).await;
     tocsin.printed(&["ack", "node=a", "--author=ben"]).await;
     assert_eq!(tocsin.json("/api/v1/groups").await["counts"]["acknowledged"], 2);
     let removed = "Removed the acknowledgement by ana (2 alerts, 1 not matching node=a).\n\

@@ -22,6 +22,16 @@ const alert = (alertname, labels = {}, annotations = {}) => ({
   startsAt: new Date(Date.now() - 180_000),
 });
 
+/** The `node` labels of the acknowledged alerts, once the UI has reported `count` of them. */
+async function acknowledgedNodes(page, tocsin, count) {
+  await page.locator('.toast').getByText(`Acknowledged ${count} `).waitFor();
+  const query = 'state=acknowledged&group=node&limit=100';
+  const { groups } = await (await fetch(`${tocsin.url}api/v1/groups?${query}`)).json();
+  return groups.map(({ labels }) => labels.node).sort();
+}
+
+const nodeNames = (prefix, count) => Array.from({ length: count }, (_, index) => `${prefix}-${10 + index}`);
+
 /** Fills in the dialog that the first acknowledgement opens. */
 export async function giveName(page, name) {
   await page.getByRole('dialog').getByLabel('Name or email').fill(name);
@@ -205,6 +215,69 @@ const tests = {
     await page.getByLabel('Unacknowledge CrashLooping').waitFor({ state: 'attached' });
     await row(page, 'CrashLooping').press('u');
     await page.getByText('Acknowledged by').waitFor({ state: 'detached' });
+  },
+
+  'the row, the panel and the link leave out an alert with more labels': async ({ page, start }) => {
+    const tocsin = await start();
+    const labels = { alertname: 'TargetDown', node: 'a' };
+    const { startsAt } = alert('TargetDown');
+    await tocsin.push([
+      { labels, startsAt, annotations: { summary: 'No cluster' } },
+      { labels: { ...labels, cluster: 'eu' }, startsAt },
+    ]);
+    const acknowledgeOnlyIt = async press => {
+      await press();
+      await page.locator('.toast').getByText('Acknowledged 1 TargetDown alert.').waitFor();
+      const { groups } = await (await fetch(`${tocsin.url}api/v1/groups?state=acknowledged`)).json();
+      assert.deepEqual(groups.map(group => group.labels), [{ alertname: 'TargetDown' }]);
+      await button(page, 'Undo').click();
+      await page.getByText('Acknowledgement removed.').waitFor();
+    };
+    await page.goto(tocsin.url);
+    await acknowledgeOnlyIt(async () => {
+      await row(page, 'No cluster').press('a');
+      await giveName(page, 'ana');
+    });
+    await row(page, 'No cluster').getByRole('link', { name: 'TargetDown', exact: true }).click();
+    await acknowledgeOnlyIt(() => button(page.locator('.panel'), 'Acknowledge').click());
+    await page.goto(`${tocsin.url}#/ack?receiver=oncall&label.alertname=TargetDown`);
+    await acknowledgeOnlyIt(() => button(page.locator('.ack'), 'Acknowledge').click());
+  },
+
+  'keys act on the open alert, not on its group': async ({ page, start }) => {
+    const tocsin = await start();
+    await tocsin.push(nodeNames('db', 12).map(node => alert('NodeDown', { node }, { summary: `${node} is down` })));
+    await page.goto(tocsin.url);
+    await button(page, 'NodeDown').click();
+    const link = page.locator('.members a[data-row]').nth(1);
+    const [node] = (await link.innerText()).split(' ');
+    await link.click();
+    await page.locator('.panel .summary').getByText(node).waitFor();
+    await page.keyboard.press('a');
+    await giveName(page, 'ana');
+    assert.deepEqual(await acknowledgedNodes(page, tocsin, 1), [node]);
+    await page.locator('.panel').press('u');
+    await button(page.locator('.panel'), 'Acknowledge').waitFor();
+    await page.locator('.panel').press('s');
+    await button(page, 'Silence 1 alert').waitFor();
+  },
+
+  'a search result is acknowledged whole, and nothing else': async ({ page, start }) => {
+    const tocsin = await start();
+    const nodes = [...nodeNames('db', 26), ...nodeNames('web', 4)];
+    await tocsin.push(nodes.map(node => alert('NodeDown', { node })));
+    await page.goto(`${tocsin.url}#/alerts?text=db-`);
+    await row(page, 'NodeDown').press('a');
+    await giveName(page, 'ana');
+    assert.deepEqual(await acknowledgedNodes(page, tocsin, 26), nodeNames('db', 26));
+  },
+
+  "a row's silence keeps the view's filter": async ({ page, start }) => {
+    const tocsin = await start();
+    await tocsin.push(['a', 'b', 'c'].map(node => alert('NodeDown', { node, zone: node === 'c' ? 'west' : 'east' })));
+    await page.goto(`${tocsin.url}#/alerts?filter=zone%3Deast`);
+    await row(page, 'NodeDown').press('s');
+    await button(page, 'Silence 2 alerts').waitFor();
   },
 
   'partial delivery is amber, failure first': async ({ page, start, picture }) => {

@@ -28,7 +28,6 @@ const LABEL_PREFIX = 'label.';
  * @property {{ state: string }[]} notifications
  * @property {import('./acknowledgements.js').Acknowledgement[]} acknowledgements
  * @property {number} unacknowledged
- * @property {Labels[]} labelSets What to acknowledge to cover the unacknowledged alerts.
  * @property {import('./acknowledgements.js').Escalation} [escalation] The next one.
  */
 
@@ -120,7 +119,8 @@ function alertRow({ fingerprint, labels, summary, state, since }, shared) {
  * @param {URLSearchParams} params
  * @param {Feed} feed
  */
-function actions({ notifies, count, labels, labelSets, unacknowledged, acknowledgements }, params, feed) {
+function actions(group, params, feed) {
+  const { notifies, count, labels, unacknowledged, acknowledgements } = group;
   const silence = html`<button @click=${() => openSilenceForm([labels], count)}>Silence…</button>`;
   if (notifies === 'shadow') return html`<p class="faint">This tocsin is in shadow mode and sends no notifications.</p>`;
   if (notifies !== 'tocsin')
@@ -136,7 +136,7 @@ function actions({ notifies, count, labels, labelSets, unacknowledged, acknowled
   const which = unacknowledged < count ? ` ${plural(unacknowledged, 'alert')}` : '';
   return html`
     ${authorLine()}${silence}
-    <button class="main" @click=${() => acknowledge(labelSets, feed)}>Acknowledge${which}</button>
+    <button class="main" @click=${() => acknowledge([group], feed)}>Acknowledge${which}</button>
   `;
 }
 

@@ -27,6 +27,14 @@ export function acknowledgementsUrl(query) {
 }
 
 /**
+ * The query for one alert that the user has opened or focused, even a muted one.
+ * @param {string} fingerprint
+ */
+export function alertQuery(fingerprint) {
+  return { fingerprint, state: 'firing,acknowledged,silenced,inhibited,muted' };
+}
+
+/**
  * Removes every acknowledgement of the alerts that one of the queries selects.
  * @param {Record<string, string>[]} queries
  * @param {Feed} feed

@@ -1,30 +1,35 @@
 // What can be done with alerts, from wherever they are shown.
 
+import { acknowledgementsUrl } from './acknowledgements.js';
 import { openLink } from './address.js';
 import { askForAuthor, knownAuthor } from './author.js';
 import { send } from './feed.js';
-import { matchersFor, printMatchers, toApi } from './matchers.js';
-import { plural } from './parts.js';
+import { matchersFor, printMatchers } from './matchers.js';
+import { number, plural } from './parts.js';
 import { attempt, showToast } from './screen.js';
 import { now } from './time.js';
 
 /** Whoever has forgotten an alert is notified again after this time. */
 const LONGEST = 8 * 3_600_000;
 
-/** Says who works on the alerts, as far as they pass a filter: they are not notified again until they resolve. */
-export async function acknowledge(labelSets, feed, filter = []) {
-  const { notifies } = feed.get('groups').data ?? feed.get('acknowledgements').data ?? {};
+/** Acknowledges the alerts that the queries to `GET /api/v1/acknowledgements` select. */
+export function acknowledgeSelected(queries, feed) {
+  attempt(async () => {
+    const selections = await Promise.all(queries.map(query => send('GET', acknowledgementsUrl(query))));
+    if (selections.length) await acknowledge(selections, feed);
+  });
+}
+
+/** Acknowledges the alerts of these responses. Only the server can tell which matchers select no other alert. */
+export async function acknowledge(selections, feed) {
+  const [{ notifies }] = selections;
   if (notifies === 'shadow') return showToast('This tocsin is in shadow mode and sends no notifications.');
   if (notifies === 'fallback')
     return showToast('The Alertmanagers send the notifications and do not support acknowledgements. Use a silence.');
-  // One for each: one for all would also match alerts that were not chosen.
-  const narrowed = labels => [...matchersFor([labels]), ...filter.filter(({ name }) => !(name in labels))];
-  const chosen = labelSets.map(labels => toApi(narrowed(labels))).filter(matchers => matchers.length);
-  if (!chosen.length) return;
+  const chosen = selections.flatMap(({ toAcknowledge }) => toAcknowledge.matcherSets);
+  if (!chosen.length) return showToast('Nothing to acknowledge: the alerts have resolved or changed.');
   const createdBy = knownAuthor() || (await askForAuthor());
   if (!createdBy) return;
-  const names = new Set(labelSets.map(labels => labels.alertname ?? Object.values(labels).join(' ')));
-  const what = names.size === 1 ? [...names][0] : plural(names.size, 'alert');
   const acknowledgement = {
     annotations: { acknowledgement: 'true' },
     comment: 'Working on it',
@@ -38,7 +43,7 @@ export async function acknowledge(labelSets, feed, filter = []) {
   attempt(async () => {
     const made = await Promise.all(chosen.map(make));
     await feed.refresh();
-    showToast(`Acknowledged ${what}. Repeat notifications stop until it resolves.`, async () => {
+    showToast(describe(selections), async () => {
       await Promise.all(made.map(end));
       await feed.refresh();
       showToast('Acknowledgement removed.');
@@ -46,10 +51,20 @@ export async function acknowledge(labelSets, feed, filter = []) {
   });
 }
 
+function describe(selections) {
+  const total = field => selections.reduce((sum, { toAcknowledge }) => sum + toAcknowledge[field], 0);
+  const [name, ...others] = new Set(selections.map(({ labels }) => labels.alertname));
+  const what = plural(total('alerts'), name && !others.length ? `${name} alert` : 'alert');
+  if (total('left')) return `Acknowledged ${what}. Acknowledge again for the other ${number(total('left'))}.`;
+  return `Acknowledged ${what}. A group stops repeating once all its alerts are acknowledged.`;
+}
+
 /** Opens the form for a silence of `expected` alerts: it warns if the matchers match more. */
-export function openSilenceForm(labelSets, expected) {
+export function openSilenceForm(labelSets, expected, viewFilter = []) {
   if (!labelSets.length) return;
-  const filter = encodeURIComponent(printMatchers(matchersFor(labelSets)));
+  const own = matchersFor(labelSets);
+  const narrowing = viewFilter.filter(({ name }) => !own.some(matcher => matcher.name === name));
+  const filter = encodeURIComponent(printMatchers([...own, ...narrowing]));
   openLink(`#/silences/new?filter=${filter}&expected=${expected}`);
 }
 

@@ -1,8 +1,8 @@
 // One alert, beside the list: was anybody notified, and why (not)? First the answer, then what happened, newest first.
 
 import { html } from './html.js';
-import { acknowledgementList, escalationNotice, unacknowledge } from './acknowledgements.js';
-import { acknowledge, copyLink } from './actions.js';
+import { acknowledgementList, alertQuery, escalationNotice, unacknowledge } from './acknowledgements.js';
+import { acknowledgeSelected, copyLink } from './actions.js';
 import { linkTo } from './address.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
@@ -38,8 +38,8 @@ function content({ alert, verdict, events, next, routes = [], firings, notes = [
   const silenceLink = html`<a class="button main" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
   const { acknowledgements = [], escalation } = feed.get('acknowledgements').data ?? {};
   const acknowledgeButton = acknowledgements.length
-    ? html`<button @click=${() => unacknowledge([{ fingerprint: alert.fingerprint }], feed)}>Unacknowledge</button>`
-    : html`<button @click=${() => acknowledge([labels], feed)}>Acknowledge</button>`;
+    ? html`<button @click=${() => unacknowledge([alertQuery(alert.fingerprint)], feed)}>Unacknowledge</button>`
+    : html`<button @click=${() => acknowledgeSelected([alertQuery(alert.fingerprint)], feed)}>Acknowledge</button>`;
   const others = Object.entries(annotations).filter(([name]) => !KNOWN.includes(name));
   const links = others.filter(([, value]) => /^https?:\/\/\S+$/.test(value));
   const texts = others.filter(entry => !links.includes(entry));

@@ -1,15 +1,18 @@
 // The rows of the alerts: a row for each group, which can be opened, selected, acknowledged and silenced.
 
 import { html, keyed } from './html.js';
-import { unacknowledge } from './acknowledgements.js';
-import { acknowledge, openSilenceForm } from './actions.js';
+import { acknowledgementsUrl, alertQuery, unacknowledge } from './acknowledgements.js';
+import { acknowledgeSelected, openSilenceForm } from './actions.js';
 import { linkTo, openLink, readAddress } from './address.js';
+import { send } from './feed.js';
 import { icon } from './icons.js';
 import { matchersFor, parseMatchers, printMatchers } from './matchers.js';
 import { age, labelList, notificationList, number, plural } from './parts.js';
 import { differingLabel, identifyingFirst, ownLabels } from './row_labels.js';
-import { draw } from './screen.js';
+import { attempt, draw } from './screen.js';
 import { canAcknowledge, canSilence } from './settings.js';
+
+export const DEFAULT_STATES = 'firing,acknowledged';
 
 const opened = new Set();
 const selected = new Set();
@@ -124,7 +127,7 @@ function memberList(group, address) {
 function memberRow({ fingerprint, summary, labels, since }, { view, params }) {
   const isCurrent = params.get('alert') === fingerprint;
   return html`
-    <li>
+    <li data-alert=${fingerprint}>
       <a data-row href=${linkTo(view, params, { alert: fingerprint })} aria-current=${isCurrent ? 'true' : null}>
         <bdi>${summary || 'No summary'}</bdi>
       </a>
@@ -160,15 +163,39 @@ export function toggleSelected(key) {
 }
 
 export function acknowledgeChosen(key, feed) {
-  acknowledgeGroups(chosenGroups(key, feed), feed);
+  const alert = chosenAlert(key, feed);
+  if (alert) acknowledgeSelected([alertQuery(alert)], feed);
+  else acknowledgeGroups(chosenGroups(key, feed), feed);
 }
 
 export function unacknowledgeChosen(key, feed) {
-  unacknowledgeGroups(chosenGroups(key, feed), feed);
+  const alert = chosenAlert(key, feed);
+  if (alert) unacknowledge([alertQuery(alert)], feed);
+  else unacknowledgeGroups(chosenGroups(key, feed), feed);
 }
 
 export function silenceChosen(key, feed) {
-  silenceGroups(chosenGroups(key, feed));
+  const alert = chosenAlert(key, feed);
+  if (!alert) return silenceGroups(chosenGroups(key, feed));
+  attempt(async () => {
+    const { count, labels } = await send('GET', acknowledgementsUrl(alertQuery(alert)));
+    if (count) openSilenceForm([labels], count);
+  });
+}
+
+/** The fingerprint of the focused or open alert, unless rows are selected or another row has the focus. */
+function chosenAlert(key, feed) {
+  const [group] = chosenGroups(key, feed);
+  if (group && selected.has(group.key)) return undefined;
+  const focused = document.activeElement.closest('[data-alert]')?.dataset.alert;
+  const open = readAddress().params.get('alert');
+  if (focused || !key || !open) return focused ?? open;
+  if (!group) return undefined;
+  const { labels = {} } = feed.get('acknowledgements').data ?? {};
+  const mayBeUnlisted = group.count > group.alerts.length;
+  const hasLabels = Object.entries(group.labels).every(([name, value]) => labels[name] === value);
+  const isInRow = group.alerts.some(({ fingerprint }) => fingerprint === open) || (mayBeUnlisted && hasLabels);
+  return isInRow ? open : undefined;
 }
 
 /** The selected groups; if there are none, the one that has the focus. */
@@ -180,7 +207,7 @@ function chosenGroups(key, feed) {
 
 function acknowledgeGroups(groups, feed) {
   selected.clear();
-  acknowledge(groups.flatMap(chosenLabels), feed, parseMatchers(readAddress().params.get('filter') ?? ''));
+  acknowledgeSelected(groups.map(rowQuery), feed);
 }
 
 function isAcknowledged({ count, notifications }) {
@@ -190,20 +217,15 @@ function isAcknowledged({ count, notifications }) {
 
 function unacknowledgeGroups(groups, feed) {
   selected.clear();
-  const { params } = readAddress();
-  const query = ({ labels }) => ({
-    filter: printMatchers([...matchersFor([labels]), ...parseMatchers(params.get('filter') ?? '')]),
-    text: params.get('text') ?? '',
-    receiver: params.get('receiver') ?? '',
-  });
-  if (groups.length) unacknowledge(groups.map(query), feed);
+  if (groups.length) unacknowledge(groups.map(rowQuery), feed);
 }
 
-/** What the alerts have that are chosen with a group. No matcher says what words have found: those that are listed count. */
-function chosenLabels(group) {
+/** Selects a row's alerts under the view's filters. If the row lists them all, one that has joined since is left out. */
+function rowQuery({ key, count, alerts }) {
   const { params } = readAddress();
-  const isEach = params.get('text') || (params.get('receiver') && group.alerts.length === group.count);
-  return isEach ? group.alerts.map(({ labels }) => ({ ...group.labels, ...labels })) : [group.labels];
+  const view = [...params].filter(([name]) => ['filter', 'text', 'receiver', 'group'].includes(name));
+  const listed = count === alerts.length && { fingerprint: alerts.map(({ fingerprint }) => fingerprint).join() };
+  return { ...Object.fromEntries(view), state: params.get('state') || DEFAULT_STATES, row: key, ...listed };
 }
 
 function silenceGroups(groups) {
@@ -211,6 +233,7 @@ function silenceGroups(groups) {
   openSilenceForm(
     groups.map(group => group.labels),
     countAlerts(groups),
+    parseMatchers(readAddress().params.get('filter') ?? ''),
   );
 }
 

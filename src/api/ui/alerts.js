@@ -4,6 +4,7 @@ import { html } from './html.js';
 import { copyLink } from './actions.js';
 import { linkTo, openLink } from './address.js';
 import {
+  DEFAULT_STATES,
   acknowledgeChosen,
   alertList,
   selectionBar,
@@ -28,7 +29,6 @@ const STATES = {
   inhibited: 'Inhibited',
   muted: 'Muted',
 };
-const DEFAULT_STATES = 'firing,acknowledged';
 const WHO_NOTIFIES = {
   alertmanagers: 'tocsin only forwards alerts. The Alertmanagers send the notifications and hold the silences.',
   shadow: 'Shadow mode (--delivery.local=shadow): tocsin shows the notifications that it would send, but sends none.',

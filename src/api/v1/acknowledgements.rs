@@ -1,26 +1,26 @@
 //! `GET /api/v1/acknowledgements`: who has acknowledged the selected alerts, and what it takes to
 //! acknowledge the rest. Acknowledgements themselves are created and removed as API v2 silences.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use http::HeaderMap;
 use serde_json::{Value, json};
 
+use super::ack_matchers::{MAX_SETS, matcher_sets};
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
 use super::error::shutting_down;
+use super::groups::{in_row, parse_states};
 use super::notifications::notifications;
 use super::selection::Selection;
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
-use crate::model::{LabelSet, MatcherMode, Silence, truncate_for_display};
+use crate::model::{Fingerprint, LabelSet, MatcherMode, Silence, truncate_for_display};
 
 /// How many alerts a response lists.
 const MAX_LISTED_ALERTS: usize = 20;
-/// Each label set becomes a silence. A client that has used them all asks again for the rest.
-const MAX_LABEL_SETS: usize = 200;
 
 pub(crate) async fn list(
     daemon: &Handle,
@@ -34,6 +34,8 @@ pub(crate) async fn list(
     let result = run_filter_query(Query::new(query), move |query| {
         let table = table();
         let selection = Selection::read(&query, mode)?;
+        let text = |name| query.last(name).filter(|text| !text.is_empty());
+        let states = text("state").map(parse_states).transpose()?;
         table.cached(&key, || {
             let mut found = if query.boolean("notified-group", false) {
                 selection.find_notified_group(&table)?
@@ -41,10 +43,18 @@ pub(crate) async fn list(
                 selection.find(&table)?
             };
             if let Some(wanted) = query.last("fingerprint") {
-                let wanted = wanted.parse().ok();
-                found.retain(|index| Some(table.live.alerts[*index].alert.fingerprint()) == wanted);
+                let wanted: HashSet<Fingerprint> = wanted.split(',').flat_map(str::parse).collect();
+                found.retain(|index| {
+                    wanted.contains(&table.live.alerts[*index].alert.fingerprint())
+                });
             }
-            Ok(render(&table, &found).to_string().into())
+            if let Some(states) = &states {
+                found.retain(|index| states.contains(&table.entries[*index].state));
+            }
+            if let Some(row) = text("row") {
+                found = in_row(&table, &found, text("group"), row);
+            }
+            Ok(render(&table, &found, states.is_some()).to_string().into())
         })
     });
     match result.await {
@@ -53,8 +63,8 @@ pub(crate) async fn list(
     }
 }
 
-/// `found` is ascending.
-fn render(table: &AlertTable, found: &[usize]) -> Value {
+/// `found` is ascending. With `covers_all`, the client has chosen the states to acknowledge.
+fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
     // A muted alert was in no notification, so acknowledging one must not cover it.
     let is_open = |index: &usize| table.entries[*index].state == AlertState::Firing;
     let open: Vec<usize> = found.iter().copied().filter(is_open).collect();
@@ -71,7 +81,28 @@ fn render(table: &AlertTable, found: &[usize]) -> Value {
         "unacknowledged": open.len(),
         "escalation": next_escalation(table, &open),
         "labelSets": label_sets(table, &open),
+        "toAcknowledge": to_acknowledge(table, if covers_all { found } else { &open }),
     })
+}
+
+/// The acknowledgements that cover the `chosen` alerts and no others. `chosen` is ascending.
+fn to_acknowledge(table: &AlertTable, chosen: &[usize]) -> Value {
+    let common = table.common_labels(chosen);
+    let others: Vec<&LabelSet> = table
+        .alerts()
+        .filter(|(index, ..)| !chosen.is_empty() && chosen.binary_search(index).is_err())
+        .map(|(_, alert, _)| &alert.alert.labels)
+        .filter(|labels| common.iter().all(|(name, value)| labels.get(name) == Some(value)))
+        .collect();
+    // The unacknowledged come first, so that a client that asks again gets the rest.
+    let is_acknowledged = |index: usize| table.entries[index].acknowledgement.is_some();
+    let mut ordered = chosen.to_vec();
+    ordered.sort_by_key(|index| (is_acknowledged(*index), table.entries[*index].severity));
+    let labels: Vec<&LabelSet> =
+        ordered.iter().map(|index| &table.live.alerts[*index].alert.labels).collect();
+    let (sets, covered) = matcher_sets(&labels, &common, &others);
+    let left = ordered[covered..].iter().filter(|index| !is_acknowledged(**index)).count();
+    json!({ "matcherSets": sets, "alerts": covered, "left": left })
 }
 
 /// The earliest escalation that is still to come, or null.
@@ -122,8 +153,8 @@ fn acknowledgements(table: &AlertTable, found: &[usize]) -> Vec<Value> {
         .collect()
 }
 
-/// Returns the labels to acknowledge so that the alerts in `open` are covered: their common labels
-/// if no other unacknowledged alert has those, and otherwise each alert's own.
+/// The deprecated `labelSets`: the common labels of `open` if no other unacknowledged alert has
+/// those, and otherwise each alert's own. Labels alone cannot keep out an alert that has more.
 fn label_sets(table: &AlertTable, open: &[usize]) -> Vec<LabelSet> {
     let common = table.common_labels(open);
     let is_too_wide = table.alerts().any(|(index, alert, entry)| {
@@ -135,5 +166,5 @@ fn label_sets(table: &AlertTable, open: &[usize]) -> Vec<LabelSet> {
         return vec![common];
     }
     let own = open.iter().map(|index| table.live.alerts[*index].alert.labels.clone());
-    own.take(MAX_LABEL_SETS).collect()
+    own.take(MAX_SETS).collect()
 }

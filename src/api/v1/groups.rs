@@ -132,20 +132,9 @@ struct ListOptions {
 impl ListOptions {
     fn read(query: &Query) -> Result<Self, Box<Response>> {
         let text = |name| query.last(name).filter(|text| !text.is_empty());
-        let states = text("state").unwrap_or("firing,acknowledged").split(',');
         let limit = text("limit").map_or(Ok(DEFAULT_ROWS), str::parse);
-        let state = |word| {
-            let known = AlertState::ALL.into_iter().find(|state| state.as_str() == word);
-            known.ok_or_else(|| {
-                error_response(
-                    StatusCode::BAD_REQUEST,
-                    &format!("unknown alert state {word:?}; use firing, acknowledged, silenced, inhibited or \
-                        muted"),
-                )
-            })
-        };
         Ok(Self {
-            states: states.map(state).collect::<Result<_, _>>()?,
+            states: parse_states(text("state").unwrap_or("firing,acknowledged"))?,
             group: text("group").map(str::to_owned),
             limit: limit
                 .map_err(|_error| {
@@ -155,6 +144,42 @@ impl ListOptions {
             expand: text("expand").map(str::to_owned),
         })
     }
+}
+
+/// Parses the `state` parameter.
+pub(super) fn parse_states(list: &str) -> Result<Vec<AlertState>, Box<Response>> {
+    let state = |word| {
+        let known = AlertState::ALL.into_iter().find(|state| state.as_str() == word);
+        known.ok_or_else(|| {
+            let why = format!(
+                "unknown alert state {word:?}; use firing, acknowledged, silenced, inhibited or \
+                 muted"
+            );
+            error_response(StatusCode::BAD_REQUEST, &why)
+        })
+    };
+    list.split(',').map(state).collect()
+}
+
+/// Returns those of the `listed` alerts that are shown in the row with this `key`.
+pub(super) fn in_row(
+    table: &AlertTable,
+    listed: &[usize],
+    group: Option<&str>,
+    key: &str,
+) -> Vec<usize> {
+    let rows = Rows::of(table, listed, group);
+    let is_wanted: Vec<bool> = rows.labels.iter().map(|labels| row_key(labels) == key).collect();
+    rows.of
+        .iter()
+        .zip(listed)
+        .filter(|(row, _)| is_wanted[**row])
+        .map(|(_, index)| *index)
+        .collect()
+}
+
+fn row_key(labels: &LabelSet) -> String {
+    serde_json::to_string(labels).unwrap_or_default()
 }
 
 fn render(
@@ -301,7 +326,7 @@ fn row_json<'a>(table: &'a AlertTable, labels: LabelSet, indexes: &[usize]) -> R
     let common_labels =
         if indexes.len() > 1 { table.common_labels(sample) } else { LabelSet::default() };
     RowJson {
-        key: serde_json::to_string(&labels).unwrap_or_default(),
+        key: row_key(&labels),
         labels,
         count: indexes.len(),
         severity: table.entries[first].severity.as_str(),

@@ -3,6 +3,7 @@
 //! The server filters, groups, counts and pages alerts, so a browser never holds all of them. The
 //! UI's responses are built once for all viewers and cached until the state changes.
 
+mod ack_matchers;
 pub mod acknowledgements;
 pub mod alert_table;
 pub mod config_preview;

@@ -81,7 +81,7 @@ impl Add {
     }
 }
 
-pub(in crate::cli) fn postable(matcher: &Matcher) -> PostableMatcher {
+fn postable(matcher: &Matcher) -> PostableMatcher {
     PostableMatcher {
         is_equal: Some(matcher.kind().is_positive()),
         is_regex: Some(matcher.kind().is_regex()),

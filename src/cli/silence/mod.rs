@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Subcommand;
 
-pub(super) use add::{postable, user};
+pub(super) use add::user;
 
 use crate::client::ApiTime;
 use crate::model::parse_flag_duration;
