@@ -13,12 +13,10 @@ mod silences;
 mod stranding;
 mod visibility;
 
-use std::time::Duration;
-
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::harness::{Api, TocsinBuilder, ago};
+use crate::harness::{Api, Tocsin, TocsinBuilder, ago, eventually};
 use pager::Pager;
 
 /// The group key of the test alerts at an Alertmanager, or at a tocsin that is not a fallback.
@@ -47,6 +45,7 @@ fn unnamed_sidecar(alertmanager: &str, alertmanager_yml: &str, after: &str) -> T
         .file("alertmanager.yml", alertmanager_yml)
         .flag("--config.file=alertmanager.yml")
         .flag(format!("--delivery.fallback-after={after}"))
+        .flag("--log.level=debug")
 }
 
 /// A sidecar that notifies under [`FALLBACK`].
@@ -89,7 +88,10 @@ async fn post_silence(at: &Api, silence: &Value) {
     assert_eq!(response.expect("a response").status(), 200);
 }
 
-/// Gives an unwanted notification three group intervals to arrive.
-async fn let_groups_flush() {
-    tokio::time::sleep(Duration::from_secs(3)).await;
+/// Waits for three more flushes of a sidecar's group, so that an unwanted notification has arrived.
+/// It reads the debug log, because an idle fallback would not notify a marker alert.
+async fn let_groups_flush(sidecar: &Tocsin) {
+    let flushes = || sidecar.log().matches("msg=flushing").count();
+    let wanted = flushes() + 3;
+    eventually("three flushes", || async { (flushes() >= wanted).then_some(()) }).await;
 }

@@ -41,7 +41,7 @@ async fn a_paged_alert_gets_a_second_incident_and_one_reminder_when_the_alertman
         pager.wait_for_open(&[(REGULAR, "A")]).await;
         alertmanager.kill().await;
         pager.wait_for(FALLBACK, 2).await;
-        let_groups_flush().await;
+        let_groups_flush(&tocsin).await;
     })
     .await;
     resolve(&tocsin, &["A"]).await;
@@ -112,7 +112,7 @@ async fn the_fallback_stops_repeating_when_the_alertmanager_returns() {
 
     alertmanager.start_again().await;
     tocsin.wait_for_metric("tocsin_fallback_stranded_alerts", 0.0).await;
-    let_groups_flush().await;
+    let_groups_flush(&tocsin).await;
     let before = pager.history(FALLBACK).len();
     pager.wait_for(REGULAR, pager.history(REGULAR).len() + 3).await;
     resolve(&tocsin, &["A"]).await;
@@ -140,7 +140,7 @@ async fn a_site_resolves_only_its_own_incident_in_a_shared_group() {
     let paged = pager.history(REGULAR);
     resolve(&site_a, &["A"]).await;
     pager.wait_for_open(&[(REGULAR, "A B"), (OTHER_SITE, "B")]).await;
-    let_groups_flush().await;
+    let_groups_flush(&site_b).await;
     assert_eq!(pager.history(REGULAR), paged);
     assert_eq!(pager.history(FALLBACK), ["+A", "-A"]);
     assert_eq!(pager.history(OTHER_SITE), ["+B"]);
@@ -167,6 +167,7 @@ async fn only_the_alerts_of_the_dead_entry_are_notified() {
         .flag("--config.file=alertmanager.yml")
         .flag(format!("--delivery.fallback-after={AFTER}"))
         .flag("--delivery.fallback-name=a")
+        .flag("--log.level=debug")
         .start()
         .await;
     // Without `startsAt`, the Alertmanager waits for the whole `group_wait`.
@@ -176,7 +177,7 @@ async fn only_the_alerts_of_the_dead_entry_are_notified() {
     wait_until_accepted(&dying).await;
     dying.kill().await;
     pager.wait_for_open(&[(REGULAR, "B"), (FALLBACK, "A")]).await;
-    let_groups_flush().await;
+    let_groups_flush(&tocsin).await;
     assert_eq!(pager.history(FALLBACK), ["+A"]);
     assert_eq!(pager.history(REGULAR), ["+B"]);
     tocsin.assert_balance().await;
@@ -195,7 +196,7 @@ async fn the_fallback_on_alert_strands_what_the_alertmanager_cannot_deliver() {
     let tocsin = tocsin.flag(format!("--delivery.fallback-on={TRIGGER}")).start().await;
     fire(&tocsin, &["A"]).await;
     broken.wait_for_body(|body| body["status"] == "firing").await;
-    let_groups_flush().await;
+    let_groups_flush(&tocsin).await;
     assert_eq!(pager.notifications().len(), 0);
 
     fire(&tocsin, &[TRIGGER]).await;
@@ -227,7 +228,7 @@ async fn an_alertmanager_that_restarts_between_pushes_receives_the_firing_alerts
     let tocsin = sidecar(&alertmanager.address(), &config, "1h").start().await;
     fire(&tocsin, &["A"]).await;
     wait_until_accepted(&alertmanager).await;
-    let_groups_flush().await;
+    let_groups_flush(&tocsin).await;
     alertmanager.kill().await;
     alertmanager.start_again().await;
     wait_until_accepted(&alertmanager).await;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{AFTER, FALLBACK, HOUR, Pager, REGULAR, alertmanager_yml, fire, let_groups_flush};
+use super::{AFTER, FALLBACK, HOUR, Pager, REGULAR, alertmanager_yml, alerts, fire};
 use super::{post_silence, resolve, sidecar, silence};
 use crate::harness::{Alertmanager, Api, MockServer, RecordedRequest, Tocsin, ago, eventually, ok};
 
@@ -43,7 +43,13 @@ async fn a_silence_from_the_outage_mutes_the_alertmanager_until_it_is_expired_th
         (active_silence(&tocsin).await["id"] == id).then_some(())
     })
     .await;
-    let_groups_flush().await;
+    // The Alertmanager flushes every group between a marker's two notifications.
+    for (ends_in, count) in [(HOUR, 1), (0, 2)] {
+        let mut marker = alerts(&["Marker"], ends_in);
+        marker[0]["labels"]["job"] = json!("marker");
+        assert_eq!(upstream.push(&marker).await, Ok(200));
+        pager.wait_for(r#"{}:{job="marker"}"#, count).await;
+    }
     assert_eq!(pager.history(REGULAR), [""; 0]);
 
     let path = format!("/api/v2/silence/{}", id.as_str().expect("an ID"));

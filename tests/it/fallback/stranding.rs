@@ -18,7 +18,7 @@ async fn alerts_that_a_dead_alertmanager_had_accepted_are_notified() {
         .await;
     fire(&tocsin, &["A", "B"]).await;
     alertmanager.wait_for(2).await;
-    let_groups_flush().await;
+    let_groups_flush(&tocsin).await;
     assert_eq!(pager.notifications().len(), 0);
     drop(alertmanager);
     assert_eq!(pager.wait_for(FALLBACK, 1).await, ["+A +B"]);
@@ -64,7 +64,7 @@ async fn nothing_more_is_notified_once_the_alertmanager_is_back() {
     tocsin.wait_for_log(&["Fallback ended"]).await;
     fire(&tocsin, &["B"]).await;
     alertmanager.wait_for_body(|body| body[0]["labels"]["alertname"] == "B").await;
-    let_groups_flush().await;
+    let_groups_flush(&tocsin).await;
     assert_eq!(pager.history(FALLBACK), ["+A", "-A"]);
     tocsin.assert_balance().await;
 }

@@ -68,7 +68,7 @@ async fn every_view_shows_the_start_and_the_end_of_a_fallback() {
     tokio::time::sleep(tocsin::model::parse_duration(AFTER).expect("a duration")).await;
     alertmanager.set_reply(Reply::Ok);
     wait_for_views(&tocsin, &idle([1, 1])).await;
-    let_groups_flush().await;
+    let_groups_flush(&tocsin).await;
     assert_eq!(views(&tocsin).await, idle([1, 1]));
 }
 
