@@ -26,12 +26,20 @@ impl Stop {
     }
 }
 
+/// An alert without `endsAt`. It lasts however long its notification takes, and unlike an explicit
+/// `endsAt`, the next push can shorten that.
+fn open_ended(name: &str) -> Value {
+    let mut alert = fires("shop", name, 0.0);
+    alert.as_object_mut().expect("an alert").remove("endsAt");
+    alert
+}
+
 /// An alert expires while tocsin is down, and its rule engine resends it only some time after the
 /// restart.
 async fn assert_expiry_while_down_is_not_notified(stop: Stop) {
     let hook = Server::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&hook)).start().await;
-    push(&tocsin, &[fires("shop", "Down", 2.0)]).await;
+    push(&tocsin, &[open_ended("Down")]).await;
     wait_for_notifications(&hook, 1).await;
     sync_outcomes(&tocsin, &[fires("shop", "Down", 2.0)]).await;
     stop.apply(&mut tocsin).await;
@@ -62,10 +70,10 @@ async fn an_expiry_after_a_kill_is_not_notified() {
 async fn an_expiry_during_a_suspension_is_not_notified() {
     let hook = Server::start().await;
     let tocsin = notifying(&alertmanager_yml(&hook)).start().await;
-    push(&tocsin, &[fires("shop", "Down", 4.0)]).await;
+    push(&tocsin, &[open_ended("Down")]).await;
     wait_for_notifications(&hook, 1).await;
     // A request that is still open would time out during the suspension, and be repeated.
-    tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
+    sync_outcomes(&tocsin, &[fires("shop", "Down", 4.0)]).await;
     tocsin.signal("STOP").await;
     let late = [fires("shop", "Down", 4.0), fires("shop", "New", 4.0)];
     let waiting = tokio::spawn({
@@ -90,10 +98,9 @@ async fn an_expiry_during_a_suspension_is_not_notified() {
 async fn a_restored_alert_counts_as_firing_in_its_groups_notification() {
     let hook = Server::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&hook)).start().await;
-    let both = || [fires("shop", "Down", 2.0), fires("shop", "Slow", 2.0)];
-    push(&tocsin, &both()).await;
+    push(&tocsin, &["Down", "Slow"].map(open_ended)).await;
     assert_eq!(wait_for_notifications(&hook, 1).await, ["Down firing, Slow firing"]);
-    sync_outcomes(&tocsin, &both()).await;
+    sync_outcomes(&tocsin, &["Down", "Slow"].map(|name| fires("shop", name, 2.0))).await;
     tocsin.kill().await;
     sleep(Duration::from_millis(2100)).await;
     tocsin.start().await;
