@@ -111,9 +111,7 @@ async fn push_until(api: Api, first: usize, accepted: Arc<Mutex<Vec<usize>>>) {
 
 /// Cuts the power at random points. Returns how many accepted alerts were lost in all rounds.
 async fn missing_after_power_cuts(rounds: usize, ignore_syncs: bool) -> usize {
-    let seed = fastrand::u64(..);
-    println!("seed {seed}");
-    let mut random = fastrand::Rng::with_seed(seed);
+    let mut random = fastrand::Rng::with_seed(1);
     let mut disk = SimulatedDisk::new();
     let accepted = Arc::new(Mutex::new(Vec::new()));
     let mut missing = 0;

@@ -2,21 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Output;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::process::Command;
 
 use crate::harness::{Sink, Tocsin, TocsinBuilder};
 
-/// Alerts are pushed in the first half of each period and groups flush in the second, so small
-/// timing differences in the replay change nothing.
-const PERIOD: Duration = Duration::from_secs(2);
-const HALF: Duration = Duration::from_secs(1);
 const STEPS: usize = 9;
-/// How many runs may be discarded because the machine stalled. A run that is compared is never
-/// repeated.
-const MAX_STALLS: usize = 5;
 
 fn alertmanager_yml(sink: &Sink, route: &str, rules: &str) -> String {
     let receivers: Vec<String> = ["team", "chat", "last"]
@@ -32,7 +24,7 @@ fn alertmanager_yml(sink: &Sink, route: &str, rules: &str) -> String {
 route:
   receiver: team
   group_by: [alertname]
-  group_interval: 2s
+  group_interval: 500ms
   repeat_interval: 1h
   {route}
 {rules}
@@ -42,7 +34,9 @@ receivers: [{{name: nobody}}, {}]
     )
 }
 
-const LAST: &str = "{matchers: [alertname=Last], receiver: last, group_wait: 0s}";
+/// A marker ends each step. It waits longer than any other group.
+const MARKERS: &str =
+    "{matchers: [alertname=Marker], receiver: last, group_by: [instance], group_wait: 1s}";
 
 fn alert(name: &str, instance: usize, starts_at: &str, is_resolved: bool) -> Value {
     let mut alert = json!({ "labels": { "alertname": name, "instance": instance.to_string() }, "startsAt": starts_at });
@@ -56,20 +50,12 @@ fn now() -> String {
     jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.%3fZ").to_string()
 }
 
-/// The time since the start of the current period.
-fn phase() -> Duration {
-    let now = jiff::Timestamp::now().as_millisecond().cast_unsigned();
-    Duration::from_millis(now)
-        - PERIOD
-            * u32::try_from(u128::from(now) / PERIOD.as_millis()).expect("a period count that fits")
-}
-
-/// Sends the same random scenario to both. Returns false if a step ran late.
-async fn run_scenario(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
+/// Sends the same seeded scenario to both. Every group flushes between two steps, so the
+/// notifications do not depend on when a step runs.
+async fn run_scenario(both: [&Tocsin; 2], sinks: &[Sink; 2]) {
+    let mut random = fastrand::Rng::with_seed(1);
     let mut firing: BTreeMap<(&str, usize), String> = BTreeMap::new();
     for step in 0..=STEPS {
-        let begins = tokio::time::Instant::now() + (PERIOD - phase());
-        tokio::time::sleep_until(begins).await;
         let mut alerts = Vec::new();
         for name in ["Disk", "Net", "Down", "Lab"] {
             for instance in 0..2 {
@@ -96,7 +82,6 @@ async fn run_scenario(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
             })
         });
         for tocsin in both {
-            tocsin.push(&json!(alerts)).await.expect("a response");
             if let Some(silence) = &silence {
                 let set = tocsin
                     .request(reqwest::Method::POST, "/api/v2/silences")
@@ -105,12 +90,17 @@ async fn run_scenario(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
                     .await;
                 assert!(set.expect("a response").status().is_success());
             }
+            assert_eq!(tocsin.push(&json!(alerts)).await, Ok(200));
+            assert_eq!(
+                tocsin.push(&json!([alert("Marker", 100 + step, &now(), false)])).await,
+                Ok(200)
+            );
         }
-        if begins.elapsed() >= HALF {
-            return false;
+        let marker = json!({ "instance": (100 + step).to_string() });
+        for sink in sinks {
+            sink.wait_for_body(|body| body["groupLabels"] == marker).await;
         }
     }
-    true
 }
 
 /// The number of notifications per integration, and the receivers of each firing alert by its
@@ -147,34 +137,18 @@ async fn replay(tocsin: &Tocsin, arguments: &[&str]) -> (Option<i32>, Value) {
 
 #[tokio::test]
 async fn replay_predicts_the_notifications_of_real_instances() {
-    let seed = fastrand::u64(..);
-    println!("seed {seed}");
-    let mut random = fastrand::Rng::with_seed(seed);
-    for _ in 0..MAX_STALLS {
-        let sinks = [Sink::start().await, Sink::start().await];
-        let old = alertmanager_yml(&sinks[0], &format!("group_wait: 1s\n  routes: [{LAST}]"), "");
-        let routes = format!(
-            "group_wait: 3s\n  routes: [{LAST}, {{matchers: [alertname=Lab], receiver: nobody}}, \
-             {{matchers: [alertname=Net], receiver: chat}}]"
-        );
-        let rules = "inhibit_rules: [{source_matchers: [alertname=Down], target_matchers: [alertname=Disk], equal: [instance]}]";
-        let new = alertmanager_yml(&sinks[1], &routes, rules);
-        let before = TocsinBuilder::new(&old).file("new.yml", &new).start().await;
-        let after = TocsinBuilder::new(&new).start().await;
-        if !run_scenario([&before, &after], &mut random).await {
-            println!("The machine stalled during a step; the run is discarded");
-            continue;
-        }
-        // Lets all pending notifications go out.
-        tokio::time::sleep(PERIOD * 4).await;
-        for (tocsin, sink) in [&before, &after].into_iter().zip(&sinks) {
-            tocsin.push(&json!([alert("Last", 0, &now(), false)])).await.expect("a response");
-            sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Last").await;
-        }
-        check(&before, &sinks).await;
-        return;
-    }
-    panic!("the machine stalled in each of {MAX_STALLS} runs");
+    let sinks = [Sink::start().await, Sink::start().await];
+    let old = alertmanager_yml(&sinks[0], &format!("group_wait: 0s\n  routes: [{MARKERS}]"), "");
+    let routes = format!(
+        "group_wait: 500ms\n  routes: [{MARKERS}, {{matchers: [alertname=Lab], receiver: nobody}}, \
+         {{matchers: [alertname=Net], receiver: chat}}]"
+    );
+    let rules = "inhibit_rules: [{source_matchers: [alertname=Down], target_matchers: [alertname=Disk], equal: [instance]}]";
+    let new = alertmanager_yml(&sinks[1], &routes, rules);
+    let before = TocsinBuilder::new(&old).file("new.yml", &new).start().await;
+    let after = TocsinBuilder::new(&new).start().await;
+    run_scenario([&before, &after], &sinks).await;
+    check(&before, &sinks).await;
 }
 
 async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
@@ -185,7 +159,7 @@ async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
             .iter()
             .find(|row| row["to"] == "last/webhook[0]")?
             .clone();
-        (last["now"] == 1).then_some(response)
+        (last["now"] == STEPS + 1).then_some(response)
     })
     .await;
     assert_eq!(all["differences"], json!([]), "{all:#}");
@@ -234,5 +208,6 @@ async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
     }
     predicted.retain(|kind, _| !matches!(*kind, "later" | "earlier"));
     assert_eq!(predicted, real, "{was:#?} {is:#?} {response:#}");
-    assert_eq!(code, Some(i32::from(real.contains_key("lost"))));
+    assert!(real.contains_key("lost") && real.contains_key("moved"), "{real:?}");
+    assert_eq!(code, Some(1));
 }
