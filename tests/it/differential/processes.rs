@@ -17,7 +17,6 @@ pub(super) const ALERTMANAGER_VERSION: &str = "0.33.1";
 const STALL: Duration = Duration::from_millis(300);
 /// How often the processes are probed while a script waits.
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
-const MAX_STALLED_RUNS: usize = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Program {
@@ -25,30 +24,24 @@ pub(super) enum Program {
     Tocsin,
 }
 
-/// Returns the transcript of the first run without a stall, or of a stalled run that
-/// `accept_stalled` accepts.
+/// Returns the transcript of one run. If the machine stalled during it, `accept_stalled` must accept
+/// the transcript.
 pub(super) async fn run(
     program: Program,
     script: &Script,
     accept_stalled: impl Fn(&Transcript) -> bool,
 ) -> Result<Transcript, String> {
-    for _ in 0..MAX_STALLED_RUNS {
-        let mut processes = Processes::start(program, script).await;
-        let transcript = play(&mut processes, script).await;
-        if let [Peer { process: Process::Tocsin(_), api }] = processes.peers.as_slice() {
-            api.assert_balance().await;
-        }
-        if processes.longest_delay < STALL || accept_stalled(&transcript) {
-            return Ok(transcript);
-        }
-        eprintln!(
-            "{}: {program:?}: the machine stalled for {:?}",
-            script.name, processes.longest_delay
-        );
+    let mut processes = Processes::start(program, script).await;
+    let transcript = play(&mut processes, script).await;
+    if let [Peer { process: Process::Tocsin(_), api }] = processes.peers.as_slice() {
+        api.assert_balance().await;
+    }
+    if processes.longest_delay < STALL || accept_stalled(&transcript) {
+        return Ok(transcript);
     }
     Err(format!(
-        "{}: the machine stalled in all {MAX_STALLED_RUNS} runs. Reduce its load.",
-        script.name
+        "{}: {program:?}: the machine stalled for {:?}. Reduce its load.",
+        script.name, processes.longest_delay
     ))
 }
 
