@@ -42,6 +42,7 @@ mod limits;
 mod local_delivery;
 mod notify_test;
 mod ntfy;
+mod operations;
 mod real_peers;
 mod regexes;
 mod reload;
