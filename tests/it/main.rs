@@ -43,6 +43,7 @@ mod local_delivery;
 mod notify_test;
 mod ntfy;
 mod operations;
+mod paging;
 mod real_peers;
 mod regexes;
 mod reload;
