@@ -82,7 +82,8 @@ pub(super) fn own_names(external_url: &str) -> Vec<String> {
 /// host name and the listening port.
 pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String {
     if let Some(external) = &options.external_url {
-        if !url::Url::parse(external).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
+        if !parse_ignoring_host(external).is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
+        {
             tracing::warn!(
                 url = external,
                 "--web.external-url must start with http:// or https://, or the links in \
@@ -104,11 +105,19 @@ pub(super) fn route_prefix(options: &Options) -> anyhow::Result<String> {
     let prefix = match (&options.route_prefix, &options.external_url) {
         (Some(prefix), _) => prefix.clone(),
         (None, Some(external)) => {
-            let url = url::Url::parse(external)
+            let url = parse_ignoring_host(external)
                 .with_context(|| format!("--web.external-url {external:?}"))?;
             url.path().to_owned()
         }
         (None, None) => String::new(),
     };
     Ok(format!("/{}", prefix.trim_matches('/')))
+}
+
+/// Parses a URL for its scheme and path. The `url` crate rejects hosts that Alertmanager accepts,
+/// such as an empty one or a container ID of only digits.
+fn parse_ignoring_host(text: &str) -> Result<url::Url, url::ParseError> {
+    let Some((scheme, rest)) = text.split_once("://") else { return url::Url::parse(text) };
+    let path = rest.trim_start_matches(|letter| !matches!(letter, '/' | '?' | '#'));
+    url::Url::parse(&format!("{scheme}://host{path}"))
 }
