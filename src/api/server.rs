@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::http::bare_query::BareQueries;
 use super::http::cache::ListCache;
 use super::http::compress;
 use super::http::cors::{self, Origins};
@@ -301,6 +302,15 @@ fn accepts_html(headers: &HeaderMap) -> bool {
     accepted.into_iter().any(|types| types.contains("text/html"))
 }
 
+/// Alertmanager accepts a method in any case, as in `curl -X post`.
+fn uppercase_method(method: &mut Method) {
+    if method.as_str().bytes().any(|byte| byte.is_ascii_lowercase())
+        && let Ok(uppercase) = method.as_str().to_ascii_uppercase().parse()
+    {
+        *method = uppercase;
+    }
+}
+
 /// Returns the last segment of `path`.
 fn silence_id(path: &str) -> &str {
     path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
@@ -393,6 +403,7 @@ async fn serve_requests(
             }
             request.extensions_mut().insert(Arc::clone(&exchange));
             request.extensions_mut().insert(peer);
+            uppercase_method(request.method_mut());
             let is_http1 = request.version() <= Version::HTTP_11;
             let mut response = web.guard(request, peer, |request| api.handle(request)).await;
             if is_http1 && activity.is_near_limit() {
@@ -408,7 +419,8 @@ async fn serve_requests(
         .timer(TokioTimer::new())
         .keep_alive_interval(Some(HEADER_TIMEOUT))
         .max_concurrent_streams(MAX_HTTP2_STREAMS);
-    let serving = builder.serve_connection(TokioIo::new(monitor.wrap(connection)), service);
+    let connection = BareQueries::new(monitor.wrap(connection));
+    let serving = builder.serve_connection(TokioIo::new(connection), service);
     let mut serving = pin!(serving);
     tokio::select! {
         ended = serving.as_mut() => ended,

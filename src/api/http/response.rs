@@ -73,8 +73,11 @@ pub fn framework_error(status: StatusCode, code: u16, message: &str) -> Response
 /// Returns go-openapi's 406 response if the `Accept` header excludes JSON.
 #[must_use]
 pub fn check_accept(headers: &HeaderMap) -> Option<Response> {
-    let accept =
-        headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default().trim();
+    let values = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    let mut ranges = values
+        .filter(|value| !value.trim().is_empty())
+        .flat_map(|value| value.split(','))
+        .peekable();
     let accepts_json = |range: &str| {
         let mut parts = range.split(';').map(str::trim);
         let media = parts.next().unwrap_or_default();
@@ -82,9 +85,9 @@ pub fn check_accept(headers: &HeaderMap) -> Option<Response> {
         ["*/*", "application/*", "application/json"]
             .iter()
             .any(|known| media.eq_ignore_ascii_case(known))
-            && quality.parse::<f64>().is_ok_and(|quality| quality > 0.0)
+            && !quality.parse::<f64>().is_ok_and(|quality| quality <= 0.0)
     };
-    (!accept.is_empty() && !accept.split(',').any(accepts_json)).then(|| {
+    (ranges.peek().is_some() && !ranges.any(accepts_json)).then(|| {
         let message = "unsupported media type requested, only [application/json] are available";
         framework_error(StatusCode::NOT_ACCEPTABLE, 406, message)
     })
@@ -93,7 +96,7 @@ pub fn check_accept(headers: &HeaderMap) -> Option<Response> {
 /// Returns go-openapi's 415 response if the request body is not JSON.
 #[must_use]
 pub fn check_content_type(headers: &HeaderMap) -> Option<Response> {
-    let given = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let given = headers.get(CONTENT_TYPE).and_then(|value| str::from_utf8(value.as_bytes()).ok());
     let content_type = given.unwrap_or("application/octet-stream");
     let media = content_type.split(';').next().unwrap_or_default().trim();
     (!media.eq_ignore_ascii_case("application/json")).then(|| {
