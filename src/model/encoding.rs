@@ -1,6 +1,7 @@
 //! Decodes text as editors and shells save it, and names the characters that they hide.
 
 use std::borrow::Cow;
+use std::iter::{once, repeat_n};
 
 /// Why bytes are not text in a supported encoding. Never quotes the input, which may be a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -45,7 +46,11 @@ fn utf8(bytes: &[u8]) -> (Cow<'_, str>, Option<EncodingError>) {
         Ok(text) => (Cow::Borrowed(text), None),
         Err(error) => {
             let line = memchr::memchr_iter(b'\n', &bytes[..error.valid_up_to()]).count() + 1;
-            (String::from_utf8_lossy(bytes), Some(EncodingError::Legacy { line }))
+            // One replacement per byte, as in Go, so that a label gets Alertmanager's fingerprint.
+            let parts = bytes.utf8_chunks().flat_map(|chunk| {
+                once(chunk.valid()).chain(repeat_n("\u{fffd}", chunk.invalid().len()))
+            });
+            (Cow::Owned(parts.collect()), Some(EncodingError::Legacy { line }))
         }
     }
 }

@@ -149,7 +149,7 @@ impl Timestamp {
     }
 
     /// Parses the formats that Alertmanager's API accepts (go-openapi's `strfmt.DateTime`). These
-    /// are RFC 3339 with up to nine decimals, and a bare date. The seconds, the offset (default
+    /// are RFC 3339 and a bare date. The seconds, the offset (default
     /// UTC) and the offset's colon are optional, and a space may replace the `T`. An empty string
     /// is the Unix epoch.
     pub fn parse(text: &str) -> Result<Self, TimeError> {
@@ -164,8 +164,10 @@ impl Timestamp {
         if let Some(time) = Self::parse_fast(text) {
             return Ok((time, None));
         }
-        let pieces =
-            Pieces::parse(text).map_err(|_why| TimeError(text.chars().take(64).collect()))?;
+        let pieces = Pieces::parse(text)
+            .ok()
+            .or_else(|| Some(Pieces::parse(&normalized(text)?).ok()?.into_owned()))
+            .ok_or_else(|| TimeError(text.chars().take(64).collect()))?;
         let offset = match pieces.offset() {
             Some(PiecesOffset::Numeric(numeric)) => Some(numeric.offset().seconds()),
             _ => None,
@@ -200,6 +202,25 @@ impl Timestamp {
             millis * 1_000_000,
         ))
     }
+}
+
+/// Rewrites what only Go's parser accepts: several spaces before the time, an hour of one digit,
+/// more than nine decimals, and an offset with 60 minutes.
+fn normalized(text: &str) -> Option<String> {
+    let (date, rest) = text.split_at_checked("2006-01-02".len())?;
+    let rest = rest.strip_prefix(['T', ' '])?.trim_start_matches(' ');
+    let (time, zone) = rest.split_at(rest.find(['Z', '+', '-']).unwrap_or(rest.len()));
+    let (hour, time) = time.split_once(':')?;
+    let (time, excess) = time.split_at_checked(time.len().min("04:05.999999999".len()))?;
+    let zone = match zone.strip_suffix("60") {
+        Some(hours) => {
+            let next = hours.get(1..)?.trim_end_matches(':').parse::<u8>().ok()?.checked_add(1)?;
+            format!("{}{next:02}", hours.get(..1)?)
+        }
+        None => zone.to_owned(),
+    };
+    let is_valid = !hour.is_empty() && excess.bytes().all(|byte| byte.is_ascii_digit());
+    is_valid.then(|| format!("{date}T{hour:0>2}:{time}{zone}"))
 }
 
 impl fmt::Display for Timestamp {
@@ -268,6 +289,9 @@ mod tests {
             ("2026-08-21T10:15Z", "2026-08-21T10:15:00Z"),
             ("2026-08-21T10:15", "2026-08-21T10:15:00Z"),
             ("2026-08-21 10:15:12", "2026-08-21T10:15:12Z"),
+            ("2026-08-21  9:15:12", "2026-08-21T09:15:12Z"),
+            ("2026-08-21T10:15:12,1234567899999Z", "2026-08-21T10:15:12.123456789Z"),
+            ("2026-08-21T10:15:12.000-01:60", "2026-08-21T12:15:12Z"),
             ("2024-02-29", "2024-02-29T00:00:00Z"),
             ("0001-01-01T00:00:00Z", "0001-01-01T00:00:00Z"),
             ("9999-12-31T23:59:59.999Z", "9999-12-31T23:59:59.999Z"),
@@ -294,6 +318,8 @@ mod tests {
             "2026-01-01T24:00:00Z",
             "2026-01-01T00:00:00.Z",
             "2026-01-01T00:00:00Zx",
+            "2026-01-01T:00:00Z",
+            "2026-01-01T00:00:00.000000000xZ",
         ] {
             assert!(Timestamp::parse(text).is_err(), "{text}");
         }

@@ -44,6 +44,7 @@ mod notify_test;
 mod ntfy;
 mod operations;
 mod paging;
+mod odd_input;
 mod real_peers;
 mod regexes;
 mod reload;

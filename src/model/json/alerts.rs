@@ -5,9 +5,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde::de::{Deserializer, IgnoredAny, SeqAccess, Visitor};
+use serde::de::{Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
-use super::generator_url::UrlValidator;
+use super::generator_url::is_valid_url;
+use super::object::{Fields, Name, read_object, set_unless_null, skip};
 use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert};
 use super::request::{Pairs, RequestError, Text, decode};
 use super::{ApiTime, fast_path};
@@ -29,7 +30,6 @@ fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
 struct PostedAlerts {
     alerts: Vec<PostedAlert>,
     error: Option<RequestError>,
-    urls: UrlValidator,
 }
 
 impl PostedAlerts {
@@ -46,7 +46,7 @@ impl PostedAlerts {
             Some(last) if last.generator_url == alert.generator_url => {
                 alert.generator_url = Arc::clone(&last.generator_url);
             }
-            _ if !self.urls.is_valid(&alert.generator_url) => {
+            _ if !is_valid_url(&alert.generator_url) => {
                 let url = quote(&*alert.generator_url);
                 let message = format!("{number}.generatorURL in body must be of type uri: {url}");
                 return Err(RequestError::invalid(601, message));
@@ -96,32 +96,43 @@ struct Element {
     has_labels: bool,
 }
 
-/// The JSON fields of an alert. Go clients without JSON tags capitalize the names.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+/// The JSON fields of an alert.
+#[derive(Default)]
 struct AlertFields<'a> {
-    #[serde(borrow, alias = "Labels")]
     labels: Option<Pairs<'a>>,
-    #[serde(borrow, alias = "Annotations")]
     annotations: Option<Pairs<'a>>,
-    #[serde(alias = "StartsAt")]
     starts_at: Option<ApiTime>,
-    #[serde(alias = "EndsAt")]
     ends_at: Option<ApiTime>,
-    #[serde(borrow, rename = "generatorURL", alias = "GeneratorURL")]
     generator_url: Option<Text<'a>>,
+}
+
+impl<'de> Fields<'de> for AlertFields<'de> {
+    fn read<A: MapAccess<'de>>(&mut self, name: Name<'_>, map: &mut A) -> Result<(), A::Error> {
+        match name {
+            _ if name.is("labels") => Pairs::merge(&mut self.labels, map),
+            _ if name.is("annotations") => Pairs::merge(&mut self.annotations, map),
+            _ if name.is("startsAt") => set_unless_null(&mut self.starts_at, map),
+            _ if name.is("endsAt") => set_unless_null(&mut self.ends_at, map),
+            _ if name.is("generatorURL") => map.next_value().map(|url| self.generator_url = url),
+            _ => skip(map),
+        }
+    }
 }
 
 impl<'de> Deserialize<'de> for Element {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let fields = AlertFields::deserialize(deserializer)?;
+        let fields: AlertFields<'de> = read_object(deserializer)?;
         let has_labels = fields.labels.is_some();
-        let mut labels = fields.labels.unwrap_or_default().0;
-        labels.retain(|(_, value)| !value.is_empty());
+        let mut pairs = fields.labels.unwrap_or_default().0;
+        let mut labels = LabelSet::from_pairs(&mut pairs);
+        // Only now, because an empty value also overrides an earlier one of the same name.
+        if pairs.iter().any(|(_, value)| value.is_empty()) {
+            labels = labels.iter().filter(|(_, value)| !value.is_empty()).collect();
+        }
         let mut annotations = fields.annotations.unwrap_or_default().0;
         truncate_annotations(&mut annotations);
         let alert = PostedAlert {
-            labels: LabelSet::from_pairs(&mut labels),
+            labels,
             annotations: LabelSet::from_pairs(&mut annotations),
             starts_at: fields.starts_at.map(|time| time.at).filter(|time| !time.is_zero()),
             ends_at: fields.ends_at.map(|time| time.at).filter(|time| !time.is_zero()),

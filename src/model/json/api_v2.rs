@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::ApiTime;
-use super::request::{RequestError, decode};
 use crate::model::{MatchType, Silence, SilenceMatcher, Timestamp};
 
 /// Labels or annotations.
@@ -130,7 +129,7 @@ pub struct ApiMatcher {
 }
 
 /// A silence to create or update. The server validates that the required fields are set.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PostableSilence {
     /// The silence to update, or `None` to create one.
@@ -149,11 +148,7 @@ pub struct PostableSilence {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_at: Option<ApiTime>,
     /// The matchers that select the silenced alerts.
-    #[serde(
-        default,
-        deserialize_with = "super::request::list",
-        skip_serializing_if = "Option::is_none"
-    )]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub matchers: Option<Vec<PostableMatcher>>,
     /// When the silence starts.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -161,7 +156,7 @@ pub struct PostableSilence {
 }
 
 /// A matcher of a [`PostableSilence`]. The server validates that the required fields are set.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PostableMatcher {
     /// False negates the matcher. Defaults to true.
@@ -266,42 +261,6 @@ impl From<GettableSilence> for Silence {
             wire: None,
         }
     }
-}
-
-/// Decodes the body of `POST /api/v2/silences` and checks the required fields in alphabetical
-/// order, as Alertmanager does. `updated_at` is zero, and `id` is empty for a new silence.
-pub fn decode_silence(body: &[u8]) -> Result<Silence, RequestError> {
-    let posted: PostableSilence = decode("silence", body)?.unwrap_or_default();
-    let comment = posted.comment.ok_or_else(|| RequestError::required("comment"))?;
-    let created_by = posted.created_by.ok_or_else(|| RequestError::required("createdBy"))?;
-    let ends_at = posted.ends_at.ok_or_else(|| RequestError::required("endsAt"))?;
-    let matchers = posted.matchers.ok_or_else(|| RequestError::required("matchers"))?;
-    if matchers.is_empty() {
-        return Err(RequestError::invalid(
-            612,
-            "matchers in body should have at least 1 items".to_owned(),
-        ));
-    }
-    let matchers = matchers.into_iter().enumerate().map(|(index, matcher)| {
-        let missing = |field: &str| RequestError::required(&format!("matchers.{index}.{field}"));
-        Ok(SilenceMatcher::from(ApiMatcher {
-            is_equal: matcher.is_equal,
-            is_regex: matcher.is_regex.ok_or_else(|| missing("isRegex"))?,
-            name: matcher.name.ok_or_else(|| missing("name"))?,
-            value: matcher.value.ok_or_else(|| missing("value"))?,
-        }))
-    });
-    Ok(Silence {
-        matcher_sets: vec![matchers.collect::<Result<_, _>>()?].into(),
-        id: SmolStr::new(posted.id.unwrap_or_default()),
-        starts_at: posted.starts_at.ok_or_else(|| RequestError::required("startsAt"))?.at,
-        ends_at: ends_at.at,
-        updated_at: Timestamp::ZERO,
-        created_by,
-        comment,
-        annotations: posted.annotations.unwrap_or_default(),
-        wire: None,
-    })
 }
 
 /// The response of `GET /api/v2/status`.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use memchr::{memchr, memchr2};
 use xxhash_rust::xxh64::xxh64;
 
-use super::generator_url::UrlValidator;
+use super::generator_url::is_valid_url;
 use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert};
 use crate::model::labels::SortedLabels;
 use crate::model::{HashedMap, LabelSet, Timestamp};
@@ -53,12 +53,8 @@ struct PreviousAlert<'a> {
 }
 
 /// The generator URLs so far. Each rule has one, and sharing it saves a sixth of an alert's memory.
-#[derive(Default)]
-struct Urls<'a> {
-    /// By the hash of the source text up to its second quote.
-    known: HashedMap<Option<Cached<'a, Arc<str>>>>,
-    validator: UrlValidator,
-}
+/// The key is the hash of the source text up to its second quote.
+type Urls<'a> = HashedMap<Option<Cached<'a, Arc<str>>>>;
 
 /// The previous alert's labels or annotations: each name with its byte range in the packed set.
 struct PreviousSet<'a> {
@@ -177,11 +173,11 @@ impl<'a> Reader<'a> {
     fn url(&mut self, urls: &mut Urls<'a>) -> Option<Arc<str>> {
         let inside = self.rest.as_bytes().get(1..)?;
         let hash = xxh64(inside.get(..memchr(b'"', inside)?)?, 0);
-        if urls.known.len() > MAX_URLS {
-            urls.known.clear();
+        if urls.len() > MAX_URLS {
+            urls.clear();
         }
-        self.reuse_or_read(urls.known.entry(hash).or_default(), |reader| {
-            reader.text().filter(|url| urls.validator.is_valid(url)).map(Arc::from)
+        self.reuse_or_read(urls.entry(hash).or_default(), |reader| {
+            reader.text().filter(|url| is_valid_url(url)).map(Arc::from)
         })
     }
 

@@ -6,8 +6,10 @@ mod encode;
 mod fast_path;
 mod generator_url;
 mod go;
+mod object;
 mod posted;
 mod request;
+mod silences;
 mod time;
 
 #[cfg(test)]
@@ -17,9 +19,10 @@ pub use alerts::decode_alerts;
 pub use api_v2::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ClusterStatus,
     GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
-    ReceiverReference, SilenceStatus, VersionInfo, decode_silence,
+    ReceiverReference, SilenceStatus, VersionInfo,
 };
 pub use encode::{push_alert, push_alert_end, push_alerts};
 pub use go::{MAX_ESCAPE_BYTES, escaped_len, push_json, push_labels, push_text, write_json};
 pub use request::RequestError;
+pub use silences::decode_silence;
 pub use time::{ApiTime, Rfc3339Error};

@@ -2,9 +2,8 @@
 
 use std::borrow::Cow;
 use std::fmt;
-use std::marker::PhantomData;
 
-use serde::de::{DeserializeOwned, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeOwned, Deserializer, MapAccess, Visitor};
 use serde::{Deserialize, Serialize};
 
 use super::go::push_json;
@@ -12,7 +11,7 @@ use crate::model::encoding::decode_text;
 
 /// The limit for the fields of an object and the elements of a list, which take far more space in
 /// memory than in a request. This many labels would exceed the size limit anyway.
-const MAX_ELEMENTS: usize = 100_000;
+pub(super) const MAX_ELEMENTS: usize = 100_000;
 
 /// An error that rejects the whole request, in the format of Alertmanager's go-openapi layer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize)]
@@ -92,38 +91,6 @@ fn replace_lone_surrogates(json: &str) -> Option<String> {
     found.then_some(text)
 }
 
-/// Deserializes an optional list of at most [`MAX_ELEMENTS`].
-pub(super) fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
-    deserializer: D,
-) -> Result<Option<Vec<T>>, D::Error> {
-    struct List<T>(PhantomData<T>);
-    impl<'de, T: Deserialize<'de>> Visitor<'de> for List<T> {
-        type Value = Option<Vec<T>>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("a sequence")
-        }
-
-        fn visit_unit<E>(self) -> Result<Self::Value, E> {
-            Ok(None)
-        }
-
-        fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self::Value, A::Error> {
-            let mut list = Vec::new();
-            while let Some(element) = elements.next_element()? {
-                if list.len() == MAX_ELEMENTS {
-                    return Err(A::Error::custom(format_args!(
-                        "a list has more than {MAX_ELEMENTS} elements"
-                    )));
-                }
-                list.push(element);
-            }
-            Ok(Some(list))
-        }
-    }
-    deserializer.deserialize_any(List(PhantomData))
-}
-
 /// A JSON string, borrowed from the input unless it has escapes.
 #[derive(Default)]
 pub(super) struct Text<'a>(pub(super) Cow<'a, str>);
@@ -154,6 +121,28 @@ impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
 #[derive(Default)]
 pub(super) struct Pairs<'a>(pub(super) Vec<(Cow<'a, str>, Cow<'a, str>)>);
 
+impl<'a> Pairs<'a> {
+    /// Decodes the next value of `map` into `field`. As with a Go map, an object adds to the pairs
+    /// and `null` removes them.
+    pub(super) fn merge<A: MapAccess<'a>>(
+        field: &mut Option<Self>,
+        map: &mut A,
+    ) -> Result<(), A::Error> {
+        match (field.as_mut(), map.next_value::<Option<Self>>()?) {
+            (Some(Self(pairs)), Some(Self(more))) if pairs.len() + more.len() > MAX_ELEMENTS => {
+                return Err(too_many_fields());
+            }
+            (Some(Self(pairs)), Some(Self(more))) => pairs.extend(more),
+            (_, value) => *field = value,
+        }
+        Ok(())
+    }
+}
+
+fn too_many_fields<E: serde::de::Error>() -> E {
+    E::custom(format_args!("an object has more than {MAX_ELEMENTS} fields"))
+}
+
 impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct PairsVisitor;
@@ -168,9 +157,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
                 let mut pairs = Vec::with_capacity(16);
                 while let Some((Text(name), value)) = fields.next_entry::<_, Option<Text<'_>>>()? {
                     if pairs.len() == MAX_ELEMENTS {
-                        return Err(A::Error::custom(format_args!(
-                            "an object has more than {MAX_ELEMENTS} fields"
-                        )));
+                        return Err(too_many_fields());
                     }
                     pairs.push((name, value.unwrap_or_default().0));
                 }

@@ -97,6 +97,31 @@ fn decodes_as_leniently_as_go() {
 }
 
 #[test]
+fn a_repeated_field_means_what_it_does_in_go() {
+    let posted = decode_one(
+        r#"[{"labels":{"gone":"1"},"labels":null,"LABELS":{"a":"1","b":"1"},"labelſ":{"b":"","c":"1"},
+        "endsAt":"2030-01-01","endsat":"2031-01-01","ENDSAT":null,"generatorURL":"x","generatorUrl":"/x"}]"#,
+    );
+    assert_eq!(posted.labels, LabelSet::from_iter([("a", "1"), ("c", "1")]));
+    assert_eq!((posted.ends_at, &*posted.generator_url), (Some(time("2031-01-01")), "/x"));
+
+    let body = r#"{"matchers":[{"name":"a","value":"1","isRegex":true,"isEqual":false},{}],
+        "Matchers":[{"NAME":"b"}],"annotations":{"k":null},"Annotations":{"l":"v"},"ID":"x","id":null,
+        "startsat":"2030-01-01","endsat":"2031-01-01","createdby":"me","comment":null,"Comment":"c"}"#;
+    let silence = decode_silence(body.as_bytes()).unwrap();
+    let matchers: Vec<String> = silence.matcher_sets[0].iter().map(ToString::to_string).collect();
+    assert_eq!(matchers, [r#"b!~"1""#]);
+    assert_eq!((&*silence.id, &*silence.comment), ("x", "c"));
+    assert_eq!(Vec::from_iter(silence.annotations.values()), ["", "v"]);
+}
+
+#[test]
+fn each_invalid_byte_is_replaced_so_that_fingerprints_match_alertmanager() {
+    let posted = decode_alerts(b"[{\"labels\":{\"a\":\"\xf0\x9f\x99x\"}}]").unwrap().remove(0);
+    assert_eq!(posted.labels.get("a"), Some("\u{fffd}\u{fffd}\u{fffd}x"));
+}
+
+#[test]
 fn malformed_bodies_get_alertmanager_error_codes() {
     let because =
         |why: &str| format!("400 400 parsing alerts body from \"\" failed, because {why}");
@@ -210,6 +235,8 @@ fn rejects_oversized_objects_and_lists() {
     let many = |element| vec![element; 100_001].join(",");
     let fields = outcome(&format!(r#"[{{"labels":{{{}}}}}]"#, many(r#""":"""#)));
     assert!(fields.contains("an object has more than 100000 fields"), "{fields}");
+    let repeated = outcome(&format!("[{{{}}}]", many(r#""labels":{"":""}"#)));
+    assert!(repeated.contains("an object has more than 100000 fields"), "{repeated}");
     let silence = format!(r#"{{"comment":"","matchers":[{}]}}"#, many("{}"));
     let elements = decode_silence(silence.as_bytes()).unwrap_err().message;
     assert!(elements.contains("a list has more than 100000 elements"), "{elements}");
