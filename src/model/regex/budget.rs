@@ -7,23 +7,36 @@ use regex_syntax::utf8::Utf8Sequences;
 use super::error::RegexError;
 use super::rewrite::{NEST_LIMIT, Rewritten, rewrite};
 
-/// Enough for several hundred host names, or for about 20 Unicode letter classes.
+/// Enough for about 20 Unicode letter classes.
 const STEPS: u64 = 50_000;
 /// Enough for the thousands of short regexes of a config file.
 const FILE_STEPS: u64 = 250_000;
+/// Enough for 2,000 long host names with unescaped dots.
+const LIST_STEPS: u64 = 500_000;
+/// A dot has 28 steps, so this covers a list of IPv4 addresses.
+const LIST_STEPS_PER_TOKEN: u64 = 10;
 /// The cost of even the smallest automaton.
 const MIN_STEPS: u64 = 80;
-const MAX_PATTERN_BYTES: usize = 64 << 10;
+const MAX_PATTERN_BYTES: usize = 256 << 10;
+
+/// A larger automaton is compiled only for the lazy DFA, which needs a quarter of the memory.
+pub(super) const MAX_PROGRAM_STEPS: u64 = STEPS;
 
 /// The remaining budget, in automaton steps, for all regexes of one request, silence or peer
 /// message. A pattern of a dozen characters can have millions of steps. Each costs memory while the
 /// regex exists, and time for every character matched.
 #[derive(Debug, Clone)]
-pub struct RegexBudget(u64);
+pub struct RegexBudget {
+    steps: u64,
+    /// A reserve that a pattern can use only in proportion to its plain text. It admits long lists
+    /// of names, but no short pattern that expands.
+    list_steps: u64,
+    spent: u64,
+}
 
 impl Default for RegexBudget {
     fn default() -> Self {
-        Self(STEPS)
+        Self { steps: STEPS, list_steps: LIST_STEPS, spent: 0 }
     }
 }
 
@@ -31,18 +44,22 @@ impl RegexBudget {
     /// The budget for all regexes of a config file.
     #[must_use]
     pub fn for_file() -> Self {
-        Self(FILE_STEPS)
+        Self { steps: FILE_STEPS, ..Self::default() }
     }
 
     /// Parses a pattern and charges the effort.
     pub(super) fn parse(&mut self, source: &str) -> Result<Rewritten, RegexError> {
         // A failed attempt may have used the whole budget.
-        let left = std::mem::take(&mut self.0);
+        let left = std::mem::take(&mut self.steps);
+        let too_large = || RegexError::too_large(source);
         if source.len() > MAX_PATTERN_BYTES {
-            return Err(RegexError::too_large(source));
+            return Err(too_large());
         }
         let rewritten = rewrite(source, left)?;
-        self.0 = left - rewritten.effort;
+        self.list_steps =
+            self.list_steps.checked_sub(rewritten.plain_tokens).ok_or_else(too_large)?;
+        self.steps = left - rewritten.effort;
+        self.spent += rewritten.effort + rewritten.plain_tokens;
         Ok(rewritten)
     }
 
@@ -52,18 +69,27 @@ impl RegexBudget {
         if rewritten.literals.is_some() {
             return Some(0);
         }
-        let left = std::mem::take(&mut self.0);
+        let left = std::mem::take(&mut self.steps);
         let steps = steps(
             &ParserBuilder::new().nest_limit(NEST_LIMIT).build().parse(&rewritten.pattern).ok()?,
         );
-        self.0 = left.checked_sub(steps.max(MIN_STEPS).saturating_sub(rewritten.effort))?;
+        let paid = rewritten.effort + rewritten.plain_tokens;
+        let due = steps.max(MIN_STEPS).saturating_sub(paid);
+        let earned = rewritten.plain_tokens * (LIST_STEPS_PER_TOKEN - 1);
+        let from_reserve = due.min(earned).min(self.list_steps);
+        self.steps = left.checked_sub(due - from_reserve)?;
+        self.list_steps -= from_reserve;
+        self.spent += due;
+        if steps > MAX_PROGRAM_STEPS {
+            self.spent -= steps / 4 * 3;
+        }
         Some(steps)
     }
 
-    /// How much of a default budget has been used.
+    /// The memory of the regexes so far, in units of about 100 bytes.
     #[must_use]
     pub fn spent(&self) -> u64 {
-        STEPS.saturating_sub(self.0)
+        self.spent
     }
 }
 
@@ -119,6 +145,32 @@ mod tests {
             )
             .is_ok()
         );
+    }
+
+    #[test]
+    fn a_list_of_2000_hosts_fits() {
+        let list = |host: fn(u32) -> String| (0..2000).map(host).collect::<Vec<_>>().join("|");
+        let long = list(|n| format!("ip-10-20-{}-{n}.eu-central-1.compute.internal:9100", n % 7));
+        let addresses = list(|n| format!("10.0.{}.{}", n / 250, n % 250));
+        let names = list(|n| format!("web-{n}.prod.example.org"));
+        for (source, member) in [
+            (long, "ip-10-20-4-1999.eu-central-1.compute.internal:9100"),
+            (format!(r"({addresses}):\d+"), "10.0.7.249:9100"),
+            (format!("(?i).*({names}).*"), "https://WEB-1999éprod.example.org/health"),
+        ] {
+            let regex = Regex::untrusted_matcher(&source, &mut RegexBudget::default()).unwrap();
+            assert_eq!(regex.try_match(member), Some(true), "{member}");
+            assert_eq!(regex.try_match(&member.replace('9', "x")), Some(false), "{member}");
+        }
+    }
+
+    #[test]
+    fn plain_text_is_limited_too() {
+        let fits =
+            |source: &str| Regex::untrusted_matcher(source, &mut RegexBudget::default()).is_ok();
+        assert!(!fits(&"a.".repeat(10_000)));
+        let (mut budget, text) = (RegexBudget::default(), "a".repeat(200_000));
+        assert_eq!([(); 3].map(|()| Regex::check(&text, &mut budget).is_ok()), [true, true, false]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-use super::budget::RegexBudget;
+use super::budget::{MAX_PROGRAM_STEPS, RegexBudget};
 use super::error::RegexError;
 use super::lazy_dfa::{LazyDfa, MAX_WORK, SIZE_LIMIT};
 use super::rewrite::{NEST_LIMIT, rewrite};
@@ -21,7 +21,8 @@ struct Compiled {
     source: Range<usize>,
     /// The pattern in the `regex` crate's syntax.
     pattern: String,
-    /// With [`FastPath::Literals`], compiled on first use. `None` if it is too large.
+    /// With [`FastPath::Literals`] or above [`MAX_PROGRAM_STEPS`], compiled on first use. `None` if
+    /// it is too large.
     program: OnceLock<Option<::regex::Regex>>,
     /// The automaton's size for an untrusted pattern, otherwise 0.
     steps: u64,
@@ -84,7 +85,10 @@ impl Regex {
             None => (0, rewrite(&anchored, u64::MAX)?),
         };
         let program = OnceLock::new();
-        if rewritten.literals.is_none() {
+        let lazy_dfa = LazyDfa::default();
+        if steps > MAX_PROGRAM_STEPS {
+            lazy_dfa.compiled(&rewritten.pattern).ok_or_else(too_large)?;
+        } else if rewritten.literals.is_none() {
             let built = build(&rewritten.pattern, steps).ok_or_else(too_large)?;
             program.get_or_init(|| Some(built));
         }
@@ -99,7 +103,7 @@ impl Regex {
             pattern: rewritten.pattern,
             program,
             steps,
-            lazy_dfa: LazyDfa::default(),
+            lazy_dfa,
             names: rewritten.names,
             fast_path,
         })))
@@ -132,7 +136,7 @@ impl Regex {
             FastPath::Literals(literals) => {
                 Some(literals.iter().any(|candidate| candidate == text))
             }
-            FastPath::None if self.work(text) >= MAX_WORK => {
+            FastPath::None if self.steps() > MAX_PROGRAM_STEPS || self.work(text) >= MAX_WORK => {
                 self.0.lazy_dfa.is_match(&self.0.pattern, text)
             }
             FastPath::None => self.program().map(|program| program.is_match(text)),

@@ -27,10 +27,15 @@ const CACHE_BYTES: usize = 256 << 10;
 pub(super) struct LazyDfa(OnceLock<Option<Box<DFA>>>);
 
 impl LazyDfa {
+    /// Compiles `pattern`, unless that has been done. Returns `None` if it is too large.
+    pub(super) fn compiled(&self, pattern: &str) -> Option<&DFA> {
+        self.0.get_or_init(|| build(pattern)).as_deref()
+    }
+
     /// Whether `text` matches `pattern`, which must be the same in every call. Returns `None` if
     /// the search gives up.
     pub(super) fn is_match(&self, pattern: &str, text: &str) -> Option<bool> {
-        let automaton = self.0.get_or_init(|| build(pattern)).as_ref()?;
+        let automaton = self.compiled(pattern)?;
         // A new cache every time, so that the result does not depend on earlier searches.
         let mut cache = automaton.create_cache();
         let found = automaton.try_search_fwd(&mut cache, &Input::new(text).earliest(true));

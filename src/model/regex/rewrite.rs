@@ -30,7 +30,10 @@ pub(super) struct Rewritten {
     /// Every string that matches, if there are few and the pattern spells them out.
     pub(super) literals: Option<Vec<String>>,
     /// The estimated cost of parsing, here and in the crate, in units of about 0.5µs or 100 bytes.
+    /// It excludes [`Self::plain_tokens`], which cost one unit each.
     pub(super) effort: u64,
+    /// The number of literal characters, dots and bars, which are all that a list of names needs.
+    pub(super) plain_tokens: u64,
 }
 
 /// Rewrites `source`. It is rejected as too large as soon as the effort exceeds `max_effort`.
@@ -169,6 +172,7 @@ struct Rewriter<'a> {
     pattern: String,
     names: Vec<String>,
     effort: u64,
+    plain_tokens: u64,
     scope: Scope,
     outer_scopes: Vec<Scope>,
 }
@@ -184,8 +188,10 @@ impl Rewriter<'_> {
                 self.effort += class.effort(flags.ignore_case);
                 class.write(&mut self.pattern);
             }
-            Token::Dot if flags.dot_matches_newline => self.operand("(?s:.)", None),
-            Token::Dot => self.operand(".", None),
+            Token::Dot => {
+                self.operand("", None);
+                self.write_plain(if flags.dot_matches_newline { "(?s:.)" } else { "." });
+            }
             Token::Caret if flags.multi_line => self.operand("(?m:^)", None),
             Token::Dollar if flags.multi_line => self.operand("(?m:$)", None),
             Token::Caret | Token::TextStart => self.operand("^", Some(Literals::text_start())),
@@ -195,7 +201,7 @@ impl Rewriter<'_> {
             Token::Repeat(repeat) => self.repeat(repeat, text)?,
             Token::Bar => {
                 self.end_branch();
-                self.write("|");
+                self.write_plain("|");
             }
             Token::OpenCapture(name) => {
                 self.names.push(name.to_owned());
@@ -216,6 +222,11 @@ impl Rewriter<'_> {
         self.pattern.push_str(syntax);
     }
 
+    fn write_plain(&mut self, syntax: &str) {
+        self.plain_tokens += 1;
+        self.pattern.push_str(syntax);
+    }
+
     fn begin_operand(&mut self) {
         let flags = &mut self.scope.flags;
         if mem::replace(&mut flags.output_ignores_case, flags.ignore_case) != flags.ignore_case {
@@ -226,7 +237,7 @@ impl Rewriter<'_> {
 
     fn literal(&mut self, c: char) {
         self.begin_operand();
-        self.effort += 1;
+        self.plain_tokens += 1;
         write_char(c, &mut self.pattern);
         if self.scope.flags.ignore_case {
             self.scope.prefix_literals = None;
@@ -313,6 +324,7 @@ impl Rewriter<'_> {
             return Err(RegexError::too_large(self.source));
         }
         let literals = self.scope.branch_literals.and_then(Literals::into_exact);
-        Ok(Rewritten { pattern: self.pattern, names: self.names, literals, effort: self.effort })
+        let Self { pattern, names, effort, plain_tokens, .. } = self;
+        Ok(Rewritten { pattern, names, literals, effort, plain_tokens })
     }
 }
