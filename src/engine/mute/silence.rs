@@ -46,10 +46,10 @@ pub enum SilenceError {
     },
     #[error("silence exceeded maximum size: {size} bytes (limit: {limit} bytes)")]
     TooLarge {
-        /// Its size in the cluster's encoding, without the copy of its matchers for old
-        /// Alertmanagers.
+        /// Its size in the cluster's encoding. The copy of its matchers for old Alertmanagers does
+        /// not count towards the flag.
         size: usize,
-        /// `--silences.max-silence-size-bytes`.
+        /// `--silences.max-silence-size-bytes`, or the limit of the encoding.
         limit: usize,
     },
     /// The memory limit for all silences is reached.
@@ -63,15 +63,18 @@ pub enum SilenceError {
     },
 }
 
-/// Enforces `--silences.max-silence-size-bytes`, and the maximum size that peers and snapshot files
-/// can read.
+/// The largest entry that peers and snapshot files can read, less a margin: expiring a silence
+/// changes its times, which may then take more bytes.
+const MAX_ENCODED_BYTES: usize = statepb::MAX_ENTRY_BYTES - 64;
+
+/// Enforces `--silences.max-silence-size-bytes` and [`MAX_ENCODED_BYTES`].
 fn check_size(silence: &Silence, options: &Options) -> Result<(), SilenceError> {
-    let limit = match options.max_silence_size_bytes {
-        0 => statepb::MAX_ENTRY_BYTES,
-        limit => limit.min(statepb::MAX_ENTRY_BYTES),
+    let expires_at = silence.ends_at + options.retention;
+    let check = |size, limit| {
+        if limit > 0 && size > limit { Err(SilenceError::TooLarge { size, limit }) } else { Ok(()) }
     };
-    let size = statepb::silence_len(silence, silence.ends_at + options.retention);
-    if size > limit { Err(SilenceError::TooLarge { size, limit }) } else { Ok(()) }
+    check(statepb::silence_len(silence, expires_at), options.max_silence_size_bytes)?;
+    check(statepb::silence_entry_len(silence, expires_at), MAX_ENCODED_BYTES)
 }
 
 /// The result of setting or expiring a silence.

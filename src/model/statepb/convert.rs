@@ -9,7 +9,7 @@ use smol_str::SmolStr;
 
 use super::nflogpb::{DataValue, Entry, MeshEntry, Receiver, ReceiverDataValue};
 use super::silencepb::{self, MatcherSet, MatcherType, MeshSilence};
-use super::wire::{EntriesError, WireTime, time_or_epoch};
+use super::wire::{EntriesError, MAX_ENTRY_BYTES, WireTime, time_or_epoch};
 use crate::model::{
     ACKNOWLEDGEMENT, IntegrationId, LogEntry, LogKey, MatchType, NotifiedBy, ReceiverData,
     ReceiverValue, Silence, SilenceMatcher, Timestamp,
@@ -77,10 +77,26 @@ pub fn encode_silence(silence: &Silence, expires_at: Timestamp) -> Bytes {
     if let Some(wire) = &silence.wire {
         return wire.clone();
     }
+    let mut mesh = entry_of(silence, expires_at);
+    // A stored or merged silence may fit only with one copy of its matchers. An oversized entry
+    // would keep Alertmanager from starting, and every version reads the legacy field.
+    if mesh.encoded_len() > MAX_ENTRY_BYTES
+        && let Some(pb) = mesh.silence.as_mut().filter(|pb| pb.matcher_sets.len() == 1)
+    {
+        pb.matcher_sets.clear();
+    }
+    mesh.encode_to_vec().into()
+}
+
+/// The size of the entry as Alertmanager encodes it, with both copies of the matchers.
+#[must_use]
+pub fn silence_entry_len(silence: &Silence, expires_at: Timestamp) -> usize {
+    entry_of(silence, expires_at).encoded_len()
+}
+
+fn entry_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
     let mesh = mesh_of(silence, expires_at);
     MeshSilence { silence: mesh.silence.map(silencepb::Silence::with_legacy_matchers), ..mesh }
-        .encode_to_vec()
-        .into()
 }
 
 /// The encoded size for `--silences.max-silence-size-bytes`, which excludes the copy of the
@@ -271,6 +287,16 @@ mod tests {
         let (read, expires_at) = decode_silence(&carrying).unwrap();
         assert_eq!(encode_silence(&read, expires_at), carrying);
         assert_eq!(decode_silence(&Bytes::new()), Err(StateError::Missing("silence")));
+    }
+
+    #[test]
+    fn a_silence_with_a_huge_matcher_stays_readable() {
+        let value = "x".repeat(3 << 20).into();
+        let matcher = SilenceMatcher { kind: MatchType::Equal, name: "a".into(), value };
+        let silence = Silence { matcher_sets: vec![vec![matcher]].into(), ..Silence::default() };
+        let bytes = encode_silence(&silence, at(0));
+        assert!(bytes.len() <= MAX_ENTRY_BYTES, "{}", bytes.len());
+        assert!(decode_silence(&bytes).unwrap() == (silence, at(0)));
     }
 
     #[test]

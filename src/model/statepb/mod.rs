@@ -11,6 +11,7 @@ pub mod silencepb;
 mod wire;
 
 pub use convert::{
-    StateError, decode_log_entry, decode_silence, encode_log_entry, encode_silence, silence_len,
+    StateError, decode_log_entry, decode_silence, encode_log_entry, encode_silence,
+    silence_entry_len, silence_len,
 };
 pub use wire::*;
