@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use smol_str::SmolStr;
 
 use super::matcher::write_matcher;
 use super::{
-    MatchType, Matcher, Regex, RegexBudget, RegexError, is_legacy_label_name, quote,
+    LabelSet, MatchType, Matcher, Regex, RegexBudget, RegexError, is_legacy_label_name, quote,
     truncate_for_display,
 };
 
@@ -64,10 +65,60 @@ pub struct MatcherSets {
 pub struct CompiledSets {
     /// One result per set, in order. A set with an unusable regex is an error.
     pub sets: Vec<Result<Vec<Matcher>, RegexError>>,
-    /// The total compilation cost, in the units of [`RegexBudget`].
+    /// The memory of the regexes, in the units of [`RegexBudget::spent`].
     pub steps: u64,
     /// The cached result of [`MatcherSets::check`].
     pub(super) checked: Result<(), String>,
+    /// Whether a limit has left a comparison undecided. It is only reported, and decides nothing.
+    was_undecided: AtomicBool,
+}
+
+impl CompiledSets {
+    /// Returns true if all matchers of one set are known to match. Without `may_run_regexes`, only
+    /// `=` and `!=` are evaluated.
+    pub(crate) fn matches(&self, labels: &LabelSet, may_run_regexes: bool) -> bool {
+        self.sets.iter().flatten().filter(|set| !set.is_empty()).any(|set| {
+            let mut is_decided = true;
+            for matcher in set {
+                let value = labels.get(matcher.name()).unwrap_or_default();
+                let may_run = may_run_regexes || !matcher.kind().is_regex();
+                match may_run.then(|| matcher.try_match(value)).flatten() {
+                    Some(true) => {}
+                    Some(false) => return false,
+                    None => is_decided = false,
+                }
+            }
+            if !is_decided {
+                self.was_undecided.store(true, Ordering::Relaxed);
+            }
+            is_decided
+        })
+    }
+
+    /// Says why the silence does not mute all that it should, and what to do.
+    pub(super) fn warning(&self) -> Option<String> {
+        if let Some(error) = self.sets.iter().find_map(|set| set.as_ref().err()) {
+            let (text, advice) = (error.to_string(), advice(error));
+            return Some(format!(
+                "This silence does not apply: {}{advice}",
+                truncate_for_display(&text)
+            ));
+        }
+        self.was_undecided.load(Ordering::Relaxed).then(|| {
+            "This silence did not apply to an alert whose labels are too long for its regular \
+             expressions; simplify them, or match other labels"
+                .to_owned()
+        })
+    }
+}
+
+/// What to append to the error about a silence's regex.
+pub(super) fn advice(error: &RegexError) -> &'static str {
+    if error.is_too_large() {
+        r"; write literal dots as \., simplify the expression, or split it over several silences"
+    } else {
+        ""
+    }
 }
 
 impl MatcherSets {
@@ -83,8 +134,9 @@ impl MatcherSets {
             {
                 if let Err(error) = Regex::check(&matcher.value, &mut budget) {
                     let what = format!(
-                        "invalid regular expression {}: {error}",
-                        quote(&*truncate_for_display(&matcher.value))
+                        "invalid regular expression {}: {error}{}",
+                        quote(&*truncate_for_display(&matcher.value)),
+                        advice(&error)
                     );
                     return Err(format!("invalid label matcher {number} in set {index}: {what}"));
                 }
@@ -102,7 +154,12 @@ impl MatcherSets {
             };
             let sets: Vec<Result<Vec<_>, _>> =
                 self.sets.iter().map(|set| set.iter().map(&mut compile).collect()).collect();
-            Arc::new(CompiledSets { sets, steps: budget.spent(), checked: self.check() })
+            Arc::new(CompiledSets {
+                sets,
+                steps: budget.spent(),
+                checked: self.check(),
+                was_undecided: AtomicBool::new(false),
+            })
         })
     }
 }

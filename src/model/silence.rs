@@ -6,6 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use super::matcher_sets::advice;
 use super::{MatcherSets, Timestamp};
 
 /// One version of a silence, as the store, API v2 and the cluster exchange it.
@@ -84,7 +85,7 @@ impl Silence {
             }
             let matchers = match compiled {
                 Ok(matchers) => matchers,
-                Err(error) => return invalid(&error.to_string()),
+                Err(error) => return invalid(&format!("{error}{}", advice(error))),
             };
             // As in Alertmanager, a negative matcher never counts as matching the empty string.
             if matchers
@@ -97,6 +98,14 @@ impl Silence {
             }
         }
         Ok(())
+    }
+
+    /// Says why an unexpired silence does not mute all that it should. A silence from a peer or a
+    /// file is stored even if its regexes are invalid or exceed a limit.
+    #[must_use]
+    pub(crate) fn warning(&self, now: Timestamp) -> Option<String> {
+        let is_expired = self.api_state_at(now) == SilenceState::Expired;
+        if is_expired { None } else { self.matcher_sets.compiled().warning() }
     }
 
     /// Returns true for an acknowledgement. It covers the matching alerts that were already firing

@@ -37,6 +37,7 @@ mod history;
 mod intake;
 mod journal_size;
 mod kubernetes;
+mod large_silences;
 mod legacy_config;
 mod limits;
 mod local_delivery;

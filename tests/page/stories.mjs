@@ -474,6 +474,21 @@ const settings = {
     await tocsin.remove();
   },
 
+  'a silence that does not apply says so': async ({ browser, receivers }) => {
+    const tocsin = await startTocsin({ files: { 'alertmanager.yml': toOps(receivers) } });
+    const matchers = Array(3).fill({ name: 'query', value: '.*a[abc]{990}.*', isRegex: true });
+    const times = { startsAt: new Date(), endsAt: new Date(Date.now() + 3_600_000) };
+    await tocsin.silence({ matchers, ...times, createdBy: 'ana', comment: '' });
+    await tocsin.push([firing({ alertname: 'SlowQuery', query: 'abc'.repeat(1000) })]);
+    const { page, context, errors } = await newPage(browser);
+    await page.goto(`${tocsin.url}#/silences`);
+    await page.locator('.silence').getByText('This silence did not apply').waitFor();
+    assert.equal(await page.getByText('No matching alerts').count(), 0);
+    assert.deepEqual(errors, []);
+    await context.close();
+    await tocsin.remove();
+  },
+
   'a read-only page changes nothing': async ({ browser, startNight }) => {
     const tocsin = await startNight({ flags: ['--web.page=read-only'] });
     const { page, context, errors } = await newPage(browser);

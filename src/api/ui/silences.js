@@ -85,9 +85,10 @@ function silenceRow(silence, alerts, feed) {
       <div>
         <p class="labels">${matchers.map(label)}</p>
         <p><bdi>${linkify(silence.comment)}</bdi><span class="faint">${byAuthor(silence.createdBy)}</span></p>
+        ${silence.warning && html`<p class="caution danger">${icon('warning')}${silence.warning}</p>`}
         ${expiresSoon && soonWarning(alerts)}
       </div>
-      <p>${isAcknowledgement ? html`<span class="faint">Acknowledgement</span>` : silenced(state, alerts, filter)}</p>
+      <p>${isAcknowledgement ? html`<span class="faint">Acknowledgement</span>` : silenced(silence, alerts, filter)}</p>
       <p class="expiry" title="${clock(silence.startsAt)} to ${clock(silence.endsAt)}">${EXPIRY[state](silence)}</p>
       ${canSilence && html`<div class="buttons">${buttons(silence, alerts, isAcknowledgement, feed)}</div>`}
     </li>
@@ -113,8 +114,8 @@ export function linkToRenew({ matchers, comment }) {
   return `#/silences/new?${new URLSearchParams({ filter: printMatchers(fromApi(matchers)), comment })}`;
 }
 
-function silenced(state, alerts, filter) {
-  if (!alerts) return state === 'active' && html`<span class="faint">No matching alerts</span>`;
+function silenced({ status, warning }, alerts, filter) {
+  if (!alerts) return status.state === 'active' && !warning && html`<span class="faint">No matching alerts</span>`;
   return html`<a href="#/alerts?state=silenced&filter=${filter}">${plural(alerts, 'alert')} silenced</a>`;
 }
 

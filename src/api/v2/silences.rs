@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use http::{Request, StatusCode};
 use hyper::body::Body;
+use serde::Serialize;
 use serde_json::json;
 use smol_str::SmolStr;
 
@@ -62,9 +63,21 @@ pub async fn list_from(
     if let Some(rejection) = silences.iter().find_map(|silence| check_matcher_sets(silence)) {
         return rejection;
     }
-    stream::list(silences.into_iter(), move |silence, json| {
-        push_json(&GettableSilence::new(&silence, now), json)
-    })
+    stream::list(silences.into_iter(), move |silence, json| push_silence(&silence, now, json))
+}
+
+/// Appends a silence in Alertmanager's format, with a `warning` if it does not fully apply. Its
+/// state cannot say so, because clients reject unknown states.
+fn push_silence(silence: &Silence, now: Timestamp, json: &mut Vec<u8>) {
+    #[derive(Serialize)]
+    struct Listed {
+        #[serde(flatten)]
+        silence: GettableSilence,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        warning: Option<String>,
+    }
+    let warning = silence.warning(now);
+    push_json(&Listed { silence: GettableSilence::new(silence, now), warning }, json);
 }
 
 /// Far above the size limit of a silence, which gives the more specific error.
@@ -155,7 +168,7 @@ pub(crate) async fn get(daemon: &Handle, id: &str) -> Response {
         return rejection;
     }
     let mut json = Vec::new();
-    push_json(&GettableSilence::new(silence, clock::now()), &mut json);
+    push_silence(silence, clock::now(), &mut json);
     json.push(b'\n');
     response::json(StatusCode::OK, json)
 }

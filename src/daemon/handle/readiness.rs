@@ -59,8 +59,9 @@ impl Handle {
             )];
         };
         let receivers = view.failing().map(|failing| ("receivers".to_owned(), failing));
-        let silences =
-            self.upstream.warnings().into_iter().map(|warning| ("silences".to_owned(), warning));
+        let unapplied = tokio::time::timeout(ENGINE_TIMEOUT, self.silence_warnings()).await;
+        let silences = self.upstream.warnings().into_iter().chain(unapplied.unwrap_or_default());
+        let silences = silences.map(|warning| ("silences".to_owned(), warning));
         let is_active = self.engine.notifying() == DeliveryRole::Fallback;
         let fallback = view.fallback(is_active).map(|state| ("fallback".to_owned(), state));
         let alerts = ("alerts".to_owned(), view.missed.to_string());

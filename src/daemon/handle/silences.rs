@@ -10,7 +10,10 @@ use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::clock;
 use crate::daemon::upstream::UpstreamSilences;
 use crate::engine::{DeliveryRole, SilenceError};
-use crate::model::{Silence, SilenceState};
+use crate::model::{Silence, SilenceState, printable_line};
+
+/// How many silences [`Handle::silence_warnings`] names.
+const MAX_WARNINGS: usize = 20;
 
 /// Why a silence was not created, updated or expired.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -60,6 +63,16 @@ impl Handle {
     /// the silences, and until the Alertmanagers have been read.
     pub async fn upstream_silences(&self) -> Option<Arc<UpstreamSilences>> {
         if self.alertmanager_config().is_some() { None } else { self.upstream.silenced().await }
+    }
+
+    /// One line for each silence that does not fully apply.
+    pub(super) async fn silence_warnings(&self) -> Vec<String> {
+        let Some(view) = self.engine.delivery().await else { return Vec::new() };
+        let now = clock::now();
+        let lines = view.silences().iter().filter_map(|(silence, _)| {
+            Some(printable_line(&format!("{}: {}", silence.id, silence.warning(now)?)))
+        });
+        lines.take(MAX_WARNINGS).collect()
     }
 
     /// Waits until a silence change is durable, and returns its result.

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 
 use crate::engine::routing::matcher_index::MatcherIndex;
-use crate::engine::routing::route::matches_all;
 use crate::model::{LabelSet, Silence, SilenceMatcher, SilenceState, Timestamp, statepb};
 
 /// A filter for silences. The default matches all.
@@ -44,8 +43,8 @@ const BYTES_PER_REGEX_STEP: usize = 100;
 const PART_OVERHEAD_BYTES: usize = 300;
 
 /// A silence does not match an alert if its regexes could take more steps than this, which is about
-/// 40ms.
-pub(super) const MAX_MATCH_STEPS: u64 = 2_000_000;
+/// 50ms. It admits two long lists, such as hosts to include and to exclude, and some short regexes.
+pub(super) const MAX_MATCH_STEPS: u64 = 2_500_000;
 
 /// Up to this many silences are scanned instead of looked up in the index.
 const MAX_SCANNED: u32 = 16;
@@ -309,9 +308,7 @@ impl StoredSilence {
 
     /// Returns true if it matches, whether or not it is active.
     pub(crate) fn matches(&self, labels: &LabelSet) -> bool {
-        let sets = self.silence.matcher_sets.compiled().sets.iter().flatten();
-        self.work(labels) <= MAX_MATCH_STEPS
-            && sets.filter(|set| !set.is_empty()).any(|set| matches_all(set, labels))
+        self.silence.matcher_sets.compiled().matches(labels, self.work(labels) <= MAX_MATCH_STEPS)
     }
 
     /// The worst-case cost of [`Self::matches`], in automaton steps.

@@ -61,11 +61,17 @@ impl Matcher {
     /// ([`Regex::try_match`]), the result is false for both `=~` and `!~`.
     #[must_use]
     pub fn matches_value(&self, value: &str) -> bool {
+        self.try_match(value) == Some(true)
+    }
+
+    /// Like [`Self::matches_value`], but returns `None` if the regex is too expensive to evaluate.
+    #[must_use]
+    pub(crate) fn try_match(&self, value: &str) -> Option<bool> {
         let found = match &self.regex {
-            Some(regex) => regex.try_match(value),
-            None => Some(self.value == value),
+            Some(regex) => regex.try_match(value)?,
+            None => self.value == value,
         };
-        found == Some(self.kind.is_positive())
+        Some(found == self.kind.is_positive())
     }
 
     /// Returns true if the label set matches. A missing label counts as empty.

@@ -9,6 +9,12 @@ pub struct RegexError {
 }
 
 impl RegexError {
+    /// Returns true if the pattern exceeds a size limit, although its syntax may be valid.
+    #[must_use]
+    pub(crate) fn is_too_large(&self) -> bool {
+        self.kind == ErrorKind::TooLarge
+    }
+
     pub(super) fn too_large(source: &str) -> Self {
         ErrorKind::TooLarge.at(&source.chars().take(100).collect::<String>())
     }
