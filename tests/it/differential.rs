@@ -2,6 +2,8 @@
 //! notifications and API responses from tocsin as from Alertmanager. `docs/dev/differential.md`
 //! explains how to run them and renew the recordings.
 
+mod generator;
+mod inputs;
 mod player;
 mod processes;
 mod recording;
