@@ -25,8 +25,10 @@ pub struct Failure {
 pub(super) enum Cause {
     /// The service rejected the message itself, so a simpler one may get through.
     Content,
-    /// A 2xx response had a body that neither confirms nor denies the delivery.
+    /// A 2xx response had a complete body that is not in the service's format.
     Unreadable,
+    /// A 2xx response had an empty or broken-off body, so only its status says what happened.
+    Incomplete,
     Other,
 }
 

@@ -239,9 +239,9 @@ impl Integration {
             result => result,
         };
         match result {
-            // One retry covers a glitch. More would repeat the message without end.
+            // The service has probably delivered it, so more than one retry would flood it.
             Err(failure)
-                if failure.cause == Cause::Unreadable && attempt.notification().attempt > 1 =>
+                if failure.cause == Cause::Incomplete && attempt.notification().attempt > 1 =>
             {
                 let warning =
                     format!("counted as delivered by its 2xx status alone: {}", failure.error);

@@ -1,6 +1,7 @@
 //! Decides what a service's response means: delivered, worth a retry, or rejected.
 
 use ::http::StatusCode;
+use serde::de::IgnoredAny;
 
 use super::failure::{Cause, Failure};
 use crate::model::FailureReason;
@@ -8,6 +9,11 @@ use crate::net::Response;
 
 /// Statuses that blame the message, not the destination or the credentials.
 const CONTENT_STATUSES: [u16; 6] = [400, 413, 414, 415, 422, 431];
+/// Tags that tell a web page from the XML with which some services respond.
+const HTML_TAGS: [&str; 8] =
+    ["<!doctype html", "<html", "<head", "<body", "<meta", "<title", "<script", "<form"];
+/// How much of a body is searched for [`HTML_TAGS`].
+const MAX_SNIFFED_BYTES: usize = 4096;
 
 /// How an integration reads responses. 408, 429 and 5xx are always retried.
 #[derive(Debug, Clone, Copy)]
@@ -19,21 +25,23 @@ pub(super) struct ResponsePolicy {
     /// Finds an error in the body. It turns a 2xx into a failure. With another status, it can only
     /// make the failure retryable.
     pub(super) check_body: fn(&Response) -> Result<(), Failure>,
+    /// Whether the receiver itself may respond with a web page. Otherwise that is a proxy's page.
+    pub(super) allows_web_page: bool,
 }
 
 impl Default for ResponsePolicy {
-    /// Goes by the status alone, and quotes the whole body.
+    /// Accepts any 2xx but a web page, and quotes the whole body of an error.
     fn default() -> Self {
-        Self { retried: &[], details: body_text, check_body: |_| Ok(()) }
+        Self { retried: &[], details: body_text, check_body: |_| Ok(()), allows_web_page: false }
     }
 }
 
 impl ResponsePolicy {
     pub(super) fn check(&self, response: &Response) -> Result<(), Failure> {
-        let reported = (self.check_body)(response);
         if response.status.is_success() {
-            return reported;
+            return self.check_success(response);
         }
+        let reported = (self.check_body)(response);
         let code = response.status.as_u16();
         let mut error = format!("unexpected status code {code}");
         let details = (self.details)(response);
@@ -50,6 +58,41 @@ impl ResponsePolicy {
             ..failure
         })
     }
+
+    fn check_success(&self, response: &Response) -> Result<(), Failure> {
+        if !self.allows_web_page && is_web_page(response) {
+            return Err(Failure::retryable(format!(
+                "status code {} came with a web page, not the service's response; check the URL \
+                 and any proxy",
+                response.status.as_u16()
+            )));
+        }
+        (self.check_body)(response).map_err(|failure| match failure.cause {
+            Cause::Unreadable if is_incomplete(response) => {
+                Failure { cause: Cause::Incomplete, ..failure }
+            }
+            _ => failure,
+        })
+    }
+}
+
+/// Goes by the body, because services also send `ok` and XML as `text/html`.
+pub(super) fn is_web_page(response: &Response) -> bool {
+    let body = response.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&response.body);
+    let body = body.trim_ascii_start();
+    if !body.starts_with(b"<") {
+        return false;
+    }
+    let start = String::from_utf8_lossy(body.get(..MAX_SNIFFED_BYTES).unwrap_or(body));
+    let start = start.to_ascii_lowercase();
+    HTML_TAGS.iter().any(|tag| start.contains(tag))
+}
+
+/// Returns true if the body is blank or breaks off. Without a `Content-Length`, only unfinished
+/// JSON shows that it does.
+fn is_incomplete(response: &Response) -> bool {
+    response.truncated
+        || serde_json::from_slice::<IgnoredAny>(&response.body).is_err_and(|error| error.is_eof())
 }
 
 /// Classifies an error status, whether it comes from the status line or from a body.

@@ -13,7 +13,7 @@ pub enum WarningKind {
     TemplateFailed,
     /// The mail server rejected one of several recipients.
     RecipientRejected,
-    /// The service returned a 2xx status with a body that does not confirm the delivery.
+    /// A 2xx counts as delivered although its body does not confirm that.
     UnreadableResponse,
 }
 

@@ -354,7 +354,6 @@ enum FieldValue {
 
 #[derive(Debug, Deserialize)]
 struct SearchResults {
-    #[serde(default)]
     issues: Vec<Issue>,
 }
 

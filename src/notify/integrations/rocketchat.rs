@@ -147,7 +147,6 @@ impl Notifier for Rocketchat {
 fn check_body(response: &Response) -> Result<(), Failure> {
     #[derive(Deserialize)]
     struct Accepted {
-        #[serde(default)]
         success: bool,
         #[serde(default)]
         error: String,
@@ -308,11 +307,10 @@ mod tests {
                 false,
                 "error response from Rocketchat: no such room",
             ),
-            ("{}", false, "error response from Rocketchat: "),
             (
-                "<html>",
+                "{}",
                 true,
-                "could not unmarshal JSON response \"<html>\": expected value at line 1 column 1",
+                "could not unmarshal JSON response \"{}\": missing field `success` at line 1 column 2",
             ),
         ] {
             let failure = testing::send_with_handler(&yaml, firing(), move |_| ok(body))

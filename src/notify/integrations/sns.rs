@@ -199,7 +199,7 @@ fn error_message(response: &Response) -> String {
 }
 
 /// AWS also reports throttling with status 400, and its SDK retries that. A body without a message
-/// ID comes from something else, such as a proxy's login page.
+/// ID comes from something else, such as a proxy.
 fn check_body(response: &Response) -> Result<(), Failure> {
     let body = String::from_utf8_lossy(&response.body);
     let code = xml_element(&body, "Code").unwrap_or_default();

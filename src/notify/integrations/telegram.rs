@@ -340,7 +340,7 @@ mod tests {
             ),
             (
                 200,
-                "<html>",
+                "log in",
                 true,
                 FailureReason::Other,
                 "the response is not a valid Telegram API response",

@@ -22,9 +22,10 @@ use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField, is_template};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier, invalid_url};
-use crate::notify::response::ResponsePolicy;
+use crate::notify::response::{ResponsePolicy, is_web_page};
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
+use crate::notify::warning::WarningKind;
 use crate::notify::webhook_message;
 
 /// The webhook message version.
@@ -93,7 +94,9 @@ impl Webhook {
         let content_type = content_type.map_err(|_error| {
             BuildError::Unusable("content_type is not a valid header value".to_owned())
         })?;
-        let policy = preset.map_or_else(ResponsePolicy::default, |preset| preset.policy());
+        // A plain webhook can be any program. Retrying one that responds with HTML would flood it.
+        let plain = ResponsePolicy { allows_web_page: true, ..ResponsePolicy::default() };
+        let policy = preset.map_or(plain, |preset| preset.policy());
         Ok(Self {
             service: build.service_with(policy, config.timeout)?,
             url: build.secret_template("url", &config.url),
@@ -294,7 +297,13 @@ impl Notifier for Webhook {
         Box::pin(async move {
             let request = self.request(attempt).await?;
             match self.service.send(attempt, request).await {
-                Ok(response) => Ok(response.into()),
+                Ok(response) => {
+                    if is_web_page(&response) {
+                        let warning = "counted as delivered, but the response is a web page";
+                        attempt.warn(WarningKind::UnreadableResponse, warning.to_owned());
+                    }
+                    Ok(response.into())
+                }
                 Err(failure) if self.body.is_preset() => Err(failure),
                 Err(failure) => Err(failure.without_last_resort()),
             }

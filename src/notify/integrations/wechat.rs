@@ -50,9 +50,9 @@ impl Wechat {
             if config.message_type == "markdown" { Markup::Unescapable } else { Markup::Plain };
         Ok(Self {
             service: build.service(ResponsePolicy {
-                retried: &[],
                 details: |_response| String::new(),
                 check_body,
+                ..ResponsePolicy::default()
             })?,
             api_url: build.url("api_url", &config.api_url)?,
             api_secret: build.secret_template("api_secret", &config.api_secret),
@@ -97,23 +97,21 @@ impl Wechat {
         let response = self.service.exchange(attempt, request).await?;
         // No message has been sent yet, so an unreadable response must not count as a delivery.
         let failure = self.check(attempt, &response).err();
-        if let Some(failure) =
-            failure.filter(|failure| failure.retry && failure.cause != Cause::Unreadable)
-        {
+        if let Some(failure) = failure.filter(|failure| {
+            failure.retry && !matches!(failure.cause, Cause::Unreadable | Cause::Incomplete)
+        }) {
             return Err(failure);
         }
         let fetched: TokenResponse = serde_json::from_slice(&response.body).map_err(|error| {
             Failure::retryable(format!("unexpected response to gettoken: {error}"))
         })?;
         if fetched.access_token.is_empty() {
-            let why = if fetched.errmsg.is_empty() {
-                fetched.errmsg
-            } else {
-                format!(": {}", fetched.errmsg)
-            };
-            return Err(Failure::permanent(format!(
-                "invalid APISecret for CorpID: {corp_id}{why}"
-            )));
+            return Err(match fetched.errmsg.as_str() {
+                "" => Failure::retryable("unexpected response to gettoken: no access_token"),
+                why => {
+                    Failure::permanent(format!("invalid APISecret for CorpID: {corp_id}: {why}"))
+                }
+            });
         }
         let token = Secret::new(&fetched.access_token);
         self.cache_token(Some(token.clone()));
@@ -213,9 +211,9 @@ struct TokenResponse {
 }
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
 struct SendResponse {
     errcode: i64,
+    #[serde(default)]
     errmsg: String,
 }
 
@@ -307,7 +305,8 @@ mod tests {
                 false,
                 "invalid APISecret for CorpID: corp: invalid credential",
             ),
-            ("<html>", true, "unexpected response to gettoken: expected value at line 1 column 1"),
+            ("log in", true, "unexpected response to gettoken: expected value at line 1 column 1"),
+            ("{}", true, "unexpected response to gettoken: no access_token"),
         ] {
             let sent =
                 testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body)).await;

@@ -215,7 +215,7 @@ async fn respond(
     };
     if matches!(reply, Reply::Discard) {
         return Ok(Response::new(Full::new(Bytes::from_static(
-            br#"{"ok":true,"success":true,"access_token":"t0ken"}"#,
+            br#"{"ok":true,"success":true,"errcode":0,"issues":[],"access_token":"t0ken"}"#,
         ))));
     }
     let body: Value = serde_json::from_slice(&body).unwrap_or_default();

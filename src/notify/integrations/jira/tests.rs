@@ -238,7 +238,7 @@ async fn classifies_statuses_and_redacts_secrets() {
         testing::send_with_handler(MINIMAL_CONFIG, firing(), response).await.result.unwrap_err();
     assert_eq!((failure.retry, failure.reason), (true, FailureReason::RateLimited));
     assert_eq!(failure.error, "failed to create the issue: unexpected status code 429: slow down");
-    let failure = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| ok("<html>"))
+    let failure = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| ok("{}"))
         .await
         .result
         .unwrap_err();

@@ -16,16 +16,18 @@ pub(super) fn policy() -> ResponsePolicy {
 }
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
 pub(super) struct Reply {
     ok: bool,
+    #[serde(default)]
     error: String,
+    #[serde(default)]
     pub(super) ts: String,
+    #[serde(default)]
     pub(super) channel: String,
 }
 
 impl Reply {
-    /// The Web API responds with JSON, and webhooks with `ok` or an error as plain text.
+    /// The Web API responds with JSON, and webhooks with `ok` or an error code as plain text.
     pub(super) fn read(response: &Response) -> Result<Self, Failure> {
         let kind = response.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
         if kind.is_some_and(|kind| kind.starts_with("application/json")) {
@@ -34,12 +36,14 @@ impl Reply {
             });
         }
         let body = body_text(response);
-        match body.trim() {
-            text if text.is_empty() || text.starts_with('<') => {
-                Err(Failure::unreadable(format!("unexpected response: {text}")))
-            }
-            text => Ok(Self { ok: text == "ok", error: text.to_owned(), ..Self::default() }),
+        let text = body.trim();
+        if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_') {
+            return Err(Failure::unreadable(format!("unexpected response: {text}")));
         }
+        if response.truncated && text != "ok" {
+            return Err(Failure::unreadable(format!("incomplete response: {text}")));
+        }
+        Ok(Self { ok: text == "ok", error: text.to_owned(), ..Self::default() })
     }
 
     /// Returns true if the first message was deleted, or can no longer be edited or replied to.

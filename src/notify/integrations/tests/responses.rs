@@ -1,11 +1,15 @@
 //! What a response means: a retry, the last resort, or the end.
 
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::Value;
 
 use super::services::{SERVICES, Service, json};
 use crate::model::{DeliveryOutcome, Notification};
+use crate::net::Response;
+use crate::notify::failure::{Cause, Failure};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::testing::{firing, mixed, with_long_text};
 
 /// A plain webhook has no minimal form. Signal and WeChat reject with other responses than 400.
@@ -111,18 +115,85 @@ async fn transient_errors_are_retried() {
     }
 }
 
+const LOGIN_PAGES: [&str; 3] = [
+    "<!DOCTYPE html>\n<html><body>Sign in</body></html>",
+    "\u{feff}\r\n<!-- gateway --><HTML lang=en>Sign in",
+    "<script>location = '/login'</script>",
+];
+
+/// The services whose response body confirms the delivery.
+const CONFIRMING: [&str; 8] =
+    ["slack", "sns", "telegram", "rocketchat", "wechat", "dingtalk", "feishu", "wecom"];
+
+/// Sends through a proxy that first responds 200 with each of `bodies`, and then recovers.
+async fn assert_arrives_after(name: &'static str, bodies: &'static [&'static str]) {
+    let requests = AtomicUsize::new(0);
+    let proxy = move |_: &Value| {
+        let body = bodies.get(requests.fetch_add(1, Ordering::Relaxed))?;
+        let kind = if body.starts_with('{') { "application/json" } else { "text/html" };
+        Some((200, vec![("content-type", kind.to_owned())], (*body).to_owned()))
+    };
+    let service = Service::intercepted(name, "", proxy).await;
+    for (attempt, body) in (1..).zip(bodies) {
+        let sent = service.send(Notification { attempt, ..firing() }).await;
+        assert!(matches!(sent.outcome, DeliveryOutcome::Retry { .. }), "{name}, {body}: {sent:?}");
+    }
+    let sent = service.send(Notification { attempt: 9, ..firing() }).await;
+    assert!(sent.message().to_string().contains("HighCPU"), "{name}");
+}
+
 #[tokio::test]
-async fn an_unreadable_2xx_response_is_retried_once() {
-    for name in ["slack", "sns", "telegram", "rocketchat", "wechat", "dingtalk", "feishu", "wecom"]
-    {
-        let service = Service::intercepted(name, "", |_| Some(json(200, "<html>"))).await;
-        let first = service.send(firing()).await.outcome;
-        assert!(
-            matches!(first, DeliveryOutcome::Retry { unconfirmed: true, .. }),
-            "{name}: {first:?}"
-        );
-        let second = service.send(Notification { attempt: 2, ..firing() }).await;
-        assert_eq!(second.outcome.error(), None, "{name}");
-        assert!(second.receipt.warnings[0].starts_with("counted as delivered"), "{name}");
+async fn every_message_arrives_after_a_proxy_responded_with_a_web_page() {
+    for (name, _) in SERVICES.into_iter().filter(|(name, _)| *name != "webhook") {
+        assert_arrives_after(name, &LOGIN_PAGES).await;
+    }
+}
+
+#[tokio::test]
+async fn a_complete_response_in_a_foreign_format_is_retried() {
+    for name in CONFIRMING {
+        assert_arrives_after(name, &["Please sign in", r#"{"login":"/sso"}"#, "<denied/>"]).await;
+    }
+}
+
+#[tokio::test]
+async fn a_plain_webhook_may_respond_with_a_web_page() {
+    let service = Service::intercepted("webhook", "", |_| Some(json(200, LOGIN_PAGES[0]))).await;
+    let sent = service.send(firing()).await;
+    assert_eq!(sent.outcome.error(), None);
+    assert_eq!(sent.receipt.warnings, ["counted as delivered, but the response is a web page"]);
+}
+
+#[tokio::test]
+async fn an_empty_or_broken_off_body_is_retried_at_most_once() {
+    for (name, _) in SERVICES {
+        for body in ["", r#"{"ok":tr"#] {
+            let service = Service::intercepted(name, "", move |_| Some(json(200, body))).await;
+            let first = service.send(firing()).await.outcome;
+            if first.error().is_none() {
+                continue;
+            }
+            assert!(matches!(first, DeliveryOutcome::Retry { unconfirmed: true, .. }), "{name}");
+            let second = service.send(Notification { attempt: 2, ..firing() }).await;
+            assert_eq!(second.outcome.error(), None, "{name}: {body}");
+            assert!(second.receipt.warnings[0].starts_with("counted as delivered"), "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_body_that_the_connection_cut_is_incomplete_unless_it_is_a_web_page() {
+    let policy = ResponsePolicy {
+        check_body: |_| Err(Failure::unreadable("")),
+        ..ResponsePolicy::default()
+    };
+    for (body, truncated, cause) in [
+        ("<PublishResponse", true, Cause::Incomplete),
+        ("<PublishResponse", false, Cause::Unreadable),
+        ("<html", true, Cause::Other),
+    ] {
+        let (status, headers) = (::http::StatusCode::OK, ::http::HeaderMap::new());
+        let response = Response { status, headers, body: body.into(), truncated };
+        assert_eq!(policy.check(&response).unwrap_err().cause, cause, "{body}");
     }
 }

@@ -107,7 +107,7 @@ mod tests {
                 true,
                 "rejected with code 130101: send too fast",
             ),
-            ("<html>", true, "unexpected response: <html>"),
+            ("log in", true, "unexpected response: log in"),
         ] {
             let failure = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body))
                 .await
