@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::{Alert, IntegrationId, LabelSet, ReceiverData, Timestamp};
+use super::{Alert, Fingerprint, IntegrationId, LabelSet, ReceiverData, Timestamp};
 
 /// Identifies all attempts to send one notification to one integration. Never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -73,6 +73,10 @@ pub struct Notification {
     pub at: Timestamp,
     /// The alerts to notify, sorted by `job`, `instance` and labels.
     pub alerts: Arc<[Arc<Alert>]>,
+    /// The alerts that started firing since the previous notification. Empty in a first one.
+    pub newly_firing: Arc<[Fingerprint]>,
+    /// When the integration was last notified of the group, or zero. Retries and peers share it.
+    pub previous_at: Timestamp,
     /// The data that the integration stored with the group's previous notification.
     pub receiver_data: Option<Arc<ReceiverData>>,
     /// The deadline for this attempt.

@@ -51,6 +51,8 @@ impl Sample {
             reason,
             at: now,
             alerts: alerts.into(),
+            newly_firing: Arc::default(),
+            previous_at: Timestamp::ZERO,
             receiver_data: None,
             deadline: now + TIMEOUT,
             fallback: false,

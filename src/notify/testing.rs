@@ -57,6 +57,8 @@ pub(crate) fn notification(alerts: Vec<Arc<Alert>>) -> Notification {
         reason: NotificationReason::FirstNotification,
         at: NOW,
         alerts: alerts.into(),
+        newly_firing: Arc::default(),
+        previous_at: Timestamp::ZERO,
         receiver_data: None,
         deadline: NOW + Duration::from_secs(20),
         fallback: false,

@@ -11,10 +11,11 @@ use super::set_notifies::set_notifies;
 use crate::engine::action::{Action, Notice};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, Phase, RunState, flush_timeout};
+use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
-    Alert, DeliveryId, DeliveryOutcome, FailureReason, Notification, NotifiedBy, ReceiverData,
-    Timestamp,
+    Alert, DeliveryId, DeliveryOutcome, FailureReason, Fingerprint, Notification,
+    NotificationReason, NotifiedBy, ReceiverData, Timestamp,
 };
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
@@ -102,12 +103,27 @@ pub(super) fn attempt(
         reason: run.reason,
         at: batch.at,
         alerts: run.alerts(batch).map(|alert| as_sent(alert, run.bit, batch.at)).collect(),
+        newly_firing: newly_firing(run, batch, context),
+        previous_at: run.logged_at,
         receiver_data: run.receiver_data.clone(),
         deadline: batch.deadline,
         fallback: is_fallback(batch, context),
     };
     context.outbox.send(notification, context.slot, index);
     report(run, RequestStatus::InFlight, batch, context);
+}
+
+fn newly_firing(
+    run: &IntegrationRun,
+    batch: &FlushBatch,
+    context: &FlushContext<'_>,
+) -> Arc<[Fingerprint]> {
+    if run.reason != NotificationReason::NewAlertsAdded {
+        return Arc::default();
+    }
+    let last = LastNotification::of(context.nflog.get(&context.group.key, &run.integration));
+    let new = batch.firing(run.bit).filter(|alert| !last.has_firing(alert.hash));
+    new.map(|alert| alert.alert.fingerprint()).collect()
 }
 
 /// Finishes the run or schedules its next attempt.
