@@ -159,6 +159,23 @@ impl Attempt {
         key_hash(&self.notification.group_key)
     }
 
+    /// Identifies what the notification says, whatever its templates print. Retries, later flushes
+    /// and peers get the same hash until an alert changes or the notification is delivered.
+    pub(super) fn state_hash(&self) -> String {
+        let notification = &self.notification;
+        let exact = |time: Timestamp| format!("{}.{}", time.unix_seconds(), time.subsec_nanos());
+        let mut state = vec![
+            notification.group_key.to_string(),
+            notification.integration.to_string(),
+            exact(notification.previous_at),
+        ];
+        state.extend(notification.alerts.iter().map(|alert| {
+            let is_resolved = notification.is_resolved(alert);
+            format!("{} {} {is_resolved}", alert.fingerprint(), exact(alert.starts_at))
+        }));
+        key_hash(&state.join("\n"))
+    }
+
     /// The time at which the attempt began.
     pub(super) fn now(&self) -> Timestamp {
         Timestamp::from_unix(self.environment.now.unix(), self.environment.now.nanosecond())

@@ -8,7 +8,6 @@ use crate::config::alertmanager::SnsConfig;
 use crate::config::{HttpClientConfig, SigV4Config, Source};
 use crate::net::{ClientOptions, HttpClient, Response, xml_element};
 use crate::notify::attempt::Attempt;
-use crate::notify::data::key_hash;
 use crate::notify::failure::Failure;
 use crate::notify::field::Field;
 use crate::notify::limit::Limit;
@@ -121,7 +120,8 @@ impl Sns {
             }
             let target = attempt.render_required(field)?;
             if name == "TopicArn" && target.ends_with(".fifo") {
-                set("MessageDeduplicationId", &deduplication_id(attempt));
+                // A FIFO topic drops a message whose ID it has seen within 5m.
+                set("MessageDeduplicationId", &attempt.state_hash());
                 set("MessageGroupId", &attempt.key_hash());
             }
             set(name, &target);
@@ -168,18 +168,6 @@ impl Notifier for Sns {
             Ok(self.service.send(attempt, request).await?.into())
         })
     }
-}
-
-/// A FIFO topic drops a message whose ID it has seen within 5m. This ID changes with the state of
-/// the alerts, and stays the same across retries even if a template prints the time.
-fn deduplication_id(attempt: &Attempt) -> String {
-    let notification = attempt.notification();
-    let mut state = vec![notification.group_key.to_string(), notification.integration.to_string()];
-    state.extend(notification.alerts.iter().map(|alert| {
-        let (seconds, nanos) = (alert.starts_at.unix_seconds(), alert.starts_at.subsec_nanos());
-        format!("{} {seconds}.{nanos} {}", alert.fingerprint(), notification.is_resolved(alert))
-    }));
-    key_hash(&state.join("\n"))
 }
 
 /// With `use_aws_http_client`, only the TLS and proxy settings of `http_config` apply. `bundle` is

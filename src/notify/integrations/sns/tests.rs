@@ -69,12 +69,13 @@ async fn a_fifo_topic_deduplicates_only_retries() {
     let retry = Notification { attempt: 2, ..firing() };
     let restarted = Alert { starts_at: testing::NOW, ..Alert::clone(&firing().alerts[0]) };
     let again = testing::notification(vec![restarted.into()]);
+    let same_start = Notification { previous_at: testing::NOW, ..firing() };
     let mut ids = Vec::new();
-    for notification in [firing(), retry, mixed(), testing::resolved(), again] {
+    for notification in [firing(), retry, mixed(), testing::resolved(), again, same_start] {
         ids.push(parameters(&send(&yaml, notification).await).remove(2));
     }
     assert_eq!(ids[0], ids[1]);
-    assert_eq!(ids.iter().collect::<std::collections::BTreeSet<_>>().len(), 4, "{ids:?}");
+    assert_eq!(ids.iter().collect::<std::collections::BTreeSet<_>>().len(), 5, "{ids:?}");
 }
 
 #[tokio::test]
