@@ -18,6 +18,7 @@ use super::context::NotifyContext;
 use super::data::{self, key_hash};
 use super::failure::Failure;
 use super::field::{SecretField, TemplateError};
+use super::ranking::Ranker;
 use super::truncate;
 use super::warning::{Warning, WarningKind};
 use crate::config::{HttpClientConfig, Secret};
@@ -37,6 +38,7 @@ pub(super) fn deadline(notification: &Notification, context: &NotifyContext) -> 
 #[derive(Debug)]
 pub struct Attempt {
     notification: Notification,
+    ranker: Ranker,
     whole: View,
     /// Set if the message is too large for the whole data, and in the last resort.
     excerpt: Option<Excerpt>,
@@ -64,6 +66,7 @@ impl Attempt {
         let environment = context.environment();
         let data = data::data(&notification, max_alerts, context, &environment);
         Self {
+            ranker: Ranker::new(&notification),
             notification,
             whole: View::new(data),
             excerpt: None,

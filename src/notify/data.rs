@@ -1,6 +1,6 @@
 //! Builds the template data of a notification.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use aws_lc_rs::digest;
@@ -19,6 +19,8 @@ const ROUTE_LABEL_REASON: &str = "unknown";
 const MAX_JSON_BYTES: usize = 64 << 20;
 /// The JSON size of an alert without its labels, annotations and URL.
 const ALERT_OVERHEAD_BYTES: usize = 250;
+/// Alerts whose JSON sizes differ by less than about this count as equally large.
+const SIMILAR_BYTES: usize = 64 << 10;
 
 /// Builds the template data with the first `max_alerts` alerts (0 for all).
 pub(super) fn data(
@@ -50,7 +52,8 @@ pub(super) fn data(
 }
 
 /// Returns the alerts that fit in [`MAX_JSON_BYTES`], in their original order. Firing and small
-/// alerts take priority, so that a few huge ones cannot crowd out the rest.
+/// alerts take priority, so that a few huge ones cannot crowd out the rest. Among alerts of a
+/// similar size, newly firing ones do.
 fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
     let alerts = notification.alerts.iter().map(Arc::as_ref);
     if alerts
@@ -68,10 +71,12 @@ fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
                 .iter()
                 .sum::<usize>()
     };
-    let mut ranked: Vec<_> = alerts
-        .enumerate()
-        .map(|(index, alert)| (notification.is_resolved(alert), bytes(alert), index))
-        .collect();
+    let newly_firing: HashSet<_> = notification.newly_firing.iter().copied().collect();
+    let ranked = alerts.enumerate().map(|(index, alert)| {
+        let (bytes, is_old) = (bytes(alert), !newly_firing.contains(&alert.fingerprint()));
+        ((notification.is_resolved(alert), bytes / SIMILAR_BYTES, is_old), bytes, index)
+    });
+    let mut ranked: Vec<_> = ranked.collect();
     ranked.sort_unstable();
     let mut all = 0;
     ranked.retain(|(_, bytes, _)| {

@@ -29,6 +29,7 @@ mod markup;
 mod metrics;
 mod notifier;
 mod plain;
+mod ranking;
 mod response;
 mod runner;
 mod sample;

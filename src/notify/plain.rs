@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use url::form_urlencoded;
 
 use super::field::TemplateError;
+use super::ranking::Ranker;
 use super::truncate;
 use crate::template::{Alert, Data, Kv};
 
@@ -48,10 +49,14 @@ pub(super) fn more(data: &Data, omitted: usize) -> String {
 }
 
 /// Lists the alerts and the template errors.
-pub(super) fn message(data: &Data, template_errors: &[TemplateError]) -> String {
+pub(super) fn message(data: &Data, ranker: &Ranker, template_errors: &[TemplateError]) -> String {
     let mut text = headline(data);
     text.push('\n');
-    for alert in data.alerts.iter().take(MAX_ALERTS) {
+    let mut alerts: Vec<_> = data.alerts.iter().collect();
+    if alerts.len() > MAX_ALERTS {
+        alerts.sort_by_cached_key(|alert| ranker.rank(alert));
+    }
+    for alert in alerts.into_iter().take(MAX_ALERTS) {
         push_alert(&mut text, alert);
     }
     let more = data.alerts.len().saturating_sub(MAX_ALERTS);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::view::{self, MIN_ANNOTATION_CHARS, View};
+use crate::notify::ranking::Rank;
 use crate::template::Data;
 
 /// How a message is made smaller, from the mildest way to the most drastic. All but the first keep
@@ -27,7 +28,7 @@ pub(super) struct Excerpt {
 
 impl Excerpt {
     /// `ranking` comes from [`view::ranking`].
-    pub(super) fn new(whole: &Data, ranking: &[usize], reduction: Reduction) -> Self {
+    pub(super) fn new(whole: &Data, ranking: &[(Rank, usize)], reduction: Reduction) -> Self {
         let first = |count: usize| view::select(whole, ranking.get(..count).unwrap_or(ranking));
         let data = match reduction {
             Reduction::Alerts(count) => first(count),

@@ -39,8 +39,8 @@ impl Attempt {
         }
         drop(message);
         let whole = Arc::clone(self.data());
-        let ranking = view::ranking(&whole);
-        let first = ranking.first().and_then(|index| whole.alerts.get(*index));
+        let ranking = view::ranking(&whole, &self.ranker);
+        let first = ranking.first().and_then(|(_, index)| whole.alerts.get(*index));
         let longest = first.map_or(0, |alert| view::longest_text(alert));
         let reduction = mildest(self.usage, ranking.len(), longest, |reduction| {
             let built = build_from(self, Some(Excerpt::new(&whole, &ranking, reduction)));
@@ -69,7 +69,7 @@ impl Attempt {
 
     /// Switches to the minimal message, after the service rejected the full one with `error`.
     pub(in crate::notify) fn begin_last_resort(&mut self, error: String) {
-        let ranking = view::ranking(self.data());
+        let ranking = view::ranking(self.data(), &self.ranker);
         self.excerpt = Some(Excerpt::new(self.data(), &ranking, Reduction::Minimal));
         self.rejection = error;
     }

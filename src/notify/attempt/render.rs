@@ -130,7 +130,7 @@ impl Attempt {
 
     /// A plain-text list of the alerts and the template errors.
     pub(in crate::notify) fn plain_message(&self) -> String {
-        self.with_full_count(plain::message(self.shown_data(), &self.template_errors))
+        self.with_full_count(plain::message(self.shown_data(), &self.ranker, &self.template_errors))
     }
 
     /// The firing count and the group labels, escaped for `field`.
@@ -197,7 +197,7 @@ impl Attempt {
 
     fn plain_text(&mut self, field: &Field, alerts: Alerts) -> String {
         let data = self.data_for(field, Escaped::Everything, alerts);
-        self.with_full_count(plain::message(&data, &self.template_errors))
+        self.with_full_count(plain::message(&data, &self.ranker, &self.template_errors))
     }
 
     fn minimal_message(&mut self, field: &Field) -> String {

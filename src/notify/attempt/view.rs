@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::notify::markup::{Escaped, Markup, escape_url};
+use crate::notify::ranking::{Rank, Ranker};
 use crate::notify::truncate;
 use crate::template::{Alert, Data, Kv, Text};
 
@@ -49,25 +50,24 @@ impl View {
     }
 }
 
-/// The indexes of the alerts in the order in which they are kept: firing ones first, and unusually
-/// large ones last, so that they cannot crowd out the rest.
-pub(super) fn ranking(data: &Data) -> Vec<usize> {
-    let mut indexes: Vec<usize> = (0..data.alerts.len()).collect();
-    indexes.sort_by_cached_key(|index| {
-        let alert = &data.alerts[*index];
-        let bytes: usize = texts(alert).map(|text| text.len()).sum();
-        (alert.status.as_ref() != b"firing", bytes / SIZE_CLASS_BYTES)
+/// The rank and index of each alert, in the order in which they are kept. Unusually large alerts
+/// come last in their rank, so that they cannot crowd out the rest.
+pub(super) fn ranking(data: &Data, ranker: &Ranker) -> Vec<(Rank, usize)> {
+    let mut ranked: Vec<_> = data.alerts.iter().map(|alert| ranker.rank(alert)).zip(0..).collect();
+    ranked.sort_by_cached_key(|&(rank, index): &(Rank, usize)| {
+        let bytes: usize = texts(&data.alerts[index]).map(|text| text.len()).sum();
+        (rank, bytes / SIZE_CLASS_BYTES)
     });
-    indexes
+    ranked
 }
 
-/// Keeps the alerts at `indexes`, in their original order. The status and the common labels still
-/// describe the whole group.
-pub(super) fn select(data: &Data, indexes: &[usize]) -> Data {
-    let mut indexes = indexes.to_vec();
-    indexes.sort_unstable();
-    let alerts = indexes.into_iter().filter_map(|index| data.alerts.get(index).cloned()).collect();
-    Data { alerts, ..data.clone() }
+/// Keeps the `ranked` alerts: the newly firing ones, then the others in their original order. The
+/// status and the common labels still describe the whole group.
+pub(super) fn select(data: &Data, ranked: &[(Rank, usize)]) -> Data {
+    let mut ranked = ranked.to_vec();
+    ranked.sort_unstable_by_key(|&(rank, index)| (rank != Rank::NewlyFiring, index));
+    let alerts = ranked.into_iter().filter_map(|(_, index)| data.alerts.get(index).cloned());
+    Data { alerts: alerts.collect(), ..data.clone() }
 }
 
 /// Truncates annotations to `max_chars`, and labels if they are very long.

@@ -201,6 +201,28 @@ async fn firing_and_ordinary_alerts_are_kept_first() {
 }
 
 #[tokio::test]
+async fn a_shortened_message_lists_the_newly_firing_alert_first() {
+    let group = pods(300, "Error", &"x".repeat(2000));
+    let newly_firing = [group.alerts[299].fingerprint()].into();
+    let group = Notification { newly_firing, ..group };
+    let mut services = vec![Service::start("slack", "text: '{{ .Nope }}',").await];
+    for (name, _) in SERVICES {
+        services.push(Service::start(name, "").await);
+    }
+    let mut shortened = 0;
+    for service in services {
+        let text = service.send(group.clone()).await.message().to_string();
+        if text.contains(" more") || text.contains(r#""version":"1""#) {
+            shortened += 1;
+            let first = text.split_once("7d9f8b6c5d-").map(|(_, rest)| &rest[..5]);
+            assert_eq!(first, Some("00299"), "{}", service.name);
+        }
+    }
+    // All but the plain webhook and the three whose default template lists no alerts.
+    assert_eq!(shortened, 1 + SERVICES.len() - 4);
+}
+
+#[tokio::test]
 async fn pagerduty_keeps_the_details_that_fit_and_the_full_count() {
     let sent =
         Service::start("pagerduty", "").await.send(pods(30, "Error", &"x".repeat(50_000))).await;
