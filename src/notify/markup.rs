@@ -1,7 +1,11 @@
 //! Escapes text for a service's markup, so that labels cannot become links, formatting or mentions.
 //!
 //! Only characters that would take effect are escaped, so ordinary values such as `kube_pod_info`
-//! or `10.0.0.1:9100` stay as they are.
+//! or `10.0.0.1:9100` stay as they are. Markdown keeps a backslash in a link's target, so a URL is
+//! percent-encoded instead.
+
+use std::fmt::Write as _;
+use std::ops::Range;
 
 /// Invisible, but splits a mention or a tag where the service has no escape for it.
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
@@ -34,15 +38,27 @@ impl Markup {
         }
         let mut escaped = String::new();
         let mut copied = 0;
+        let mut url = Url::default();
         for (at, byte) in text.bytes().enumerate().filter(|(_, byte)| byte.is_ascii_punctuation()) {
             let (before, after) = (&text[..at], &text[at + 1..]);
+            if byte == b':' && at >= url.span.end {
+                url = Url::at(text, at).unwrap_or_default();
+            }
             let is_special = self.is_special(before, byte, after);
             let splits = self.needs_split(before, byte, after);
-            if !is_special && !splits {
+            let is_in_url =
+                url.span.contains(&at) && !(is_special && self.is_escaped_in_urls(byte));
+            let is_harmless = is_in_url && (b"_~".contains(&byte) || at < url.brackets_end);
+            if is_harmless || !(is_special || splits) {
                 continue;
             }
             escaped.push_str(&text[copied..at]);
             copied = at + 1;
+            if is_in_url {
+                // Writing to a `String` cannot fail.
+                write!(escaped, "%{byte:02X}").ok();
+                continue;
+            }
             if is_special {
                 self.push_escape(byte, &mut escaped);
             } else {
@@ -51,6 +67,12 @@ impl Markup {
             escaped.extend(splits.then_some(ZERO_WIDTH_SPACE));
         }
         (copied > 0).then(|| escaped + &text[copied..])
+    }
+
+    /// Returns true if `byte` gets its usual escape in a URL too. Telegram removes escapes before
+    /// it looks for links, and encoding `&` would change the query.
+    fn is_escaped_in_urls(self, byte: u8) -> bool {
+        byte == b'&' || matches!(self, Self::TelegramMarkdown | Self::TelegramMarkdownV2)
     }
 
     /// Returns true if `byte` has a meaning between `before` and `after`.
@@ -98,6 +120,47 @@ impl Markup {
     }
 }
 
+/// Where a text has an HTTP URL.
+#[derive(Debug, Default)]
+struct Url {
+    /// From the colon after the scheme to the end.
+    span: Range<usize>,
+    /// The end of an IPv6 address in brackets, which cannot be encoded. 0 for any other host.
+    brackets_end: usize,
+}
+
+impl Url {
+    /// Returns the URL whose scheme ends at `colon`, if there is one.
+    fn at(text: &str, colon: usize) -> Option<Self> {
+        let (before, rest) = text.split_at(colon);
+        let host = rest.strip_prefix("://")?;
+        if !before.ends_with("http") && !before.ends_with("https") {
+            return None;
+        }
+        let mut open = 0_usize;
+        let length = rest.find(|next: char| match next {
+            '[' => {
+                open += 1;
+                false
+            }
+            ']' if open > 0 => {
+                open -= 1;
+                false
+            }
+            _ => next.is_whitespace() || "]<>\"".contains(next),
+        });
+        let is_address = |next: char| next.is_ascii_hexdigit() || ":.".contains(next);
+        let after_address = host
+            .strip_prefix('[')
+            .and_then(|address| address.trim_start_matches(is_address).strip_prefix(']'))
+            .filter(|after| !after.starts_with('('));
+        Some(Self {
+            span: colon..colon + length.unwrap_or(rest.len()),
+            brackets_end: after_address.map_or(0, |after| text.len() - after.len()),
+        })
+    }
+}
+
 /// Which template data is escaped before a field is rendered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Escaped {
@@ -134,6 +197,26 @@ mod tests {
             "kube_pod_info 10.0.0.1:9100 ops@all.example @allan https://x/a_b?c=1&d=2#e (a > b)";
         for markup in [Markup::Mentions, Markup::Markdown, Markup::Feishu, Markup::Unescapable] {
             assert_eq!(markup.escape(text), None, "{markup:?}");
+        }
+    }
+
+    #[test]
+    fn urls_still_lead_to_the_same_place() {
+        let plain = "https://es.example.org:9200/_cluster/~ops/a_ http://[fd00::1]:9100/_x";
+        for markup in [Markup::Markdown, Markup::Feishu, Markup::JiraWiki, Markup::Unescapable] {
+            assert_eq!(markup.escape(plain), None, "{markup:?}");
+        }
+        for (markup, text, expected) in [
+            (Markup::Markdown, "http://x/?m[]=a*|b _c", "http://x/?m%5B%5D=a%2A%7Cb \\_c"),
+            (Markup::Markdown, "[http://x/_a](b)", "\\[http://x/_a\\](b)"),
+            (Markup::Markdown, "http://[a](b)<i>_", "http://%5Ba%5D(b)\\<i>\\_"),
+            (Markup::Unescapable, "http://x/[a](b)", "http://x/[a%5D(b)"),
+            (Markup::JiraWiki, "http://x/{a}", "http://x/%7Ba%7D"),
+            (Markup::Mentions, "http://x/@here", "http://x/%40here"),
+            (Markup::Slack, "http://x/?a&b", "http://x/?a&amp;b"),
+            (Markup::TelegramMarkdown, "http://x/_a", "http://x/\\_a"),
+        ] {
+            assert_eq!(markup.escape(text).unwrap(), expected);
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::services::Service;
+use super::services::{SERVICES, Service};
 use crate::model::Notification;
 use crate::notify::testing::{self, MockService, alert, notification};
 use crate::notify::{Integration, NotifyContext};
@@ -40,6 +40,18 @@ async fn labels_do_not_become_links_or_mentions() {
         let text = sent.message().pointer(pointer).unwrap().as_str().unwrap();
         assert!(text.contains("users/all"), "{name}: {text}");
         assert_eq!(forbidden.iter().find(|markup| text.contains(**markup)), None, "{name}: {text}");
+    }
+}
+
+#[tokio::test]
+async fn urls_in_labels_stay_intact() {
+    let url = "https://es.example.org:9200/_cluster/~health";
+    let labels = [("alertname", "A"), ("instance", url)];
+    let group = notification(vec![alert(&labels, &[("runbook", url)], Duration::ZERO)]);
+    for (name, _) in SERVICES {
+        let text = Service::start(name, "").await.send(group.clone()).await.message().to_string();
+        let intact = text.matches(url).count();
+        assert!(intact > 0 && intact == text.matches("es.example").count(), "{name}: {text}");
     }
 }
 
