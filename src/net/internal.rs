@@ -19,5 +19,8 @@ pub(crate) use super::sigv4::element as xml_element;
 #[cfg(feature = "internals")]
 pub use super::smtp::deliver_over;
 pub(crate) use super::smtp::xoauth2_response;
-pub use super::smtp::{Credentials, Envelope, SmtpError, SmtpServer, SmtpTimeouts, deliver};
+pub use super::smtp::{
+    Accepted, Credentials, Envelope, RejectedRecipient, SmtpError, SmtpServer, SmtpTimeouts,
+    deliver,
+};
 pub use super::web::{UserSource, WebError, WebSettings};

@@ -11,7 +11,7 @@ pub enum WarningKind {
     LastResort,
     /// A template failed, so plain text was sent.
     TemplateFailed,
-    /// The mail server rejected one of several recipients.
+    /// The mail server permanently rejected one of several recipients.
     RecipientRejected,
     /// A 2xx counts as delivered although its body does not confirm that.
     UnreadableResponse,

@@ -59,7 +59,7 @@ impl SmtpError {
     pub fn is_permanent(&self) -> bool {
         match self {
             Self::TlsConfig(_) | Self::Rejected { code: 500.., .. } => true,
-            Self::NoRecipients(rejected) => rejected.iter().all(|recipient| recipient.code >= 500),
+            Self::NoRecipients(rejected) => !rejected.iter().any(RejectedRecipient::is_deferred),
             _ => false,
         }
     }

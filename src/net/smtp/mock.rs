@@ -20,6 +20,8 @@ pub(crate) struct Behaviour {
     /// Replies by whole line or by upper-case command verb. `.` is the end of DATA and `greeting`
     /// the greeting.
     pub(crate) replies: BTreeMap<&'static str, &'static str>,
+    /// Replies like `replies`, each of which is used once and before those. Shared by all sessions.
+    pub(crate) first_replies: Arc<Mutex<Vec<(&'static str, &'static str)>>>,
     /// Base64 challenges to send before AUTH succeeds.
     pub(crate) challenges: Vec<&'static str>,
 }
@@ -96,7 +98,12 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
     encrypted: bool,
 ) -> Option<bool> {
     let configured = |word: &str, default: &str| {
-        behaviour.replies.get(word).copied().unwrap_or(default).to_owned()
+        let mut first = behaviour.first_replies.lock().expect("the lock is not poisoned");
+        let reply = match first.iter().position(|(known, _)| *known == word) {
+            Some(index) => first.remove(index).1,
+            None => behaviour.replies.get(word).copied().unwrap_or(default),
+        };
+        reply.to_owned()
     };
     if behaviour.implicit_tls || !encrypted {
         write_line(stream, &configured("greeting", "220 mock ESMTP")).await?;

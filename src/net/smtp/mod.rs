@@ -18,7 +18,9 @@ pub use self::error::SmtpError;
 use self::error::timed;
 use self::session::Session;
 use self::stream::Stream;
-pub use self::types::{Accepted, Credentials, Envelope, SmtpServer, SmtpTimeouts};
+pub use self::types::{
+    Accepted, Credentials, Envelope, RejectedRecipient, SmtpServer, SmtpTimeouts,
+};
 
 /// Delivers an email to the recipients that the server accepts. Authentication is skipped if there
 /// are no credentials or the server does not offer AUTH.

@@ -82,6 +82,14 @@ pub struct RejectedRecipient {
     pub text: String,
 }
 
+impl RejectedRecipient {
+    /// Returns true if the server asks for a retry (RFC 5321 4.2.1).
+    #[must_use]
+    pub fn is_deferred(&self) -> bool {
+        self.code < 500
+    }
+}
+
 impl fmt::Display for RejectedRecipient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "<{}>: {} {}", self.address, self.code, self.text)

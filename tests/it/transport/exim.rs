@@ -149,5 +149,6 @@ receivers:
         tocsin.wait_for_log(&["level=WARN", rejection]).await;
     }
     let rejected = tocsin.metric("tocsin_notification_warnings_total", &["recipient_rejected"]);
-    assert_eq!(rejected.await, Some(2.0));
+    // The deferred recipient is retried, which is not a warning.
+    assert_eq!(rejected.await, Some(1.0));
 }

@@ -3,6 +3,7 @@
 mod address;
 mod header;
 mod mime;
+mod progress;
 #[cfg(test)]
 mod tests;
 
@@ -13,12 +14,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 pub use self::address::check_email_addresses;
+use self::progress::Progress;
 use crate::config::Secret;
 use crate::config::alertmanager::{EmailConfig, ThreadByDate};
 use crate::model::FailureReason;
 use crate::net::{
-    Credentials, Envelope, SendError, SmtpError, SmtpServer, SmtpTimeouts, TokenSource, deliver,
-    host_name, xoauth2_response,
+    Accepted, Credentials, Envelope, RejectedRecipient, SendError, SmtpError, SmtpServer,
+    SmtpTimeouts, TokenSource, deliver, host_name, xoauth2_response,
 };
 use crate::notify::attempt::Attempt;
 use crate::notify::data::hex;
@@ -56,6 +58,7 @@ pub(super) struct Email {
     threading: Option<ThreadByDate>,
     /// The host name, for Message-Id.
     hostname: String,
+    progress: Progress,
 }
 
 /// Used in Message-Id if the host has no name.
@@ -101,6 +104,7 @@ impl Email {
             html: build.html("html", &config.html),
             threading: config.threading,
             hostname: hostname.to_owned(),
+            progress: Progress::default(),
         })
     }
 
@@ -133,6 +137,29 @@ impl Email {
             credentials.token = Some(token);
         }
         Ok(Some(credentials))
+    }
+
+    /// Finishes the notification, or asks for a retry if the server deferred some of `to`.
+    fn conclude(
+        &self,
+        attempt: &mut Attempt,
+        mut to: Vec<String>,
+        accepted: Accepted,
+    ) -> Result<Delivered, Failure> {
+        let (deferred, rejected): (Vec<_>, Vec<_>) =
+            accepted.rejected.into_iter().partition(RejectedRecipient::is_deferred);
+        for recipient in rejected {
+            let warning = format!("the server rejected the recipient {recipient}");
+            attempt.warn(WarningKind::RecipientRejected, warning);
+        }
+        if deferred.is_empty() {
+            self.progress.complete(attempt);
+            return Ok(Delivered::with_body(accepted.reply));
+        }
+        to.retain(|address| deferred.iter().all(|recipient| recipient.address != *address));
+        self.progress.add_finished(attempt, to);
+        // Those who got the email need the resolve, even if the others never get it.
+        Err(failure(&SmtpError::NoRecipients(deferred)).unconfirmed())
     }
 
     /// Renders the text part and the HTML part.
@@ -292,12 +319,22 @@ impl Notifier for Email {
                     return Err(Failure::permanent(error));
                 }
             };
-            let to = addresses("to", &attempt.render_required(&self.to)?)?;
+            let mut to = addresses("to", &attempt.render_required(&self.to)?)?;
+            let is_partly_sent = self.progress.skip_finished(attempt, &mut to);
             let credentials = self.credentials(attempt).await?;
             let message = self.message(attempt, &from);
             let envelope = Envelope { from: &from, to: &to, message: message.as_bytes() };
             let sent =
                 deliver(&self.server, credentials.as_ref(), envelope, timeouts(attempt)).await;
+            let sent = match sent {
+                // The others have the email, so this ends like a rejection in the first attempt.
+                Err(SmtpError::NoRecipients(rejected))
+                    if is_partly_sent && !rejected.iter().any(RejectedRecipient::is_deferred) =>
+                {
+                    Ok(Accepted { reply: String::new(), rejected })
+                }
+                sent => sent,
+            };
             let token = credentials.and_then(|credentials| credentials.token);
             let accepted = sent.map_err(|error| match (&self.tokens, token) {
                 // The cached token may be revoked, so a new one gets one more attempt.
@@ -308,11 +345,7 @@ impl Notifier for Email {
                 }
                 _ => failure(&error),
             })?;
-            for recipient in &accepted.rejected {
-                let warning = format!("the server rejected the recipient {recipient}");
-                attempt.warn(WarningKind::RecipientRejected, warning);
-            }
-            Ok(Delivered::with_body(accepted.reply))
+            self.conclude(attempt, to, accepted)
         })
     }
 }

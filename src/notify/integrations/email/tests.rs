@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::process::Stdio;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
 use crate::config::Secret;
-use crate::model::{FailureReason, Notification};
+use crate::model::{DeliveryId, FailureReason, Notification};
 use crate::net::smtp_mock::{Behaviour, MailServer};
 use crate::net::testing::Authority;
 use crate::net::xoauth2_response;
-use crate::notify::testing::{MockService, attempt, firing, integration, mixed};
+use crate::notify::testing::{MockService, attempt, firing, integration, mixed, resolved};
 use crate::notify::{Delivered, WarningKind};
 
 fn yaml(smarthost: impl std::fmt::Display, more: &str) -> String {
@@ -202,11 +203,8 @@ async fn rejected_recipients_do_not_block_the_others() {
     };
     let kind = WarningKind::RecipientRejected;
     assert_eq!(
-        warnings(&send("gone@x, a@x, full@x").await.unwrap()),
-        [
-            (kind, "the server rejected the recipient <gone@x>: 550 unknown"),
-            (kind, "the server rejected the recipient <full@x>: 452 full"),
-        ]
+        warnings(&send("gone@x, a@x").await.unwrap()),
+        [(kind, "the server rejected the recipient <gone@x>: 550 unknown")]
     );
     for (to, retry, error) in [
         ("gone@x", false, "<gone@x>: 550 unknown"),
@@ -217,6 +215,53 @@ async fn rejected_recipients_do_not_block_the_others() {
         assert_eq!((failure.retry, failure.error), (retry, format!("send RCPT command: {error}")));
     }
     assert_eq!(mail.mails().len(), 1);
+}
+
+/// The recipients of each SMTP session, in order.
+fn recipients(mail: &MailServer) -> Vec<String> {
+    let lines = mail.received_lines();
+    let sessions = lines.split(|line| line.starts_with("MAIL FROM")).skip(1);
+    sessions
+        .map(|lines| lines.iter().filter_map(|line| line.strip_prefix("RCPT TO:")).collect())
+        .collect()
+}
+
+#[tokio::test]
+async fn only_deferred_recipients_are_retried() {
+    for (last_reply, mails, warning_count) in [("250 fine", 2, 0), ("550 unknown", 1, 1)] {
+        let replies = ["451 greylisted", "452 too many", last_reply];
+        let mut first = Vec::from(replies.map(|reply| ("RCPT TO:<oncall@x>", reply)));
+        first.push(("RCPT TO:<gone@x>", "550 unknown"));
+        let first_replies = Arc::new(Mutex::new(first));
+        let mail = MailServer::start(Behaviour { first_replies, ..Behaviour::default() }).await;
+        let email = integration(&yaml(mail.address, "to: archive@x, gone@x, oncall@x"));
+        let failure = attempt(&email, firing()).await.unwrap_err();
+        assert_eq!(failure.error, "send RCPT command: <oncall@x>: 451 greylisted");
+        assert!(failure.retry && failure.unconfirmed);
+        assert!(attempt(&email, Notification { attempt: 2, ..firing() }).await.unwrap_err().retry);
+        let next_flush = Notification { delivery: DeliveryId(2), ..firing() };
+        let delivered = attempt(&email, next_flush).await.unwrap();
+        assert_eq!((mail.mails().len(), delivered.warnings.len()), (mails, warning_count));
+        attempt(&email, firing()).await.unwrap();
+        let all = "<archive@x><gone@x><oncall@x>";
+        assert_eq!(recipients(&mail), [all, "<oncall@x>", "<oncall@x>", all]);
+    }
+}
+
+#[tokio::test]
+async fn changes_and_reminders_reach_the_others_while_a_recipient_stays_deferred() {
+    let replies = [("RCPT TO:<full@x>", "452 full")].into();
+    let mail = MailServer::start(Behaviour { replies, ..Behaviour::default() }).await;
+    let email = integration(&yaml(mail.address, "to: a@x, full@x"));
+    for notification in [firing(), firing(), resolved(), firing()] {
+        assert!(attempt(&email, notification).await.unwrap_err().retry);
+    }
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_mins(61)).await;
+    tokio::time::resume();
+    assert!(attempt(&email, firing()).await.unwrap_err().retry);
+    let all = "<a@x><full@x>";
+    assert_eq!(recipients(&mail), [all, "<full@x>", all, all, all]);
 }
 
 #[tokio::test]
