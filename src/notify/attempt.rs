@@ -2,6 +2,8 @@
 
 mod excerpt;
 mod fit;
+mod mention;
+mod omit;
 mod render;
 mod repair;
 mod view;
@@ -13,6 +15,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use self::excerpt::{Excerpt, Reduction};
+use self::mention::Mentions;
+use self::omit::Optional;
+pub(super) use self::omit::Part;
 use self::view::View;
 use super::context::NotifyContext;
 use super::data::{self, key_hash};
@@ -46,8 +51,12 @@ pub struct Attempt {
     long_fields: Vec<Arc<str>>,
     /// The size of the message as a fraction of the tightest limit.
     usage: f64,
-    /// The error that led to the last resort.
-    rejection: String,
+    /// Whether a rejection led to the last resort.
+    is_rejected: bool,
+    /// The fields so far that the message can do without.
+    optional: Vec<Optional>,
+    /// The mentions in the full message, for the minimal one.
+    mentions: Mentions,
     warnings: Vec<Warning>,
     environment: Environment,
     deadline: Instant,
@@ -72,7 +81,9 @@ impl Attempt {
             excerpt: None,
             long_fields: Vec::new(),
             usage: 0.0,
-            rejection: String::new(),
+            is_rejected: false,
+            optional: Vec::new(),
+            mentions: Mentions::default(),
             warnings: Vec::new(),
             environment,
             deadline,
@@ -123,11 +134,6 @@ impl Attempt {
         self.reduction() == Some(Reduction::Minimal)
     }
 
-    /// The error with which the service rejected the full message. Empty if it did not.
-    pub(super) fn rejection(&self) -> &str {
-        &self.rejection
-    }
-
     /// Records a warning for the log, the metrics and the history, which get it redacted.
     pub(super) fn warn(&mut self, kind: WarningKind, text: String) {
         let warning = Warning { kind, text };
@@ -143,7 +149,7 @@ impl Attempt {
             text: format!("the template of {field} failed: {error}"),
         });
         // This describes the last message, not one that the service rejected before it.
-        let excerpt = self.excerpt.as_ref().filter(|_| self.rejection.is_empty());
+        let excerpt = self.excerpt.as_ref().filter(|_| !self.is_rejected);
         let shortened = excerpt.map(|excerpt| Warning {
             kind: WarningKind::Truncated,
             text: excerpt.describe(self.notification.alerts.len()),

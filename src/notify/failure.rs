@@ -55,7 +55,7 @@ impl Failure {
         Self { cause: Cause::Unreadable, ..Self::retryable(error).unconfirmed() }
     }
 
-    /// Marks a permanent failure as a rejection of the message, which calls for the last resort.
+    /// Marks a permanent failure as a rejection of the message, which calls for a simpler one.
     pub(super) fn content_rejected(self) -> Self {
         Self { cause: Cause::Content, ..self }
     }

@@ -80,6 +80,11 @@ impl Field {
         Self { markup, escaped, ..self }
     }
 
+    /// The last part of the key, such as `value` of `fields[1].value`.
+    pub(super) fn name(&self) -> &str {
+        self.key.rsplit('.').next().unwrap_or_default()
+    }
+
     /// Returns true if the configured value is empty.
     pub(super) fn is_empty(&self) -> bool {
         matches!(&self.body, Body::Literal(text) if text.is_empty())

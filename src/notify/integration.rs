@@ -24,6 +24,9 @@ use crate::model::{DeliveryOutcome, FailureReason, IntegrationId, Notification, 
 use crate::net::NetError;
 use crate::template::Template;
 
+/// How often one attempt omits fields. Some services name only the first invalid field.
+const MAX_OMISSIONS: usize = 3;
+
 /// An integration that is ready to notify.
 #[derive(Debug)]
 pub struct Integration {
@@ -220,25 +223,34 @@ impl Integration {
         (result, attempt)
     }
 
-    /// Sends the message, and a minimal one if the service rejects its content.
-    async fn send(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
-        let result = match self.notifier.notify(attempt).await {
-            Err(rejection)
-                if rejection.cause == Cause::Content
-                    && !rejection.retry
-                    && !attempt.is_last_resort() =>
-            {
-                attempt.begin_last_resort(rejection.error.clone());
+    /// Sends the message. While the service rejects its content, sends it without the fields that
+    /// the error names, or else in its minimal form.
+    async fn send_repairing(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let mut first_rejection = None;
+        let mut omissions = 0;
+        loop {
+            let failure = match self.notifier.notify(attempt).await {
+                Err(failure) if !failure.retry => failure,
+                result => return result,
+            };
+            let is_content = failure.cause == Cause::Content;
+            if is_content && omissions < MAX_OMISSIONS && attempt.omit_named(&failure.error) {
+                omissions += 1;
+            } else if is_content && !attempt.is_last_resort() {
+                attempt.begin_last_resort();
                 let warning =
-                    format!("tried a minimal message after a rejection: {}", rejection.error);
+                    format!("tried a minimal message after a rejection: {}", failure.error);
                 attempt.warn(WarningKind::LastResort, warning);
-                // If that is rejected too, the first error is the one to fix.
-                let result = self.notifier.notify(attempt).await;
-                result.map_err(|failure| if failure.retry { failure } else { rejection })
+            } else {
+                // The first error is the one to fix.
+                return Err(first_rejection.unwrap_or(failure));
             }
-            result => result,
-        };
-        match result {
+            first_rejection.get_or_insert(failure);
+        }
+    }
+
+    async fn send(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        match self.send_repairing(attempt).await {
             // The service has probably delivered it, so more than one retry would flood it.
             Err(failure)
                 if failure.cause == Cause::Incomplete && attempt.notification().attempt > 1 =>

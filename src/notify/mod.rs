@@ -12,7 +12,8 @@
 //! - If a template fails, a plain-text message goes out with the error. The attempt fails only if
 //!   the destination or a credential cannot be rendered.
 //! - A message is made to fit the service's limits, and an invalid field is repaired. If the service
-//!   still rejects the content, a minimal message follows. Each such change is a warning.
+//!   still rejects the content, the fields that it names are omitted, or else a minimal message
+//!   follows. Each such change is a warning.
 //! - Errors contain no secrets: URLs are omitted and responses are redacted.
 //! - A response is read up to 64 KiB plus four times the request size. An error is truncated to
 //!   1,024 characters.

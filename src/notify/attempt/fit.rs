@@ -67,11 +67,11 @@ impl Attempt {
         self.usage = self.usage.max(size as f64 / max as f64);
     }
 
-    /// Switches to the minimal message, after the service rejected the full one with `error`.
-    pub(in crate::notify) fn begin_last_resort(&mut self, error: String) {
+    /// Switches to the minimal message, after the service rejected the full one.
+    pub(in crate::notify) fn begin_last_resort(&mut self) {
         let ranking = view::ranking(self.data(), &self.ranker);
         self.excerpt = Some(Excerpt::new(self.data(), &ranking, Reduction::Minimal));
-        self.rejection = error;
+        self.is_rejected = true;
     }
 }
 

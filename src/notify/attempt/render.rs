@@ -4,14 +4,17 @@
 //! |---|---|---|---|
 //! | destination | `render_required` | unchanged | unchanged |
 //! | setting | `render` | unchanged | unchanged |
+//! | routing | `render_routing` | fewer alerts if long | omitted if long |
+//! | call to people | `render_call` | fewer alerts if long | only its mentions if long |
 //! | title | `render_title` | keeps the full count | headline |
-//! | body | `render_body` | fewer alerts, and a notice | minimal text |
+//! | body | `render_body` | fewer alerts, and a notice | mentions and minimal text |
 //! | decoration | `render_optional` | fewer alerts if long | omitted |
 
 use std::sync::Arc;
 
-use super::Attempt;
 use super::excerpt::Reduction;
+use super::mention::Mentions;
+use super::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, TemplateError};
 use crate::notify::limit::Limit;
@@ -49,17 +52,48 @@ impl Attempt {
         self.render_from(field, Alerts::All)
     }
 
-    /// Renders decoration. Returns an empty string if the template fails, and in the last resort.
+    /// Renders decoration. Returns an empty string if the template fails or the field is omitted.
     pub(in crate::notify) fn render_optional(&mut self, field: &Field) -> String {
         if self.is_last_resort() {
             return String::new();
         }
-        self.try_render_content(field).unwrap_or_default()
+        let text = self.try_render_content(field);
+        let is_kept =
+            |text: &String| !text.is_empty() && self.includes(field.name(), Part::Decoration);
+        text.filter(is_kept).unwrap_or_default()
     }
 
-    /// Returns `items`, or none of them in the last resort.
-    pub(in crate::notify) fn optional<'a, T>(&self, items: &'a [T]) -> &'a [T] {
-        if self.is_last_resort() { &[] } else { items }
+    /// Renders a field by which the service may route. Returns an empty string if the template
+    /// fails or the field is omitted.
+    pub(in crate::notify) fn render_routing(&mut self, field: &Field) -> String {
+        let text = self.try_render_content(field);
+        text.filter(|text| self.keeps_routing(field.name(), text)).unwrap_or_default()
+    }
+
+    /// Like [`Self::render_routing`], for text that mentions people. The mentions always stay.
+    pub(in crate::notify) fn render_call(&mut self, field: &Field) -> String {
+        let text = self.try_render_content(field).unwrap_or_default();
+        if self.keeps_routing(field.name(), &text) {
+            return text;
+        }
+        let mut mentions = Mentions::default();
+        mentions.add_from(&text);
+        mentions.line()
+    }
+
+    /// Returns true if the message should have `text` in the routing field `name`.
+    pub(in crate::notify) fn keeps_routing(&mut self, name: &str, text: &str) -> bool {
+        text.is_empty() || (self.has_room_for(text) && self.includes(name, Part::Routing))
+    }
+
+    /// Returns false in the last resort if `text` is too long to be something to route by.
+    pub(in crate::notify) fn has_room_for(&self, text: &str) -> bool {
+        !self.is_last_resort() || text.len() <= SHORT_TEXT
+    }
+
+    /// Notes the mentions in a part of the full message. The minimal message starts with them.
+    pub(in crate::notify) fn keep_mentions(&mut self, text: &str) {
+        self.mentions.add_from(text);
     }
 
     /// Like [`Self::try_render`], but long output shrinks with the message.
@@ -158,6 +192,10 @@ impl Attempt {
             let notice = escape_html_for(field, field.markup.escape(&notice).unwrap_or(notice));
             text = format!("{}\n\n{notice}", text.trim_end());
         }
+        // Optional HTML repeats a text body, but without neutralizing the mentions in labels.
+        if is_required || !field.is_html {
+            self.keep_mentions(&text);
+        }
         self.usage = self.usage.max(limit.usage(&text));
         text
     }
@@ -203,7 +241,11 @@ impl Attempt {
     fn minimal_message(&mut self, field: &Field) -> String {
         let data = self.data_for(field, Escaped::Everything, Alerts::Shown);
         let text = self.with_full_count(plain::minimal(&data, self.truncated_alerts()));
-        escape_html_for(field, text)
+        let mentions = self.mentions.line();
+        escape_html_for(
+            field,
+            if mentions.is_empty() { text } else { format!("{mentions} {text}") },
+        )
     }
 
     /// Corrects the count in a title that is part of a body with fewer alerts.

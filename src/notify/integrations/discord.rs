@@ -5,7 +5,7 @@ use serde::Serialize;
 use url::Url;
 
 use crate::config::alertmanager::DiscordConfig;
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
@@ -53,16 +53,16 @@ impl Discord {
     }
 
     fn message(&self, attempt: &mut Attempt) -> Message<'_> {
-        let content = attempt.render_optional(&self.content);
+        let content = attempt.render_call(&self.content);
         let content = attempt.truncate(&self.content, content, CONTENT_LIMIT);
         let title = attempt.render_title_within(&self.title, TITLE_LIMIT);
         let description = attempt.render_body_beside(&self.message, DESCRIPTION_LIMIT, &[&title]);
         let color = if attempt.is_firing() { RED } else { GREEN };
-        let (username, avatar_url) = if attempt.is_last_resort() {
-            ("", "")
-        } else {
-            (self.username.as_str(), self.avatar_url.as_str())
-        };
+        let [username, avatar_url] =
+            [("username", &self.username), ("avatar_url", &self.avatar_url)].map(|(name, text)| {
+                let is_kept = !text.is_empty() && attempt.includes(name, Part::Decoration);
+                if is_kept { text.as_str() } else { "" }
+            });
         Message { content, embeds: [Embed { title, description, color }], username, avatar_url }
     }
 }

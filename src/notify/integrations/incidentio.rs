@@ -6,7 +6,7 @@ use serde::Deserialize;
 use crate::config::alertmanager::IncidentioConfig;
 use crate::config::{Secret, Source};
 use crate::net::Response;
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
@@ -63,7 +63,9 @@ impl Notifier for Incidentio {
                 None => None,
             };
             let mut request = attempt.fit_request(MAX_MESSAGE_BYTES, |attempt| {
-                let metadata = self.metadata.iter();
+                let is_kept =
+                    !self.metadata.is_empty() && attempt.includes("metadata", Part::Routing);
+                let metadata = self.metadata.iter().filter(|_| is_kept);
                 let metadata =
                     metadata.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
                 let json = webhook_message::json(attempt, VERSION, &metadata);

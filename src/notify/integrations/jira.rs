@@ -15,7 +15,7 @@ use url::Url;
 
 use crate::config::alertmanager::JiraConfig;
 use crate::model::{FailureReason, ReceiverValue, quote};
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::Field;
 use crate::notify::limit::Limit;
@@ -129,36 +129,42 @@ impl Jira {
 
     /// Builds the request that creates or updates the issue.
     fn issue(&self, attempt: &mut Attempt, project: &str, is_new: bool) -> Result<Body, Failure> {
-        let summary = (is_new || self.updates_summary).then(|| {
-            let summary = attempt.render_title_within(&self.summary, SUMMARY_LIMIT);
-            let summary = attempt.single_line(&self.summary, summary);
-            attempt.or_headline(&self.summary, summary)
-        });
-        let mut optional = vec![("labels".to_owned(), Value::from(self.labels(attempt)))];
-        let priority = attempt.render(&self.priority);
-        if !priority.is_empty() {
-            optional.push(("priority".to_owned(), serde_json::json!({"name": priority})));
-        }
-        optional
-            .extend(self.fields.iter().map(|(name, value)| (name.clone(), value.render(attempt))));
-        // Jira names the fields that it rejects. The last resort keeps the others, because a project
-        // may require them.
-        optional.retain(|(name, _)| !attempt.rejection().contains(&quote(name)));
+        // The minimal text must not replace what an issue already says.
+        let is_full = !attempt.is_last_resort();
         let mut fields = BTreeMap::new();
         let mut set =
             |name: &str, value: Value| fields.insert(name.to_owned(), FieldValue::Plain(value));
         set("project", serde_json::json!({"key": project}));
         set("issuetype", serde_json::json!({"name": attempt.render_required(&self.issue_type)?}));
-        set("labels", serde_json::json!([label(attempt)]));
-        if let Some(summary) = summary {
-            set("summary", summary.into());
+        if is_new || (self.updates_summary && is_full) {
+            let summary = attempt.render_title_within(&self.summary, SUMMARY_LIMIT);
+            let summary = attempt.single_line(&self.summary, summary);
+            set("summary", attempt.or_headline(&self.summary, summary).into());
         }
-        if (is_new || self.updates_description)
+        set("labels", self.labels(attempt).into());
+        let priority = attempt.render(&self.priority);
+        if !priority.is_empty() {
+            set("priority", serde_json::json!({"name": priority}));
+        }
+        for (name, value) in &self.fields {
+            set(name, value.render(attempt));
+        }
+        if (is_new || (self.updates_description && is_full))
             && let Some(description) = self.description(attempt)
         {
-            fields.insert("description".to_owned(), description);
+            fields.entry("description".to_owned()).or_insert(description);
         }
-        fields.extend(optional.into_iter().map(|(name, value)| (name, FieldValue::Plain(value))));
+        // A project may require any field, so even the last resort omits only those Jira names.
+        fields.retain(|name, _| match name.as_str() {
+            "project" | "issuetype" | "summary" if is_new => true,
+            // A minimal description is better than none.
+            "description" if is_new && is_full => true,
+            _ => attempt.includes(name, Part::Routing),
+        });
+        if is_new {
+            let key = || FieldValue::Plain(serde_json::json!([label(attempt)]));
+            fields.entry("labels".to_owned()).or_insert_with(key);
+        }
         Ok(Body { fields })
     }
 

@@ -116,12 +116,14 @@ impl Mattermost {
             // The top-level text is rendered last, so that it reports template errors in the
             // attachments.
             Some(text) => {
-                for fields in attempt.optional(&self.attachments) {
+                let attachments =
+                    if attempt.is_last_resort() { &[] } else { &self.attachments[..] };
+                for fields in attachments {
                     let attachment = fields.render(attempt);
-                    body.attachments.push(Attachment {
-                        text: attempt.render_optional(&fields.text),
-                        ..attachment
-                    });
+                    let text = attempt.render_call(&fields.text);
+                    attempt.keep_mentions(&attachment.pretext);
+                    attempt.keep_mentions(&text);
+                    body.attachments.push(Attachment { text, ..attachment });
                 }
                 body.text = attempt.render_optional_body(text, TEXT_LIMIT);
             }
@@ -179,16 +181,18 @@ impl Fields {
     /// Renders the attachment without its text.
     fn render(&self, attempt: &mut Attempt) -> Attachment {
         let fields =
-            attempt.optional(&self.fields).iter().map(|(title, value, short)| AttachmentField {
-                title: attempt.render(title),
-                value: attempt.render(value),
-                short: *short,
+            attempt.optional("fields", &self.fields).iter().map(|(title, value, short)| {
+                AttachmentField {
+                    title: attempt.render(title),
+                    value: attempt.render(value),
+                    short: *short,
+                }
             });
         let fields = fields.collect();
         Attachment {
             fallback: attempt.render_optional(&self.fallback),
             color: attempt.render_optional(&self.color),
-            pretext: attempt.render_optional(&self.pretext),
+            pretext: attempt.render_call(&self.pretext),
             author_name: attempt.render_optional(&self.author_name),
             author_link: attempt.render_optional(&self.author_link),
             author_icon: attempt.render_optional(&self.author_icon),

@@ -8,7 +8,7 @@ use url::Url;
 
 use crate::config::alertmanager::OpsGenieConfig;
 use crate::net::Response;
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
@@ -79,7 +79,7 @@ impl OpsGenie {
     /// The common labels and the configured `details`. If they exceed the limit, the longest values
     /// are truncated to equal shares of it.
     fn details(&self, attempt: &mut Attempt) -> BTreeMap<String, String> {
-        if attempt.is_last_resort() {
+        if !attempt.includes("details", Part::Routing) {
             return BTreeMap::new();
         }
         let labels = attempt.data().common_labels.pairs();
@@ -88,6 +88,7 @@ impl OpsGenie {
         for (name, field) in &self.details {
             details.insert(name.clone(), attempt.render(field));
         }
+        details.retain(|_, value| attempt.has_room_for(value));
         let names: usize = details.keys().map(|name| name.chars().count()).sum();
         let mut chars_left = MAX_DETAILS_CHARS.saturating_sub(names);
         let mut values: Vec<_> =
@@ -116,11 +117,13 @@ impl OpsGenie {
         let message = attempt.render_title_within(&self.message, MESSAGE_LIMIT);
         let note = attempt.render_optional(&self.note);
         let normalize = |text: &str| text.trim().to_uppercase();
+        let mut tags = split(&attempt.render(&self.tags));
+        tags.retain(|tag| attempt.keeps_routing("tags", tag));
         Create {
             alias: attempt.key_hash(),
             source: attempt.render(&self.source),
             responders,
-            tags: split(&attempt.render(&self.tags)),
+            tags,
             note: attempt.truncate(&self.note, note, NOTE_LIMIT),
             priority: attempt.render_choice(
                 &self.priority,
@@ -128,7 +131,7 @@ impl OpsGenie {
                 OpsGenieConfig::PRIORITIES,
                 "",
             ),
-            entity: attempt.render_optional(&self.entity),
+            entity: attempt.render_routing(&self.entity),
             actions: split(&attempt.render_optional(&self.actions)),
             message: attempt.or_headline(&self.message, message),
             details,
@@ -171,7 +174,8 @@ impl Notifier for OpsGenie {
             let create = attempt.fit(|attempt| Ok(self.create(attempt)))?;
             let response =
                 self.call(attempt, &authorization, (Method::POST, "v2/alerts"), &create).await?;
-            if self.update_alerts {
+            // The minimal message must not replace a full one.
+            if self.update_alerts && !attempt.is_last_resort() {
                 let path = format!("v2/alerts/{alias}/message?identifierType=alias");
                 let update = UpdateMessage { message: create.message };
                 self.call(attempt, &authorization, (Method::PUT, &path), &update).await?;

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::config::alertmanager::{PagerdutyConfig, PagerdutyKey};
 use crate::net::Response;
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
@@ -22,6 +22,8 @@ const SUMMARY_LIMIT: Limit = Limit::Chars(1024);
 const MAX_EVENT_BYTES: usize = 512_000;
 /// Replaces an empty `source`, which PagerDuty rejects.
 const DEFAULT_SOURCE: &str = "Alertmanager";
+/// The default details that list the alerts.
+const ALERT_LISTS: [&str; 2] = ["firing", "resolved"];
 
 #[derive(Debug)]
 pub(super) struct Pagerduty {
@@ -97,10 +99,20 @@ impl Pagerduty {
         })
     }
 
-    fn details(&self, attempt: &mut Attempt) -> BTreeMap<String, Value> {
-        let details = attempt.optional(&self.details).iter();
+    /// `key` is the event's name for the details. Event rules can match on them, so the last resort
+    /// keeps the short ones besides the lists of alerts.
+    fn details(&self, attempt: &mut Attempt, key: &str) -> BTreeMap<String, Value> {
+        if !attempt.includes(key, Part::Routing) {
+            return BTreeMap::new();
+        }
+        let details = self.details.iter();
         let mut details: BTreeMap<String, Value> =
             details.map(|(name, value)| (name.clone(), value.render(attempt))).collect();
+        if attempt.is_last_resort() {
+            details.retain(|name, value| {
+                !ALERT_LISTS.contains(&name.as_str()) && attempt.has_room_for(&value.to_string())
+            });
+        }
         if let Some(notice) = attempt.omission_notice() {
             details.insert("truncated".to_owned(), notice.into());
         }
@@ -118,23 +130,23 @@ impl Pagerduty {
         let source = attempt.render(&self.source);
         if source.trim().is_empty() {
             attempt.replaced(&self.source, &source, DEFAULT_SOURCE);
-        } else if !attempt.is_last_resort() {
+        } else if attempt.keeps_routing("source", &source) {
             return source;
         }
         DEFAULT_SOURCE.to_owned()
     }
 
     fn event_v2(&self, attempt: &mut Attempt, key: &str) -> Event {
-        let custom_details = self.details(attempt);
+        let custom_details = self.details(attempt, "custom_details");
         let normalize = |text: &str| text.trim().to_lowercase();
         let severity =
             attempt.render_choice(&self.severity, normalize, PagerdutyConfig::SEVERITIES, "error");
-        let images = attempt.optional(&self.images).iter().map(|image| {
+        let images = attempt.optional("images", &self.images).iter().map(|image| {
             let [src, alt, href] = image.each_ref().map(|field| attempt.render(field));
             Image { src, alt, href }
         });
         let images = images.filter(|image| !image.src.is_empty()).collect();
-        let links = attempt.optional(&self.links).iter().map(|link| {
+        let links = attempt.optional("links", &self.links).iter().map(|link| {
             let [href, text] = link.each_ref().map(|field| attempt.render(field));
             Link { href, text }
         });
@@ -142,9 +154,9 @@ impl Pagerduty {
         let mut payload = Payload {
             source: self.source(attempt),
             severity,
-            class: attempt.render_optional(&self.class),
-            component: attempt.render_optional(&self.component),
-            group: attempt.render_optional(&self.group),
+            class: attempt.render_routing(&self.class),
+            component: attempt.render_routing(&self.component),
+            group: attempt.render_routing(&self.group),
             custom_details,
             summary: String::new(),
         };
@@ -164,7 +176,7 @@ impl Pagerduty {
     }
 
     fn event_v1(&self, attempt: &mut Attempt, key: &str) -> EventV1 {
-        let details = self.details(attempt);
+        let details = self.details(attempt, "details");
         let mut client = attempt.render_optional(&self.client);
         let mut client_url = attempt.render_optional(&self.client_url);
         if !attempt.is_firing() {

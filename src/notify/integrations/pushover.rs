@@ -109,8 +109,8 @@ impl Pushover {
                 let text = attempt.render_optional(field);
                 attempt.truncate(field, text, limit)
             });
-        let device = attempt.render(&self.device);
-        let sound = attempt.render_optional(&self.sound);
+        let device = attempt.render_routing(&self.device);
+        let sound = attempt.render_routing(&self.sound);
         let message = attempt.render_body_beside(&self.message, MESSAGE_LIMIT, &[&title]);
         let message = Some(message.trim()).filter(|text| !text.is_empty()).unwrap_or(NO_TEXT);
         let rendered = [

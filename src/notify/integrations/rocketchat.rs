@@ -7,7 +7,7 @@ use url::Url;
 use crate::config::alertmanager::RocketchatConfig;
 use crate::model::{FailureReason, quote};
 use crate::net::Response;
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
@@ -84,13 +84,15 @@ impl Rocketchat {
 
     fn attachment(&self, attempt: &mut Attempt, message_text: &str) -> Attachment {
         let fields =
-            attempt.optional(&self.fields).iter().map(|(short, title, value)| AttachmentField {
-                short: *short,
-                title: attempt.render(title),
-                value: attempt.render(value),
+            attempt.optional("fields", &self.fields).iter().map(|(short, title, value)| {
+                AttachmentField {
+                    short: *short,
+                    title: attempt.render(title),
+                    value: attempt.render(value),
+                }
             });
         let fields = fields.collect();
-        let actions = attempt.optional(&self.actions).iter().map(|texts| {
+        let actions = attempt.optional("actions", &self.actions).iter().map(|texts| {
             let [text, url, msg] = texts.each_ref().map(|field| attempt.render(field));
             Action { kind: "button", text, url, is_webview: false, msg, msg_in_chat_window: false }
         });
@@ -128,8 +130,11 @@ impl Notifier for Rocketchat {
         Box::pin(async move {
             let channel = attempt.render_required(&self.channel)?;
             let emoji = attempt.render_optional(&self.emoji);
-            let avatar = attempt.render_optional(&self.icon_url);
-            let text = attempt.render_optional(&self.message_text);
+            let mut avatar = attempt.render_optional(&self.icon_url);
+            if !avatar.is_empty() && !attempt.includes("avatar", Part::Decoration) {
+                avatar.clear();
+            }
+            let text = attempt.render_call(&self.message_text);
             let text = attempt.truncate(&self.message_text, text, MESSAGE_TEXT_LIMIT);
             let attachments = [self.attachment(attempt, &text)];
             let body = Body { channel, text, emoji, avatar, attachments };

@@ -104,7 +104,7 @@ impl Slack {
     }
 
     fn message(&self, attempt: &mut Attempt) -> Result<Message<'_>, Failure> {
-        let text = attempt.render_optional(&self.message_text);
+        let text = attempt.render_call(&self.message_text);
         Ok(Message {
             channel: attempt.render_required(&self.channel)?,
             ts: String::new(),
@@ -120,18 +120,26 @@ impl Slack {
 
     fn attachment(&self, attempt: &mut Attempt, message_text: &str) -> Attachment<'_> {
         let fields =
-            attempt.optional(&self.fields).iter().map(|(title, value, short)| AttachmentField {
-                title: attempt.render(title),
-                value: attempt.render(value),
-                short: *short,
+            attempt.optional("fields", &self.fields).iter().map(|(title, value, short)| {
+                AttachmentField {
+                    title: attempt.render(title),
+                    value: attempt.render(value),
+                    short: *short,
+                }
             });
-        let fields = fields.collect();
-        let actions =
-            attempt.optional(&self.actions).iter().map(|action| action.render(attempt)).collect();
+        let fields: Vec<_> = fields.collect();
+        for field in &fields {
+            attempt.keep_mentions(&field.value);
+        }
+        let actions = attempt
+            .optional("actions", &self.actions)
+            .iter()
+            .map(|action| action.render(attempt))
+            .collect();
         let attachment = Attachment {
             title: attempt.render_title_within(&self.title, TITLE_LIMIT),
             title_link: attempt.render_optional(&self.title_link),
-            pretext: attempt.render_optional(&self.pretext),
+            pretext: attempt.render_call(&self.pretext),
             text: String::new(),
             fallback: attempt.render_title(&self.fallback),
             callback_id: attempt.render_optional(&self.callback_id),
@@ -181,8 +189,8 @@ impl Slack {
     ) -> Result<Option<Delivered>, Failure> {
         let Some((ts, channel)) = first_message(attempt) else { return Ok(None) };
         let message = || Message { channel: channel.clone(), ..message.clone() };
-        let edit = self
-            .update_message
+        // The minimal message must not replace a full one.
+        let edit = (self.update_message && !attempt.is_last_resort())
             .then(|| (self.update_url.as_str(), Message { ts: ts.clone(), ..message() }));
         let reply = self
             .post_updates_to_thread

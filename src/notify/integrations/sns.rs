@@ -7,7 +7,7 @@ use ::http::{HeaderValue, Method, header};
 use crate::config::alertmanager::SnsConfig;
 use crate::config::{HttpClientConfig, SigV4Config, Source};
 use crate::net::{ClientOptions, HttpClient, Response, xml_element};
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::Field;
 use crate::notify::limit::Limit;
@@ -126,7 +126,9 @@ impl Sns {
             }
             set(name, &target);
         }
-        if !self.subject.is_empty() {
+        if !self.subject.is_empty()
+            && (attempt.is_last_resort() || attempt.includes("subject", Part::Decoration))
+        {
             let subject = attempt.render_title(&self.subject);
             let subject = attempt.single_line(&self.subject, subject);
             if subject.trim().is_empty() {

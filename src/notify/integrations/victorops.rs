@@ -49,9 +49,10 @@ impl VictorOps {
     }
 
     fn message(&self, attempt: &mut Attempt) -> BTreeMap<&str, String> {
-        let custom = attempt.optional(&self.custom_fields).iter();
+        let custom = self.custom_fields.iter();
         let mut message: BTreeMap<&str, String> =
             custom.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
+        message.retain(|name, text| attempt.keeps_routing(name, text));
         let message_type = if attempt.is_firing() {
             attempt.render_choice(
                 &self.message_type,

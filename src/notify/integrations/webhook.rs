@@ -18,7 +18,7 @@ use self::preset::{Draft, Preset};
 use crate::config::alertmanager::{WebhookBody, WebhookConfig, WebhookRequest};
 use crate::config::{Secret, Source};
 use crate::net::Request;
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField, is_template};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier, invalid_url};
@@ -177,7 +177,10 @@ impl Webhook {
             Body::Text(text) => Some((TEXT, attempt.render_message(text).into_bytes())),
             Body::Form(_, message) => {
                 let mut encoded = form_urlencoded::Serializer::new(String::new());
-                encoded.extend_pairs(form);
+                let required = self.preset.map(|preset| preset.required()).unwrap_or_default();
+                encoded.extend_pairs(form.iter().filter(|(name, _)| {
+                    required.contains(name) || attempt.includes(name, Part::Routing)
+                }));
                 if let Some(Value::Object(fields)) =
                     message.as_ref().map(|message| message.render(attempt))
                 {

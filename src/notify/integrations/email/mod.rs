@@ -22,7 +22,7 @@ use crate::net::{
     Accepted, Credentials, Envelope, RejectedRecipient, SendError, SmtpError, SmtpServer,
     SmtpTimeouts, TokenSource, deliver, host_name, xoauth2_response,
 };
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::data::hex;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
@@ -217,16 +217,18 @@ impl Email {
         for (name, field) in &self.headers {
             let value = match name.as_str() {
                 "Subject" => subject(attempt, field),
-                _ if !attempt.is_last_resort() => attempt.render(field),
+                "From" | "To" if !attempt.is_last_resort() => attempt.render(field),
                 // Any configured header may have caused the rejection.
                 "From" => plain_addresses(attempt, field).unwrap_or_else(|| from.to_owned()),
                 "To" => plain_addresses(attempt, field)
                     .unwrap_or_else(|| "undisclosed-recipients:;".to_owned()),
+                _ if attempt.includes(name, Part::Decoration) => attempt.render(field),
                 _ => continue,
             };
             push(name, &value);
         }
-        if attempt.is_last_resort() || !self.headers.iter().any(|(name, _)| name == "Message-Id") {
+        let has_id = self.headers.iter().any(|(name, _)| name == "Message-Id");
+        if !(has_id && attempt.includes("Message-Id", Part::Decoration)) {
             let now = attempt.now();
             let nanos =
                 i128::from(now.unix_seconds()) * 1_000_000_000 + i128::from(now.subsec_nanos());

@@ -309,6 +309,15 @@ async fn a_rejected_message_is_followed_by_a_minimal_one() {
     assert!(!minimal.contains("X-Foo") && !minimal.contains("text/html"), "{minimal}");
 }
 
+#[tokio::test]
+async fn a_header_that_the_server_names_is_omitted() {
+    let first_replies = Arc::new(Mutex::new(vec![(".", "550 invalid X-Foo: header")]));
+    let mail = MailServer::start(Behaviour { first_replies, ..Behaviour::default() }).await;
+    attempt(&integration(&yaml(mail.address, EVERYTHING)), firing()).await.unwrap();
+    let text = mail.mails()[1].join("\n");
+    assert!(!text.contains("X-Foo") && text.contains("text/html"), "{text}");
+}
+
 /// A token server that always issues `token`, and the `global` section that uses it.
 async fn token_server(token: &str) -> (MockService, String) {
     let body = format!(r#"{{"access_token":"{token}","expires_in":3600}}"#);

@@ -266,7 +266,7 @@ async fn a_lagging_search_does_not_cause_a_second_issue() {
 }
 
 #[tokio::test]
-async fn the_last_resort_omits_the_fields_that_jira_names() {
+async fn a_new_issue_omits_the_fields_that_jira_names() {
     let yaml = MINIMAL_CONFIG.replace("project:", "fields: {team: a, squad: b}, project:");
     let response = |seen: &RecordedRequest| {
         if String::from_utf8_lossy(&seen.body).contains("squad") {
@@ -279,4 +279,24 @@ async fn the_last_resort_omits_the_fields_that_jira_names() {
     let names: Vec<_> = body["fields"].as_object().unwrap().keys().collect();
     assert_eq!(names, ["description", "issuetype", "labels", "project", "summary", "team"]);
     assert!(posted.result.is_ok());
+}
+
+#[tokio::test]
+async fn a_rejected_update_never_overwrites_the_text_with_the_minimal_one() {
+    let priority = r#"{"errors":{"priority":"Field 'priority' cannot be set."}}"#;
+    for (error, description, has_priority) in [(priority, Some("on fire"), false), ("", None, true)]
+    {
+        let rejection = std::sync::Mutex::new(Some((400, Vec::new(), error.to_owned())));
+        let response = move |seen: &RecordedRequest| {
+            let rejection = rejection.lock().unwrap().take_if(|_| seen.method == "PUT");
+            rejection.unwrap_or_else(|| jira(Some("new"))(seen))
+        };
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), response).await;
+        let body: serde_json::Value = serde_json::from_slice(&sent.seen[3].body).unwrap();
+        let fields = &body["fields"];
+        assert_eq!(fields["description"].as_str(), description);
+        assert_eq!(fields.get("summary").is_some(), description.is_some());
+        assert_eq!(fields.get("priority").is_some(), has_priority);
+        assert!(sent.result.is_ok());
+    }
 }

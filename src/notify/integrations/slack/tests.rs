@@ -235,3 +235,18 @@ async fn later_notifications_reply_in_the_thread() {
         assert_eq!(requests.collect::<Vec<_>>(), expected);
     }
 }
+
+#[tokio::test]
+async fn the_minimal_message_does_not_replace_a_full_one() {
+    let service = MockService::with_handler(|seen| match seen.uri.path() {
+        "/update" => json(r#"{"ok":false,"error":"msg_too_long"}"#),
+        _ => json(r#"{"ok":true,"ts":"17.5","channel":"C024"}"#),
+    })
+    .await;
+    let integration = replacing(&service.url());
+    let kept = testing::attempt(&integration, firing()).await.unwrap().receiver_data;
+    let later = Notification { receiver_data: kept.map(Arc::new), ..firing() };
+    testing::attempt(&integration, later).await.unwrap();
+    let paths: Vec<_> = service.seen().iter().map(|seen| seen.uri.path().to_owned()).collect();
+    assert_eq!(paths, ["/post", "/update", "/post"]);
+}

@@ -1,9 +1,9 @@
 //! Labels stay text in default templates and presets, and users' templates get them unchanged.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use super::services::{SERVICES, Service};
+use super::services::{SERVICES, Service, json};
 use crate::model::Notification;
 use crate::notify::testing::{self, MockService, alert, notification};
 use crate::notify::{Integration, NotifyContext};
@@ -40,6 +40,18 @@ async fn labels_do_not_become_links_or_mentions() {
         let text = sent.message().pointer(pointer).unwrap().as_str().unwrap();
         assert!(text.contains("users/all"), "{name}: {text}");
         assert_eq!(forbidden.iter().find(|markup| text.contains(**markup)), None, "{name}: {text}");
+    }
+}
+
+#[tokio::test]
+async fn labels_do_not_become_mentions_of_the_minimal_message() {
+    for name in ["slack", "mattermost", "webex", "matrix", "google_chat", "feishu", "wecom"] {
+        let rejection = Mutex::new(Some(json(400, "")));
+        let service = Service::intercepted(name, "", move |_| rejection.lock().unwrap().take());
+        let text = service.await.send(hostile()).await.log.accepted[0].to_string();
+        // A kept mention would come right before the status.
+        let leaks = ["<!channel> [F", "<users/all> [F", "</at> [F", "<@all> [F", "@room [F"];
+        assert_eq!(leaks.iter().find(|leak| text.contains(**leak)), None, "{name}: {text}");
     }
 }
 

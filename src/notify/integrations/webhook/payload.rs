@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::preset::{Preset, Role};
-use crate::notify::attempt::Attempt;
+use crate::notify::attempt::{Attempt, Part};
 use crate::notify::field::Field;
 use crate::notify::limit::Limit;
 use crate::notify::markup::Escaped;
@@ -20,7 +20,7 @@ pub(super) struct Payload {
 impl Payload {
     /// `key` is the config key that `given` comes from.
     pub(super) fn new(preset: &dyn Preset, key: &str, given: Value, build: &mut Build<'_>) -> Self {
-        let names = preset.required().iter().chain(preset.routing());
+        let names = preset.required().iter().chain(preset.routing(&given));
         let kept = names.filter_map(|name| Some((*name, given.get(*name)?.clone()))).collect();
         // Config checks should report each field once, so only the configured ones are registered.
         let registered = build.fields.len();
@@ -38,6 +38,14 @@ impl Payload {
                 _ => remove(&mut body, &slot.pointer),
             }
         }
+        for (name, part) in &templates.optional {
+            if let Value::Object(fields) = &mut body
+                && fields.contains_key(name)
+                && !attempt.includes(name, *part)
+            {
+                fields.remove(name);
+            }
+        }
         body
     }
 }
@@ -47,10 +55,13 @@ struct Templates {
     body: Value,
     /// The strings in `body`. Messages come last, because they report the others' template errors.
     slots: Vec<Slot>,
+    /// The configured top-level fields that the message can do without.
+    optional: Vec<(String, Part)>,
 }
 
 impl Templates {
     fn new(preset: &dyn Preset, key: &str, given: Value, build: &mut Build<'_>) -> Self {
+        let optional = optional_fields(preset, &given);
         let (default, roles, mut body) = (preset.body(), preset.roles(), preset.merge(given));
         // A literal number is checked like a rendered one.
         for (pointer, _) in roles.iter().filter(|(_, role)| matches!(role, Role::Integer(_))) {
@@ -75,8 +86,23 @@ impl Templates {
             slots.push(Slot { pointer: pointer.to_owned(), field, role });
         });
         slots.sort_by_key(|slot| matches!(slot.role, Some(Role::Message(..))));
-        Self { body, slots }
+        Self { body, slots, optional }
     }
+}
+
+/// The top-level fields of `given` that are not required and hold no title or message.
+fn optional_fields(preset: &dyn Preset, given: &Value) -> Vec<(String, Part)> {
+    let (roles, routing) = (preset.roles(), preset.routing(given));
+    let texts =
+        roles.iter().filter(|(_, role)| matches!(role, Role::Title(..) | Role::Message(..)));
+    let mut needed: Vec<_> = texts.filter_map(|(pointer, _)| pointer.split('/').nth(1)).collect();
+    needed.extend(preset.required());
+    let names = given.as_object().into_iter().flat_map(|fields| fields.keys());
+    let part = |name: &str| if routing.contains(&name) { Part::Routing } else { Part::Decoration };
+    names
+        .filter(|name| !needed.contains(&name.as_str()))
+        .map(|name| (name.clone(), part(name)))
+        .collect()
 }
 
 #[derive(Debug)]

@@ -78,7 +78,7 @@ pub(super) trait Preset: fmt::Debug + Send + Sync {
 
     /// The configured fields that the last resort keeps besides the required ones, because they
     /// decide who is notified and how.
-    fn routing(&self) -> &'static [&'static str] {
+    fn routing(&self, _given: &Value) -> &'static [&'static str] {
         &[]
     }
 

@@ -25,7 +25,7 @@ impl Preset for DingTalk {
         })
     }
 
-    fn routing(&self) -> &'static [&'static str] {
+    fn routing(&self, _given: &Value) -> &'static [&'static str] {
         &["at"]
     }
 

@@ -21,7 +21,7 @@ impl Preset for GoogleChat {
         json!({"text": format!("*{TITLE}*\n{CHAT}")})
     }
 
-    fn routing(&self) -> &'static [&'static str] {
+    fn routing(&self, _given: &Value) -> &'static [&'static str] {
         &["thread"]
     }
 

@@ -19,7 +19,7 @@ impl Preset for Gotify {
         })
     }
 
-    fn routing(&self) -> &'static [&'static str] {
+    fn routing(&self, _given: &Value) -> &'static [&'static str] {
         &["priority"]
     }
 

@@ -40,7 +40,7 @@ impl Preset for Matrix {
         Method::PUT
     }
 
-    fn routing(&self) -> &'static [&'static str] {
+    fn routing(&self, _given: &Value) -> &'static [&'static str] {
         &["m.mentions"]
     }
 

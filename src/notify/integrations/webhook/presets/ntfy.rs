@@ -25,7 +25,7 @@ impl Preset for Ntfy {
         })
     }
 
-    fn routing(&self) -> &'static [&'static str] {
+    fn routing(&self, _given: &Value) -> &'static [&'static str] {
         &["topic", "priority"]
     }
 

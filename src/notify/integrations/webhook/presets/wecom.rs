@@ -20,6 +20,11 @@ impl Preset for WeCom {
         json!({"msgtype": "markdown", "markdown": {"content": format!("### {TITLE}\n{MARKDOWN}")}})
     }
 
+    /// Only a text message has `mentioned_list`.
+    fn routing(&self, given: &Value) -> &'static [&'static str] {
+        if given["msgtype"] == "text" { &["msgtype", "text"] } else { &[] }
+    }
+
     fn roles(&self) -> Vec<(&'static str, Role)> {
         vec![
             ("/markdown/content", Role::Message(Limit::Bytes(4096), Markup::Unescapable)),
