@@ -29,6 +29,8 @@ mod methods;
 mod program;
 mod set;
 mod syntax;
+#[cfg(test)]
+mod tests;
 mod text;
 mod time;
 mod title;
