@@ -84,3 +84,20 @@ fn an_override_reaches_the_same_templates_as_in_alertmanager() {
         assert_eq!(reached, expected.collect::<BTreeSet<_>>(), "{overridden}");
     }
 }
+
+#[test]
+fn the_jira_priority_follows_the_highest_severity() {
+    let defaults = TemplateSet::with_defaults().unwrap();
+    for (firing, resolved, expected) in [
+        ("info critical warning", "", "High"),
+        ("info warning info", "", "Medium"),
+        ("info", "critical", "Low"),
+        ("page", "info warning", "Medium"),
+        ("", "critical info", "High"),
+        ("", "info", "Low"),
+        ("page Critical", "", ""),
+    ] {
+        let priority = render(&defaults, "jira.default.priority", &group(firing, resolved));
+        assert_eq!(priority, expected, "{firing} / {resolved}");
+    }
+}
