@@ -50,6 +50,7 @@ mod real_peers;
 mod regexes;
 mod reload;
 mod replay;
+mod services;
 mod shadow;
 mod sigv4;
 mod structure;
