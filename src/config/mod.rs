@@ -13,6 +13,7 @@ pub(crate) mod glob;
 mod hash;
 mod http;
 mod kind;
+mod label_name;
 mod paths;
 mod position;
 mod prometheus;

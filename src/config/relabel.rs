@@ -6,8 +6,8 @@ use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 use smol_str::SmolStr;
 
-use super::Position;
 use super::yaml::{Decode, Fields, Value};
+use super::{Position, label_name};
 use crate::model::{
     NameValidation, Regex, RelabelAction, RelabelConfig, RelabelError, RelabelRule,
 };
@@ -103,6 +103,7 @@ fn decode_label_names(value: &Value<'_>) -> Vec<SmolStr> {
         if name.is_empty() {
             item.error("\"\" is not a valid label name");
         }
+        label_name::check(&item, &name);
         Some(SmolStr::new(name))
     });
     names.collect()

@@ -35,7 +35,9 @@ codes! {
     MatcherTypo "matcher-typo",
     MatcherPattern "matcher-pattern",
     ConflictingMatchers "conflicting-matchers",
+    LabelNameTypo "label-name-typo",
     UnreachableRoute "unreachable-route",
+    IntervalAlwaysMatches "interval-always-matches",
     IntervalNotInherited "interval-not-inherited",
     ShortRepeat "short-repeat",
     NoDelivery "no-delivery",
@@ -60,6 +62,7 @@ codes! {
     UnusedReceiver "unused-receiver",
     BroadInhibition "broad-inhibition",
     LateRepeat "late-repeat",
+    IntervalGap "interval-gap",
 }
 
 impl FromStr for WarningCode {

@@ -14,7 +14,7 @@ use super::{receiver_checks, route_checks, time_interval};
 use crate::config::error::{ConfigError, read_file};
 use crate::config::glob::is_valid;
 use crate::config::http::TlsConfig;
-use crate::config::warning::{Remarks, WarningCode};
+use crate::config::warning::{Remarks, Warning, WarningCode};
 use crate::config::yaml::{Decode, Fields, Value, read_with_remarks};
 use crate::model::{MatcherMode, NamedTimeInterval, RegexBudget};
 
@@ -42,6 +42,9 @@ pub struct AlertmanagerFile {
     pub event_recorder: Option<EventRecorderConfig>,
     #[serde(skip)]
     pub remarks: Remarks,
+    /// The lint findings about time intervals, which do not keep their positions.
+    #[serde(skip)]
+    pub(super) interval_gaps: Vec<Warning>,
 }
 
 impl AlertmanagerFile {
@@ -74,11 +77,15 @@ impl AlertmanagerFile {
     ) -> Result<Self, ConfigError> {
         let (file, remarks) = read_with_remarks(path, text, budget, |root| {
             // Alertmanager resolves only a few relative paths against the file's directory.
-            let file =
+            let mut file =
                 root.resolving_paths(false).fields(|fields| Self::decode(fields, mode))??;
             if !root.has_errors() {
                 route_checks::check(&root.get("route")?, &file.route);
                 receiver_checks::check(&root.get("receivers")?, &file.receivers, &file.global);
+                let lists = ["mute_time_intervals", "time_intervals"].map(|key| root.get(key));
+                for named in lists.iter().flatten().flat_map(Value::items) {
+                    file.interval_gaps.extend(time_interval::gaps(&named));
+                }
             }
             Some(file)
         })?;
@@ -169,6 +176,7 @@ impl AlertmanagerFile {
             time_intervals,
             event_recorder,
             remarks: Remarks::default(),
+            interval_gaps: Vec::new(),
         })
     }
 }

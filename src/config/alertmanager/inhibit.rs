@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::matchers::ConfiguredMatchers;
+use crate::config::label_name;
 use crate::config::position::Position;
 use crate::config::yaml::{Decode, Fields, Value};
 use crate::model::{MatcherMode, Matchers};
@@ -58,6 +59,7 @@ impl InhibitRuleConfig {
             if !mode.is_label_name(&name) {
                 item.error(format!("invalid label name {name:?} in equal list"));
             }
+            label_name::check(&item, &name);
         }
         Self {
             name: fields.get_or_default("name"),

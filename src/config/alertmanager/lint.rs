@@ -14,6 +14,7 @@ pub(in crate::config) fn findings(
     let mut findings: Vec<Warning> = file.route.walk().flat_map(shadowed_children).collect();
     late_repeats(&file.route, Intervals::DEFAULT, &mut findings);
     findings.extend(file.inhibit_rules.iter().filter_map(broad_inhibition));
+    findings.extend(file.interval_gaps.iter().cloned());
     for receiver in &file.receivers {
         if !receiver.integrations.is_empty() && !is_used(&receiver.name) {
             let message = format!(

@@ -8,6 +8,7 @@ use smol_str::SmolStr;
 
 use super::matchers::ConfiguredMatchers;
 use crate::config::duration::serialize_optional_duration;
+use crate::config::label_name;
 use crate::config::position::Position;
 use crate::config::yaml::{Decode, Fields, Value};
 use crate::model::{GroupBy, MatcherMode, Matchers};
@@ -231,6 +232,7 @@ fn group_by(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<GroupBy> {
         } else if labels.iter().any(|label| *label == name) {
             item.error(format!("duplicated label {name:?} in group_by"));
         }
+        label_name::check(&item, &name);
         labels.push(name.into());
     }
     if all && !labels.is_empty() {

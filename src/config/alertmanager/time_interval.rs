@@ -3,9 +3,11 @@
 use jiff::tz::TimeZone;
 use serde::{Serialize, Serializer};
 
-use crate::config::warning::WarningCode;
+use crate::config::warning::{Warning, WarningCode};
 use crate::config::yaml::{Always, Decode, Fields, Value};
 use crate::model::{NamedTimeInterval, Range, TimeInterval, TimeRange};
+
+const MINUTES_PER_DAY: u16 = 24 * 60;
 
 const WEEKDAYS: [&str; 7] =
     ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
@@ -37,7 +39,11 @@ pub(super) fn decode_all(
             if name.is_empty() {
                 fields.value().error(unnamed);
             }
-            let intervals = fields.items("time_intervals").iter().filter_map(decode).collect();
+            let items = fields.items("time_intervals");
+            let intervals = items.iter().filter_map(|item| {
+                decode(item).inspect(|interval| check_restricted(item, interval, items.len() > 1))
+            });
+            let intervals = intervals.collect();
             NamedTimeInterval { name: name.into(), intervals }
         })
     });
@@ -55,6 +61,46 @@ fn decode(item: &Value<'_>) -> Option<TimeInterval> {
     })
 }
 
+/// Warns about an item that matches all the time. A lone empty item is taken to be deliberate.
+fn check_restricted(item: &Value<'_>, interval: &TimeInterval, has_siblings: bool) {
+    let TimeInterval { times, weekdays, days_of_month, months, years, location } = interval;
+    if times.is_some() || [weekdays, days_of_month, months, years].iter().any(|key| key.is_some()) {
+        return;
+    }
+    let fix = match (has_siblings, location) {
+        (true, Some(_)) => "to apply location to another item, move it there without the dash",
+        (true, None) => "remove the item",
+        (false, Some(_)) => "add times or days, or write {} if that is intended",
+        (false, None) => return,
+    };
+    let message = format!("this item has no times or days, so it matches all the time; {fix}");
+    item.warn(WarningCode::IntervalAlwaysMatches, message);
+}
+
+/// Finds the single minutes that a named interval leaves out, because an `end_time` was taken to be
+/// inclusive. `named` has been decoded without errors.
+pub(super) fn gaps(named: &Value<'_>) -> Vec<Warning> {
+    let items = named.get("time_intervals").map(|items| items.items()).unwrap_or_default();
+    let times = items.iter().filter_map(|item| item.get("times")).flat_map(|times| times.items());
+    let ranges: Vec<_> = times
+        .filter_map(|value| Some((value.fields(time_of_day)??, value.get("end_time")?)))
+        .collect();
+    let mut covered = [false; MINUTES_PER_DAY as usize];
+    for (range, _) in &ranges {
+        covered.get_mut(range.start.into()..range.end.into()).unwrap_or_default().fill(true);
+    }
+    let is_covered = |minute: u16| covered[usize::from(minute % MINUTES_PER_DAY)];
+    let is_gap = |end: u16| end < MINUTES_PER_DAY && !is_covered(end) && is_covered(end + 1);
+    let gaps = ranges.iter().filter(|(range, _)| is_gap(range.end)).map(|(range, value)| {
+        let (end, next) = (format_minute(range.end), format_minute(range.end + 1));
+        let message = format!(
+            "end_time is exclusive, so the interval has a one-minute gap at {end}; write {next}"
+        );
+        Warning::at(WarningCode::IntervalGap, &value.position(), message)
+    });
+    gaps.collect()
+}
+
 /// Decodes a list. Returns `None` if the key is missing or null.
 fn ranges<T>(
     fields: &mut Fields<'_>,
@@ -62,7 +108,12 @@ fn ranges<T>(
     decode: impl Fn(&Value<'_>) -> Option<T>,
 ) -> Option<Vec<T>> {
     let value = fields.value_of(key).filter(|value| !value.is_null())?;
-    Some(value.items().iter().filter_map(decode).collect())
+    let items = value.items();
+    if items.is_empty() {
+        let message = "an empty list matches no time at all; add a range, or remove the key";
+        value.warn(WarningCode::InvalidValue, message);
+    }
+    Some(items.iter().filter_map(decode).collect())
 }
 
 fn decode_range(item: &Value<'_>, parse: impl Fn(&str) -> Result<Range, String>) -> Option<Range> {
@@ -182,7 +233,11 @@ fn minute_of_day(text: &str) -> Option<u16> {
     let &[h1, h2, b':', m1, m2] = text.as_bytes() else { return None };
     let (hours, minutes) = (digit(h1)? * 10 + digit(h2)?, digit(m1)? * 10 + digit(m2)?);
     let minute = hours * 60 + minutes;
-    (minutes < 60 && minute <= 1440).then_some(minute)
+    (minutes < 60 && minute <= MINUTES_PER_DAY).then_some(minute)
+}
+
+fn format_minute(minute: u16) -> String {
+    format!("{:02}:{:02}", minute / 60, minute % 60)
 }
 
 fn decode_location(value: &Value<'_>) -> Option<String> {
@@ -232,9 +287,10 @@ struct Times {
 
 impl<'i> Interval<'i> {
     fn new(interval: &'i TimeInterval) -> Self {
-        let time = |minute: u16| format!("{:02}:{:02}", minute / 60, minute % 60);
-        let times =
-            |range: &TimeRange| Times { start_time: time(range.start), end_time: time(range.end) };
+        let times = |range: &TimeRange| Times {
+            start_time: format_minute(range.start),
+            end_time: format_minute(range.end),
+        };
         let weekday = |day: i32| {
             let name = usize::try_from(day).ok().and_then(|day| WEEKDAYS.get(day));
             (*name.unwrap_or(&"")).to_owned()

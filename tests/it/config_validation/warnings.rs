@@ -39,6 +39,17 @@ fn receiver(integrations: &str, other: &str) -> String {
     format!("route: {{receiver: a}}\nreceivers:\n  - {{name: a, {integrations}}}\n{other}\n")
 }
 
+/// The items of the interval start on line 7.
+fn interval(items: &[&str]) -> String {
+    let items: String = items.iter().flat_map(|item| ["      ", item, "\n"]).collect();
+    receiver(HOOK, &format!("time_intervals:\n  - name: t\n    time_intervals:\n{items}"))
+}
+
+fn inhibition(target: &str, equal: &str) -> String {
+    let rule = format!("source_matchers: [a=b], target_matchers: [{target}], equal: [{equal}]");
+    receiver(HOOK, &format!("inhibit_rules: [{{{rule}}}]"))
+}
+
 fn integration(kind: &str, settings: &str, other: &str) -> String {
     receiver(&format!("{kind}_configs: [{{{settings}}}]"), other)
 }
@@ -74,6 +85,18 @@ fn route_cases() -> Vec<Case> {
         ("interval-not-inherited", routes(&["{active_time_intervals: [t], routes: [{<<>><<active_time_intervals: []>>}]}"]), &["active_time_intervals: []"]),
         ("short-repeat", routes(&["{repeat_interval: 1m<<>><<, group_interval: 1m>>, routes: [{}]}"]), &["a.yml:4:", "repeat every 5m"]),
         ("invalid-value", receiver(HOOK, "time_intervals: [{name: t, time_intervals: [{months: ['11:<<13>><<12>>']}]}]"), &["a.yml:4:", "1 to 12"]),
+        ("invalid-value", interval(&["- weekdays: [<<>><<monday>>]"]), &["a.yml:7:", "matches no time"]),
+        ("interval-always-matches", interval(&["- times: [{start_time: '04:00', end_time: '05:00'}]", "<<->><< >> location: UTC"]), &["a.yml:8:", "time_intervals[1]: ", "matches all the time", "without the dash"]),
+        ("interval-always-matches", interval(&["- weekdays: [sunday]", "<<->><<>>"]), &["time_intervals[1]: ", "remove the item"]),
+        ("interval-always-matches", interval(&["- {<<location: UTC>><<>>}"]), &["a.yml:7:", "write {}"]),
+        ("interval-gap", interval(&["- times:", "  - {start_time: '20:00', end_time: '<<23:59>><<24:00>>'}", "  - {start_time: '00:00', end_time: '06:00'}"]), &["a.yml:8:", "one-minute gap at 23:59; write 24:00"]),
+        ("interval-gap", interval(&["- times: [{start_time: '08:00', end_time: '<<11:59>><<12:00>>'}]", "- times: [{start_time: '12:00', end_time: '23:59'}]"]), &["a.yml:7:", "write 12:00"]),
+        ("label-name-typo", inhibition("a=c", "<<'job, node'>><<job, node>>"), &["a.yml:4:", "equal[0]: ", "comma; write [job, node]"]),
+        ("label-name-typo", routes(&["group_by: [<<'job,node'>><<job, service.name>>]"]), &["a.yml:4:", "comma; write [job, node]"]),
+        ("label-name-typo", routes(&["group_by:\n      - job\n      <<  >><<>>- node"]), &["a.yml:5:", "write [job, node]"]),
+        ("label-name-typo", routes(&["group_by: [<<‘job’>><<'job'>>]"]), &["punctuation"]),
+        ("label-name-typo", routes(&["group_by: [job<<\u{200b}>><<>>]"]), &["zero-width space"]),
+        ("label-name-typo", "alerting: {alertmanagers: [{}], alert_relabel_configs: [{action: keep, source_labels: [job<<>><<,>> node]}]}".to_owned(), &["source_labels[0]: ", "write [job, node]"]),
         ("shadowed-route", routes(&["{matchers: [a=~b]<<>><<, continue: true>>}", "matchers: [c=d, a=~b]"]), &["a.yml:5:", "line 4"]),
         ("late-repeat", routes(&["{repeat_interval: <<12m>><<15m>>, routes: [{}]}"]), &["a.yml:4:", "repeat every 15m"]),
         ("unused-receiver", receiver(HOOK, &format!("  - {{name: b<<, {HOOK}>><<>>}}")), &["a.yml:4:", "\"b\""]),
