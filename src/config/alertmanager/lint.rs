@@ -4,7 +4,7 @@ use super::file::AlertmanagerFile;
 use super::inhibit::InhibitRuleConfig;
 use super::route::{Intervals, RouteConfig};
 use crate::config::warning::{Warning, WarningCode};
-use crate::model::{MatchType, Matcher, format_duration};
+use crate::model::{LabelSet, MatchType, Matcher, format_duration};
 
 /// Returns the findings. `is_used` tells whether anything refers to a receiver.
 pub(in crate::config) fn findings(
@@ -65,8 +65,13 @@ fn late_repeats(route: &RouteConfig, inherited: Intervals, findings: &mut Vec<Wa
 }
 
 fn broad_inhibition(rule: &InhibitRuleConfig) -> Option<Warning> {
-    let names_alert =
-        |matcher: &Matcher| matcher.name() == "alertname" && matcher.kind() == MatchType::Equal;
+    // A regex names alerts too, unless it is a catch-all such as `.+`.
+    let unrelated = LabelSet::from_iter([("alertname", "Unrelated")]);
+    let names_alert = |matcher: &Matcher| {
+        matcher.name() == "alertname"
+            && matches!(matcher.kind(), MatchType::Equal | MatchType::Regex)
+            && !matcher.matches(&unrelated)
+    };
     // Alerts that match both sides do not inhibit each other.
     let is_broad = rule.equal.is_empty()
         && !rule.target_matchers.iter().any(names_alert)

@@ -24,7 +24,11 @@ pub(super) fn collect(
         warnings.extend(remarks.files.iter().flat_map(referenced_files::check));
     }
     if let Some((file, templates)) = config.alertmanager.as_deref().zip(templates) {
-        let mut checker = Checker { warnings: &mut warnings, in_files: BTreeSet::new() };
+        let mut checker = Checker {
+            warnings: &mut warnings,
+            patterns: &file.templates,
+            in_files: BTreeSet::new(),
+        };
         checker.route_labels(file, templates);
         checker.email_addresses(file);
         integrations.iter().for_each(|integration| checker.integration(integration));
@@ -40,6 +44,8 @@ pub(super) fn collect(
 /// Checks templates and integrations.
 struct Checker<'w> {
     warnings: &'w mut Vec<Warning>,
+    /// `templates`.
+    patterns: &'w [PathBuf],
     /// Mistakes in template files. Many receivers may reach the same one.
     in_files: BTreeSet<template::Warning>,
 }
@@ -54,9 +60,7 @@ impl Checker<'_> {
                     .and_then(|template| template.check().map(|()| template))
                 {
                     Ok(template) => self.template(&route.position, &key, &template),
-                    Err(error) => {
-                        self.warn(WarningCode::InvalidTemplate, &route.position, &key, &error);
-                    }
+                    Err(error) => self.invalid_template(&route.position, &key, error.to_string()),
                 }
             }
         }
@@ -95,11 +99,20 @@ impl Checker<'_> {
             self.warn(WarningCode::BrokenIntegration, position, &key, &reason);
         }
         for invalid in integration.broken_templates() {
-            self.warn(WarningCode::InvalidTemplate, position, &key(&invalid.field), &invalid.error);
+            self.invalid_template(position, &key(&invalid.field), invalid.error);
         }
         for (field, template) in integration.templates() {
             self.template(position, &key(field), template);
         }
+    }
+
+    /// A pattern may match nothing, so it is named only when a template is missing.
+    fn invalid_template(&mut self, position: &Position, key: &str, mut error: String) {
+        if error.contains(": template \"") && error.ends_with(" not defined") {
+            let empty = self.patterns.iter().filter(|pattern| glob::files(pattern).is_empty());
+            error.extend(empty.map(|pattern| format!("; {} matches no file", pattern.display())));
+        }
+        self.warn(WarningCode::InvalidTemplate, position, key, &error);
     }
 
     fn template(&mut self, position: &Position, key: &str, template: &Template) {

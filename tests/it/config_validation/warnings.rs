@@ -102,6 +102,7 @@ fn route_cases() -> Vec<Case> {
         ("unused-receiver", receiver(HOOK, &format!("  - {{name: b<<, {HOOK}>><<>>}}")), &["a.yml:4:", "\"b\""]),
         ("broad-inhibition", receiver(HOOK, "inhibit_rules: [{source_matchers: [a=b], target_matchers: [a=c]<<>><<, equal: [x]>>}]"), &["a.yml:4:", "add equal"]),
         ("broad-inhibition", receiver(HOOK, "inhibit_rules: [{source_matchers: [a=b], target_matchers: [alertname<<!>><<>>=c]}]"), &["a.yml:4:"]),
+        ("broad-inhibition", inhibition("alertname=~<<>><<Kafka>>.+", ""), &["a.yml:4:"]),
     ]
 }
 
@@ -139,6 +140,7 @@ fn receiver_cases() -> Vec<Case> {
 fn file_cases() -> Vec<Case> {
     vec![
         ("invalid-template", slack("{{ template `<<none>><<list>>` . }}", "one.tmpl"), &["a.yml:3:", "none"]),
+        ("invalid-template", slack("{{ template `list` . }}", "'<<mail/>><<o>>*.tmpl'"), &["\"list\" not defined; ", "mail/*.tmpl matches no file"]),
         ("duplicate-template", slack("x", "one.tmpl<<, two.tmpl>><<>>"), &["two.tmpl:2:", "one.tmpl:1"]),
         ("template-without-data", slack("{{ template `list` <<>><<.>> }}", "one.tmpl"), &["a.yml:3:", "text: template \"list\""]),
         ("unknown-template-field", slack("{{ .<<>><<Common>>Annotations.summary }}", ""), &["a.yml:3:", ".CommonAnnotations"]),
