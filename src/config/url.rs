@@ -119,9 +119,6 @@ fn is_valid_go_host(host: &str) -> bool {
 pub enum UrlError {
     #[error("not a URL: {0}")]
     Syntax(#[from] url::ParseError),
-    /// The value starts with `$`, like an unexpanded variable.
-    #[error("not a URL: environment variables are not expanded in this file")]
-    Variable,
     /// The scheme is not `http` or `https`.
     #[error("unsupported scheme {0:?} for URL")]
     Scheme(String),
@@ -132,7 +129,6 @@ pub enum UrlError {
 impl UrlError {
     fn without_authority(text: &str) -> Self {
         match url::Url::parse(text) {
-            _ if text.starts_with('$') => Self::Variable,
             Ok(url) => Self::Scheme(url.scheme().to_owned()),
             Err(error) => Self::Syntax(error),
         }
@@ -272,11 +268,7 @@ mod tests {
         for text in ["http:x", "http:///x", "https://?x"] {
             assert_eq!(error(text), "missing host for URL", "{text}");
         }
-        assert_eq!(
-            error("${SLACK_URL}"),
-            "not a URL: environment variables are not expanded in this file"
-        );
-        for text in ["x", "http://a b/", "http://x:y/", "http://[::1/"] {
+        for text in ["x", "${SLACK_URL}", "http://a b/", "http://x:y/", "http://[::1/"] {
             assert!(error(text).starts_with("not a URL: "), "{text}");
         }
         assert!(SecretUrl::new("<secret>").is_ok() && SecretUrl::new("x").is_err());

@@ -156,7 +156,7 @@ impl<'k, 'f> Key<'k, 'f> {
         missing: &str,
     ) -> Option<Source<T>> {
         let value = self.source().or_else(|| global.clone());
-        self.require(value, missing)
+        self.require_inherited(value, missing)
     }
 
     /// Returns the configured URL, `known` if the key is missing, or `None` if it is null.
@@ -167,7 +167,17 @@ impl<'k, 'f> Key<'k, 'f> {
     /// Returns the configured URL, or else the global one.
     pub(super) fn url_or(self, global: &Option<ServiceUrl>, missing: &str) -> Option<ServiceUrl> {
         let url = self.fields.pointer(self.name, None).or_else(|| global.clone());
-        self.require(url, missing)
+        self.require_inherited(url, missing)
+    }
+
+    /// Like [`Self::require`], for a value that `global` may provide. An invalid `global` counts as
+    /// providing it, because its error would otherwise be repeated for every receiver.
+    pub(super) fn require_inherited<T>(&self, value: Option<T>, missing: &str) -> Option<T> {
+        if self.fields.value().has_errors_in("global") {
+            value
+        } else {
+            self.require(value, missing)
+        }
     }
 
     /// Reports `missing` if there is no value. A key that is present but invalid has already been

@@ -32,6 +32,25 @@ fn invalid_files_report_errors() {
     insta::assert_snapshot!("bad", errors);
 }
 
+#[test]
+fn an_unexpanded_variable_is_one_error_with_a_hint() {
+    for (global, integration, key) in [
+        ("slack_api_url: $HOOK", "slack_configs: [{}, {}]", "global.slack_api_url"),
+        ("smtp_from: a, smtp_smarthost: '${RELAY}'", "email_configs: [{to: b}]", "smtp_smarthost"),
+        ("pagerduty_url: $(url)", "pagerduty_configs: [{routing_key: k}]", "pagerduty_url"),
+        ("mattermost_webhook_url: '${url}'", "mattermost_configs: [{}]", "webhook_url"),
+        ("telegram_bot_token: t", "telegram_configs: [{chat_id: '-${CHAT}'}]", "chat_id"),
+    ] {
+        let text = format!(
+            "global: {{{global}}}\nroute: {{receiver: a}}\nreceivers: [{{name: a, {integration}}}]"
+        );
+        let error = parse(&text).unwrap_err();
+        let [only] = error.diagnostics() else { panic!("{error}") };
+        assert!(only.path.ends_with(key), "{error}");
+        assert!(only.to_string().contains("environment variables are not expanded"), "{error}");
+    }
+}
+
 const ONE_RECEIVER: &str = "receivers: [{name: a}]\n";
 
 /// Parses a config with one receiver and returns its integrations.

@@ -210,6 +210,13 @@ impl<'a> Value<'a> {
         !self.context.errors.borrow().is_empty()
     }
 
+    /// Returns true if this top-level section of the file has an error so far.
+    #[must_use]
+    pub fn has_errors_in(&self, section: &str) -> bool {
+        let errors = self.context.errors.borrow();
+        errors.iter().any(|error| error.path.split('.').next() == Some(section))
+    }
+
     #[must_use]
     pub fn is_mapping(&self) -> bool {
         matches!(self.node.kind, NodeKind::Mapping(_))
@@ -387,6 +394,12 @@ impl<'a> Value<'a> {
         }
         let line = self.context.text.lines().nth((node.line as usize).saturating_sub(1));
         let found = line.and_then(invisible::in_line);
+        let help = match &node.kind {
+            NodeKind::Scalar(scalar) if has_variable(&scalar.text) => {
+                Some("environment variables are not expanded in this file".to_owned())
+            }
+            _ => help,
+        };
         let help = found.map(|(column, found)| format!("column {column} has {found}")).or(help);
         self.context.push_error(
             self.position_of(node),
@@ -397,6 +410,13 @@ impl<'a> Value<'a> {
             secret,
         );
     }
+}
+
+/// Returns true if `text` starts like `$name`, `${name}` or `$(name)`, or contains `${NAME}`.
+fn has_variable(text: &str) -> bool {
+    let first = text.strip_prefix('$').map(|rest| rest.trim_start_matches(['{', '(']));
+    first.is_some_and(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()))
+        || text.split("${").skip(1).any(|name| name.starts_with(|c: char| c.is_ascii_uppercase()))
 }
 
 /// Truncates a string to 60 characters.

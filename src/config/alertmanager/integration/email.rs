@@ -19,14 +19,14 @@ settings! {
         /// One address.
         from: String => |key| {
             let from = key.fields.text(key.name).or_else(|| context.global.smtp_from.clone());
-            key.require(from, "no global SMTP from set")
+            key.require_inherited(from, "no global SMTP from set")
         },
         /// The name for EHLO. Not a template.
         hello: String => |key| key.text_or(&context.global.smtp_hello),
         /// The mail server.
         smarthost: HostPort => |key| {
             let smarthost = key.fields.get_if_set(key.name).or_else(|| context.global.smtp_smarthost.clone());
-            key.require(smarthost, "no global SMTP smarthost set")
+            key.require_inherited(smarthost, "no global SMTP smarthost set")
         },
         /// Empty disables authentication. Not a template.
         auth_username: String => |key| key.text_or(&context.global.smtp_auth_username),

@@ -14,7 +14,7 @@ settings! {
         },
         auth_token: Secret => |key| {
             let token = key.fields.get_if_set(key.name).or_else(|| context.global.hipchat_auth_token.clone());
-            key.require(token, "no global Hipchat Auth Token set")
+            key.require_inherited(token, "no global Hipchat Auth Token set")
         },
         room_id: String => |key| key.text("missing room id in Hipchat config"),
         from: String = template("hipchat.default.from"),

@@ -103,12 +103,12 @@ impl SlackTarget {
         let api_url = own_url.or_else(|| global.slack_api_url.clone());
         let Some(token) = app_token else {
             // A key that is present but invalid has already been reported.
-            let written = ["api_url", "api_url_file", "app_token", "app_token_file"];
-            if api_url.is_none() && fields.present(&written).is_empty() {
-                fields
-                    .value()
-                    .error("no Slack API URL nor App token set either inline or in a file");
-            }
+            let api_url = if fields.present(&["app_token", "app_token_file"]).is_empty() {
+                let missing = "no Slack API URL nor App token set either inline or in a file";
+                Key::new(fields, "api_url", "api_url_file").require_inherited(api_url, missing)
+            } else {
+                api_url
+            };
             return Some(Self { api_url: api_url?, app_token: None, app_url: app_url? });
         };
         if context.is_authorized() {

@@ -14,7 +14,7 @@ settings! {
         ),
         corp_id: String => |key| {
             let id = key.fields.text(key.name).or_else(|| Some(context.global.wechat_api_corp_id.clone()));
-            key.require(id.filter(|id| !id.is_empty()), "no global Wechat CorpID set")
+            key.require_inherited(id.filter(|id| !id.is_empty()), "no global Wechat CorpID set")
         },
         message: String = template("wechat.default.message"),
         /// Always ends with a slash.
