@@ -119,7 +119,17 @@ impl Coordinator {
     /// Reads the files and applies them. On error nothing changes, and the status keeps the error
     /// until a reload succeeds.
     pub fn reload(&mut self, now: Timestamp) -> Result<(), ConfigError> {
-        let result = self.try_reload();
+        self.reload_with(now, |_config| {})
+    }
+
+    /// Like [`Self::reload`]. `on_parsed` sees the new configuration before any subscriber does,
+    /// even if one then rejects it.
+    pub fn reload_with(
+        &mut self,
+        now: Timestamp,
+        on_parsed: impl FnOnce(&Config),
+    ) -> Result<(), ConfigError> {
+        let result = self.try_reload(on_parsed);
         match &result {
             Ok(hash) => {
                 self.status = ReloadStatus {
@@ -135,9 +145,10 @@ impl Coordinator {
         result.map(|_| ())
     }
 
-    fn try_reload(&mut self) -> Result<u64, ConfigError> {
+    fn try_reload(&mut self, on_parsed: impl FnOnce(&Config)) -> Result<u64, ConfigError> {
         let loaded = load(&self.paths, &self.kinds, &self.environment, self.matcher_mode)?;
         let config = Arc::new(loaded.config);
+        on_parsed(&config);
         let prepared = self.subscribers.iter_mut().map(|prepare| {
             prepare(&config).map_err(|rejection| match rejection.downcast::<ConfigError>() {
                 Ok(error) => *error,

@@ -4,7 +4,7 @@
 //! Kubernetes ConfigMap updates, which only swap the `..data` symlink. So any event in the
 //! directory triggers a reread, and the contents decide whether something changed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -12,6 +12,8 @@ use std::time::{Duration, SystemTime};
 use ::notify::{RecommendedWatcher, RecursiveMode, Watcher as _};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
+
+use super::{glob, text_file};
 
 /// Events less than this far apart are one change.
 const DEBOUNCE: Duration = Duration::from_millis(50);
@@ -121,7 +123,9 @@ fn directories(file: &Path) -> Vec<PathBuf> {
 /// file systems deliver no events.
 pub struct FileWatcher {
     files: Vec<PathBuf>,
-    baseline: Vec<Option<md5::Digest>>,
+    /// Glob patterns for further files.
+    patterns: Vec<PathBuf>,
+    baseline: BTreeMap<PathBuf, FileState>,
     directories: Option<DirectoryWatcher>,
     interval: Duration,
     settle_time: Duration,
@@ -131,7 +135,7 @@ pub struct FileWatcher {
 #[derive(Clone, PartialEq)]
 struct FileState {
     modified: Option<SystemTime>,
-    content: Option<md5::Digest>,
+    content: md5::Digest,
 }
 
 impl FileWatcher {
@@ -151,15 +155,33 @@ impl FileWatcher {
                 tracing::warn!(component = "config", %err, "Cannot watch a directory for changes");
             }
         }
-        let mut watcher =
-            Self { files, baseline: Vec::new(), directories, interval, settle_time: SETTLE_TIME };
+        let mut watcher = Self {
+            files,
+            patterns: Vec::new(),
+            baseline: BTreeMap::new(),
+            directories,
+            interval,
+            settle_time: SETTLE_TIME,
+        };
         watcher.mark_read();
         watcher
     }
 
     /// Resets the baseline. Call this before reading the files for another reason.
     pub fn mark_read(&mut self) {
-        self.baseline = self.states().into_iter().map(|state| state.content).collect();
+        self.baseline = self.states();
+    }
+
+    /// Also watches the files that match `patterns`, in place of any earlier patterns. Their
+    /// current contents are the baseline, so call this before reading them.
+    pub fn set_patterns(&mut self, patterns: &[PathBuf]) {
+        self.patterns = patterns.to_vec();
+        self.watch_directories();
+        let mut baseline = self.states();
+        // The other files have been read already, and may have changed since.
+        baseline.retain(|path, _| !self.files.contains(path));
+        self.baseline.retain(|path, _| self.files.contains(path));
+        self.baseline.append(&mut baseline);
     }
 
     /// Waits until a file differs from the baseline and all files have settled, then returns the
@@ -177,7 +199,7 @@ impl FileWatcher {
                     }
                 }
                 let changed = self.changed_files(&states);
-                self.baseline = states.into_iter().map(|state| state.content).collect();
+                self.baseline = states;
                 if !changed.is_empty() {
                     return changed;
                 }
@@ -187,36 +209,45 @@ impl FileWatcher {
                 Some(directories) => _ = timeout(self.interval, directories.changed()).await,
                 None => sleep(self.interval).await,
             }
-            if let Some(directories) = &mut self.directories {
-                // Watch errors were logged at creation. A missing directory is retried on the next
-                // pass.
-                drop(directories.watch(&self.files));
-            }
+            self.watch_directories();
         }
     }
 
-    fn states(&self) -> Vec<FileState> {
-        self.files.iter().map(|file| FileState::of(file)).collect()
+    fn watch_directories(&mut self) {
+        // A pattern's directory is watched even while nothing in it matches.
+        let paths: Vec<PathBuf> = self.paths().chain(self.patterns.iter().cloned()).collect();
+        if let Some(directories) = &mut self.directories {
+            // Errors about `files` were logged at creation. A missing directory is retried on the
+            // next pass.
+            drop(directories.watch(&paths));
+        }
     }
 
-    fn changed_files(&self, states: &[FileState]) -> Vec<PathBuf> {
-        let files = self.files.iter().zip(&self.baseline).zip(states);
-        files
-            .filter(|((_, baseline), state)| **baseline != state.content)
-            .map(|((file, _), _)| file.clone())
+    fn paths(&self) -> impl Iterator<Item = PathBuf> {
+        let matching = self.patterns.iter().flat_map(|pattern| glob::files(pattern));
+        self.files.iter().cloned().chain(matching)
+    }
+
+    /// The state of each file that can be read.
+    fn states(&self) -> BTreeMap<PathBuf, FileState> {
+        self.paths().filter_map(|path| FileState::of(&path).map(|state| (path, state))).collect()
+    }
+
+    fn changed_files(&self, states: &BTreeMap<PathBuf, FileState>) -> Vec<PathBuf> {
+        let content = |state: &FileState| state.content;
+        let paths: BTreeSet<&PathBuf> = self.baseline.keys().chain(states.keys()).collect();
+        paths
+            .into_iter()
+            .filter(|path| self.baseline.get(*path).map(content) != states.get(*path).map(content))
+            .cloned()
             .collect()
     }
 }
 
 impl FileState {
-    fn of(path: &Path) -> Self {
+    fn of(path: &Path) -> Option<Self> {
         let modified = std::fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
-        let digest = || {
-            let mut context = md5::Context::new();
-            std::io::copy(&mut std::fs::File::open(path).ok()?, &mut context).ok()?;
-            Some(context.finalize())
-        };
-        Self { modified, content: digest() }
+        Some(Self { modified, content: md5::compute(text_file::read_bytes(path).ok()?) })
     }
 }
 
@@ -301,6 +332,27 @@ mod tests {
         assert!(nothing.is_err(), "{nothing:?}");
         fs::write(&file, "b").unwrap();
         assert_eq!(next_change(&mut watcher).await, 1);
+    }
+
+    #[tokio::test]
+    async fn files_that_match_a_pattern_are_reported() {
+        let directory = tempfile::tempdir().unwrap();
+        let at = |name: &str| directory.path().join(name);
+        fs::create_dir(at("mail")).unwrap();
+        fs::write(at("a.yml"), "a").unwrap();
+        let mut watcher = watch(&at("a.yml"));
+        fs::write(at("a.yml"), "written while it was being loaded").unwrap();
+        watcher.set_patterns(&[at("mail/*.tmpl")]);
+        assert_eq!(next_change(&mut watcher).await, 1);
+        for text in [Some("created"), Some("edited"), None] {
+            let file = at("mail/x.tmpl");
+            // The watcher is polled first, so only an event can wake it.
+            let (changed, ()) = tokio::join!(biased; next_change(&mut watcher), async {
+                fs::write(at("mail/notes.txt"), text.unwrap_or_default()).unwrap();
+                text.map_or_else(|| fs::remove_file(&file), |text| fs::write(&file, text)).unwrap();
+            });
+            assert_eq!(changed, 1, "{text:?}");
+        }
     }
 
     /// Creates a watcher that only polls, once a second, for tests in virtual time.

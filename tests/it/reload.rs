@@ -434,3 +434,43 @@ async fn two_identical_entries_share_one_queue() {
     assert_eq!(sink.accepted_labels("n"), numbers(0..60), "each once");
     tocsin.assert_balance().await;
 }
+
+#[tokio::test]
+async fn template_files_are_reloaded_when_they_change() {
+    let sink = Sink::start().await;
+    let config = |pattern: &str| {
+        format!(
+            "templates: ['{pattern}']\nroute: {{receiver: a, group_by: [alertname], group_wait: 0s}}\n\
+             receivers: [{{name: a, webhook_configs: [{{url: 'http://{}/', \
+             payload: {{text: '{{{{ template `text` . }}}}'}}}}]}}]",
+            sink.address()
+        )
+    };
+    let template = |text: &str| format!("{{{{ define `text` }}}}{text}{{{{ end }}}}");
+    let builder = TocsinBuilder::new(&config("*.tmpl")).file("text.tmpl", template("first"));
+    let tocsin = builder.start().await;
+    let assert_next_text = async |reloads: usize, text: &str| {
+        eventually("a reload", || async {
+            (tocsin.log().matches("Completed loading").count() >= reloads).then_some(())
+        })
+        .await;
+        // The engine may take the push before the new configuration, so push until it shows.
+        let pushes = std::cell::Cell::new(reloads * 10_000);
+        eventually(text, || async {
+            let number = pushes.replace(pushes.get() + 1);
+            assert_eq!(tocsin.push(&firing(number..number + 1)).await, Ok(200));
+            sink.bodies().iter().any(|body| body["text"] == text).then_some(())
+        })
+        .await;
+    };
+    assert_next_text(0, "first").await;
+    tocsin.set_file("text.tmpl", &template("second"));
+    assert_next_text(1, "second").await;
+
+    // The configuration is rejected because of a file that only its new pattern matches.
+    tocsin.set_file("text.new", "{{ end }}");
+    tocsin.set_config(&config("*.new"));
+    assert_eq!(tocsin.reload().await.0, 500);
+    tocsin.set_file("text.new", &template("third"));
+    assert_next_text(2, "third").await;
+}

@@ -1,5 +1,5 @@
 //! The task that owns the coordinator. It reloads the configuration on SIGHUP, on `POST /-/reload`
-//! and when a file changes.
+//! and when a configuration or template file changes.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -34,8 +34,8 @@ impl Reloader {
         web_config_file: Option<&PathBuf>,
     ) -> Result<Self, ConfigError> {
         let watched = coordinator.paths().iter().chain(web_config_file).cloned().collect();
-        let watcher = auto_reload.then(|| FileWatcher::new(watched, FILE_POLL_INTERVAL));
-        coordinator.reload(clock::now())?;
+        let mut watcher = auto_reload.then(|| FileWatcher::new(watched, FILE_POLL_INTERVAL));
+        load(&mut coordinator, watcher.as_mut())?;
         let (requests, receiver) = mpsc::channel(MAX_QUEUED_RELOADS);
         let (publish, status) = watch::channel(Arc::new(coordinator.status().clone()));
         // Reading a file can hang, so the task gets its own thread.
@@ -77,7 +77,7 @@ async fn run(
         if let Some(watcher) = &mut watcher {
             watcher.mark_read();
         }
-        let result = reload(&mut coordinator, &changed);
+        let result = reload(&mut coordinator, watcher.as_mut(), &changed);
         publish.send_replace(Arc::new(coordinator.status().clone()));
         if let Some(request) = request {
             // The client may have gone.
@@ -86,10 +86,26 @@ async fn run(
     }
 }
 
-fn reload(coordinator: &mut Coordinator, changed: &[PathBuf]) -> Result<(), String> {
+/// Watches the templates of a rejected configuration too: the fix may be in one of them.
+fn load(
+    coordinator: &mut Coordinator,
+    watcher: Option<&mut FileWatcher>,
+) -> Result<(), ConfigError> {
+    coordinator.reload_with(clock::now(), |config| {
+        if let Some((watcher, file)) = watcher.zip(config.alertmanager.as_ref()) {
+            watcher.set_patterns(&file.templates);
+        }
+    })
+}
+
+fn reload(
+    coordinator: &mut Coordinator,
+    watcher: Option<&mut FileWatcher>,
+    changed: &[PathBuf],
+) -> Result<(), String> {
     systemd::reloading();
     tracing::info!(component = "configuration", ?changed, "Loading configuration file");
-    let result = coordinator.reload(clock::now());
+    let result = load(coordinator, watcher);
     match &result {
         Ok(()) => {
             tracing::info!(component = "configuration", "Completed loading of configuration file");
