@@ -198,7 +198,7 @@ fn rejected_counters(instruments: Instruments<'_>) -> Result<IntCounterVec, prom
         "Pushes that were rejected in whole or in part, by status code.",
         &["code"],
     )?;
-    for code in ["400", "410", "413", "415", "422", "503"] {
+    for code in ["400", "404", "410", "413", "415", "422", "503"] {
         rejected.with_label_values(&[code]);
     }
     Ok(rejected)

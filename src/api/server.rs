@@ -26,7 +26,7 @@ use super::http::get_limit::{self, GetLimit};
 use super::http::min_rate::SendMonitor;
 use super::http::request_body::BodyLimits;
 use super::http::response::{self, Response};
-use super::http::route::{NoRoute, Route, redirect, route, strip_route_prefix};
+use super::http::route::{NoRoute, Route, is_push, push_path, redirect, route, strip_route_prefix};
 use super::http::web_config::WebConfig;
 use super::metrics::{self, ApiMetrics};
 use super::ui_files::UiFiles;
@@ -120,6 +120,11 @@ impl Api {
             {
                 response::redirect(status, location)
             }
+            Err(NoRoute::NotFound)
+                if is_push(&method, &path) && self.config.origins.check(&request).is_none() =>
+            {
+                self.reject_wrong_path(&path, request).await
+            }
             Err(NoRoute::NotFound) if in_api_v2 => response::framework_error(
                 StatusCode::NOT_FOUND,
                 404,
@@ -179,6 +184,19 @@ impl Api {
             Some(permit) => response::with_guard(response, permit),
             None => response,
         }
+    }
+
+    /// Responds to a push whose path has a wrong prefix or API version.
+    async fn reject_wrong_path<B>(&self, path: &str, request: Request<B>) -> Response
+    where
+        B: Body<Data = Bytes> + Unpin + Send,
+        B::Error: std::fmt::Display,
+    {
+        let ApiConfig { daemon, intake, limits, metrics, route_prefix, .. } = &self.config;
+        let status = StatusCode::NOT_FOUND;
+        let reason = format!("path {path:.100} was not found; push to {}", push_path(route_prefix));
+        intake.record_misdirected(daemon, limits, metrics, request, (status, &reason)).await;
+        response::framework_error(status, status.as_u16(), &reason)
     }
 
     /// The user that `--web.user-from` identifies.
@@ -271,7 +289,10 @@ impl Api {
             Route::OpenApi => openapi::document(&self.config.route_prefix),
             Route::PostAlerts => intake.post(daemon, limits, metrics, request).await,
             Route::RemovedV1 => {
-                intake.record_v1(daemon, limits, metrics, request).await;
+                let path = push_path(&self.config.route_prefix);
+                let reason = format!("API v1 was removed; push to {path} (api_version: v2)");
+                let rejection = (StatusCode::GONE, reason.as_str());
+                intake.record_misdirected(daemon, limits, metrics, request, rejection).await;
                 operations::removed_v1()
             }
         }

@@ -53,6 +53,7 @@ mod replay;
 mod services;
 mod shadow;
 mod sigv4;
+mod slips;
 mod structure;
 mod surface;
 mod template;

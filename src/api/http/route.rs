@@ -193,6 +193,18 @@ fn api_v2(method: &Method, path: &str) -> Result<Route, NoRoute> {
     }
 }
 
+/// Returns true if the request is meant as a push, whatever its prefix and API version.
+#[must_use]
+pub fn is_push(method: &Method, path: &str) -> bool {
+    *method == Method::POST && path.trim_end_matches('/').ends_with("/alerts")
+}
+
+/// The path that accepts pushes under this route prefix.
+#[must_use]
+pub fn push_path(prefix: &str) -> String {
+    format!("{}/api/v2/alerts", prefix.trim_end_matches('/'))
+}
+
 /// Strips `prefix` from `path`, or returns `None` if `path` is outside it. `prefix` is `/` or has
 /// no trailing slash.
 #[must_use]

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use super::rejections::{Rejection, RejectionLog};
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
+use crate::api::http::route::is_push;
 use crate::api::metrics::ApiMetrics;
 use crate::blocking::{BLOCKING_THRESHOLD_BYTES, run_blocking};
 use crate::daemon::{Handle, IntakeRules, PushOutcome, clock};
@@ -138,30 +139,26 @@ impl Intake {
         if body.len() >= BLOCKING_THRESHOLD_BYTES { run_blocking(accept) } else { accept() }
     }
 
-    /// Records a push to Alertmanager's removed API v1. Ignores its other requests.
-    pub(crate) async fn record_v1<B>(
+    /// Records a push to a path that accepts none. Ignores any other request.
+    pub(crate) async fn record_misdirected<B>(
         &self,
         daemon: &Handle,
         limits: &BodyLimits,
         metrics: &ApiMetrics,
         request: Request<B>,
+        (status, reason): (StatusCode, &str),
     ) where
         B: Body<Data = Bytes> + Unpin + Send,
         B::Error: std::fmt::Display,
     {
-        if request.method() != http::Method::POST || !request.uri().path().ends_with("/alerts") {
+        if !is_push(request.method(), request.uri().path()) {
             return;
         }
         let client = sender(&request);
         let body = limits.read(request).await.ok();
         let body = body.as_ref().map(AsRef::as_ref).unwrap_or_default();
-        let reason = "API v1 was removed; push to /api/v2/alerts (api_version: v2)";
-        self.rejections.record(
-            daemon,
-            metrics,
-            &client,
-            Rejection::of_request(StatusCode::GONE, reason, body),
-        );
+        let rejection = Rejection::of_request(status, reason, body);
+        self.rejections.record(daemon, metrics, &client, rejection);
     }
 }
 
