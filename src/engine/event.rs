@@ -80,8 +80,18 @@ pub struct Handled {
     pub rejected: usize,
     /// How many alerts `--alerts.per-alertname-limit` dropped.
     pub limited: usize,
+    /// One of the pushed alerts that timed out before it was resent.
+    pub late_resend: Option<LateResend>,
     /// The result of [`Event::SilenceSet`] or [`Event::SilenceExpired`].
     pub silence: Option<Result<SilenceChange, SilenceError>>,
+}
+
+/// A resend of a firing alert that arrived after the alert had timed out.
+#[derive(Debug)]
+pub struct LateResend {
+    /// The state that timed out.
+    pub previous: Arc<Alert>,
+    pub received_at: Timestamp,
 }
 
 /// An event for local delivery. Records store it, so the variant names are part of the journal

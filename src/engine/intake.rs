@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::action::{Action, Notice};
 use super::engine::Engine;
-use super::event::Handled;
+use super::event::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::store::alerts::{Capacity, HashedAlert};
@@ -47,6 +47,13 @@ impl Engine {
                     {
                         self.resolve_silent_alert(&replaced, now);
                     }
+                    if accepted.change == Some(Change::Firing)
+                        && let Some(previous) = &previous
+                        && self.is_late_resend(previous, &accepted.alert)
+                    {
+                        handled.late_resend =
+                            Some(LateResend { previous: Arc::clone(previous), received_at: now });
+                    }
                     record.push(accepted.id, &accepted.alert, previous.as_deref());
                     handled.accepted.push(accepted);
                 }
@@ -55,6 +62,14 @@ impl Engine {
         }
         handled.record = record.finish(&mut self.compressor);
         handled
+    }
+
+    /// Returns true if `previous` timed out although `firing` says that it never stopped. A timeout
+    /// across a restart is not the client's fault.
+    fn is_late_resend(&self, previous: &Alert, firing: &Alert) -> bool {
+        !previous.is_resolved_at(previous.updated_at)
+            && firing.starts_at < previous.ends_at
+            && previous.updated_at >= self.delivery.grace.started_at
     }
 
     /// Resolves a rule engine's `RuleEngineSilent` alert.

@@ -42,7 +42,7 @@ pub use dispatch::local_delivery::{AlertStatus, LocalDelivery};
 pub use dispatch::marker::AlertState;
 pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
-pub use event::{DeliveryEvent, Event, Handled};
+pub use event::{DeliveryEvent, Event, Handled, LateResend};
 pub use fallback::policy::probe_interval;
 pub use mute::budget::WorkBudget;
 pub use mute::inhibit::Target;

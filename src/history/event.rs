@@ -63,7 +63,7 @@ impl HistoryEvent {
 #[derive(Debug, Default)]
 pub struct PushOrigin {
     /// The client's address and `User-Agent`.
-    pub(super) sender: Arc<str>,
+    pub(crate) sender: Arc<str>,
     /// The original labels, by the hash of the relabelled ones.
     before: HashedMap<LabelSet>,
 }

@@ -1,8 +1,10 @@
 //! Mistakes in a deployment that lose or repeat pages are named where an operator looks.
 
+use jiff::{SignedDuration, Timestamp};
 use reqwest::Method;
+use serde_json::json;
 
-use crate::harness::{TocsinBuilder, firing, plain_client};
+use crate::harness::{TocsinBuilder, ago, eventually, firing, plain_client};
 
 const NO_RECEIVER: &str = "route: {receiver: a}\nreceivers: [{name: a}]\n";
 
@@ -39,4 +41,44 @@ async fn a_push_to_a_wrong_path_is_told_the_right_one() {
         }
         assert_eq!(tocsin.metric("tocsin_pushes_rejected_total", &["404"]).await, Some(3.0));
     }
+}
+
+#[tokio::test]
+async fn a_client_that_resends_too_slowly_is_logged_once() {
+    let config = format!("global: {{resolve_timeout: 1s}}\n{NO_RECEIVER}");
+    let mut tocsin = TocsinBuilder::new(&config).start().await;
+    let api = (*tocsin).clone();
+    let push = async |client: &str, starts_at: Option<&str>, ends_at: Option<String>| {
+        let alert =
+            json!({ "labels": { "alertname": client }, "startsAt": starts_at, "endsAt": ends_at });
+        let request = api.request(Method::POST, "/api/v2/alerts").header("user-agent", client);
+        assert_eq!(request.json(&[alert]).send().await.expect("a response").status(), 200);
+    };
+    let start = ago(60);
+    let start = Some(start.as_str());
+    let soon = || Some((Timestamp::now() + SignedDuration::from_secs(1)).to_string());
+    push("restarted", start, None).await;
+    tocsin.stop().await;
+    tocsin.start().await;
+    for _round in 0..3 {
+        push("cron", start, None).await;
+        push("script", start, soon()).await;
+        // Each push is a new firing, or follows an explicit resolve.
+        push("events", None, None).await;
+        push("flapping", start, None).await;
+        push("flapping", start, Some(ago(1))).await;
+        eventually("the alerts time out", || async {
+            api.firing("alertname").await.iter().all(|name| name == "restarted").then_some(())
+        })
+        .await;
+    }
+    push("restarted", start, None).await;
+    tocsin.stop().await;
+    let log = tocsin.log();
+    let lines: Vec<_> = log.lines().filter(|line| line.contains("before its client")).collect();
+    let [cron, script] = lines[..] else { panic!("{log}") };
+    for part in ["cron at 127.0.0.1", "valid_for=1s", "resent_after=", "resolve_timeout"] {
+        assert!(cron.contains(part), "{cron}");
+    }
+    assert!(script.contains("script at 127.0.0.1") && script.contains("endsAt"), "{script}");
 }

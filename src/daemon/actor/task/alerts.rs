@@ -25,6 +25,9 @@ impl EngineTask {
         self.counters.processing_time += began.elapsed();
         self.counters.processed += handled.accepted.len() as u64;
         self.count_limited(handled.limited);
+        if let Some(resend) = &handled.late_resend {
+            self.late_resends.record(&push.sender, resend);
+        }
         debug_log::received(&handled.accepted, now);
         // Poll now, so that a notification that is already due shares this push's fsync instead of
         // waiting for a timer and a second one.

@@ -22,6 +22,7 @@ use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::reload::intake_rules::IntakeRules;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::debug_log;
+use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
 use crate::daemon::upstream::Upstream;
 use crate::engine::{
@@ -84,6 +85,7 @@ pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
         is_fallback: false,
         receipts: Vec::new(),
         push: None,
+        late_resends: LateResendLog::default(),
         rule_positions: Rules::default(),
         changes: mailbox.changes,
     };
@@ -114,6 +116,7 @@ struct EngineTask {
     receipts: Vec<(DeliveryId, Receipt)>,
     /// The origin of the latest push, until it is attached to the engine's reports.
     push: Option<Arc<PushOrigin>>,
+    late_resends: LateResendLog,
     /// The file positions of the rules that the engine currently applies.
     rule_positions: Rules,
     /// The engine's revision, which invalidates readers' caches.
