@@ -39,6 +39,9 @@ fn render(queues: &Value) -> String {
     let mut lines = Vec::new();
     let alertmanagers = queues["alertmanagers"].as_array().unwrap_or(&none);
     lines.extend(notice(queues, alertmanagers));
+    for rule in queues["targetsDroppedBy"].as_array().unwrap_or(&none) {
+        lines.push(format!("Targets are dropped by {}.", text(rule)));
+    }
     for failure in queues["discoveryErrors"].as_array().unwrap_or(&none) {
         lines.push(format!(
             "Discovery error: {}: {}",

@@ -41,6 +41,7 @@ codes! {
     IntervalNotInherited "interval-not-inherited",
     ShortRepeat "short-repeat",
     NoDelivery "no-delivery",
+    TargetRelabeling "target-relabeling",
     BrokenIntegration "broken-integration",
     InvalidValue "invalid-value",
     InvalidAddress "invalid-address",

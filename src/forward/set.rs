@@ -8,6 +8,7 @@ use super::alertmanager::Alertmanager;
 use super::config::SetConfig;
 use super::post::Post;
 use super::target::{alertmanagers_from_group, is_own};
+use super::view::TargetRule;
 use crate::discovery::TargetGroup;
 use crate::model::{Accepted, Alert, Relabelled, relabel};
 
@@ -62,6 +63,8 @@ pub(super) struct AlertmanagerSet {
     pub(super) entry: Arc<Entry>,
     alertmanagers: BTreeMap<Arc<str>, Alertmanager>,
     dropped: Vec<Arc<str>>,
+    /// The rules that dropped targets, if none is left.
+    pub(super) dropped_by: BTreeSet<TargetRule>,
 }
 
 impl AlertmanagerSet {
@@ -70,6 +73,7 @@ impl AlertmanagerSet {
             entry: Arc::new(Entry { config, client }),
             alertmanagers: BTreeMap::new(),
             dropped: Vec::new(),
+            dropped_by: BTreeSet::new(),
         }
     }
 
@@ -97,14 +101,19 @@ impl AlertmanagerSet {
         let mut synced = Synced::default();
         let mut active: BTreeSet<Arc<str>> = BTreeSet::new();
         self.dropped.clear();
+        self.dropped_by.clear();
         for group in groups {
             match alertmanagers_from_group(&group.targets, &group.labels, &self.entry.config) {
                 Ok(urls) => {
                     active.extend(urls.active);
                     self.dropped.extend(urls.dropped);
+                    self.dropped_by.extend(urls.dropped_by);
                 }
                 Err(error) => synced.errors.push(error.to_string()),
             }
+        }
+        if !active.is_empty() {
+            self.dropped_by.clear();
         }
         let (own, active): (BTreeSet<_>, BTreeSet<_>) =
             active.into_iter().partition(|url| is_own(url, listeners));

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use super::config::SetConfig;
-use super::view::Discovered;
+use super::view::{Discovered, TargetRule};
 use crate::model::{LabelSet, LabelSetBuilder, relabel_builder};
 
 const ADDRESS: &str = "__address__";
@@ -39,7 +39,8 @@ pub fn alertmanagers_from_group(
             }
         }
         let before = builder.build();
-        if relabel_builder(&config.relabel_configs, &mut builder).is_some() {
+        if let Some(index) = relabel_builder(&config.relabel_configs, &mut builder) {
+            urls.dropped_by.insert(TargetRule { entry: config.position.clone(), index });
             urls.dropped.push(push_url(&before));
             continue;
         }

@@ -1,5 +1,7 @@
 //! Read-only views for `GET /api/v1/alertmanagers`, `GET /api/v1/queues` and `tocsin queues`.
 
+use std::collections::BTreeSet;
+use std::fmt;
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -16,8 +18,24 @@ pub struct Discovered {
     pub active: Vec<Arc<str>>,
     /// Targets dropped by relabeling, with their original URLs, and this tocsin's own listeners.
     pub dropped: Vec<Arc<str>>,
+    /// The rules that dropped targets. The manager lists only those of sets that have none left.
+    pub dropped_by: BTreeSet<TargetRule>,
     /// One element per active target that is not failing; `Some` if it is a tocsin.
     pub healthy: Vec<Option<PeerInfo>>,
+}
+
+/// One of an entry's `relabel_configs`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TargetRule {
+    /// The entry's location.
+    pub entry: String,
+    pub index: usize,
+}
+
+impl fmt::Display for TargetRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "relabel_configs[{}] of the entry at {}", self.index, self.entry)
+    }
 }
 
 impl Discovered {

@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use reqwest::Method;
 use serde_json::json;
 
-use crate::harness::{TocsinBuilder, ago, eventually, firing, plain_client};
+use crate::harness::{Sink, TocsinBuilder, ago, eventually, firing, plain_client};
 
 const NO_RECEIVER: &str = "route: {receiver: a}\nreceivers: [{name: a}]\n";
 
@@ -81,4 +81,33 @@ async fn a_client_that_resends_too_slowly_is_logged_once() {
         assert!(cron.contains(part), "{cron}");
     }
     assert!(script.contains("script at 127.0.0.1") && script.contains("endsAt"), "{script}");
+}
+
+#[tokio::test]
+async fn the_rule_that_drops_every_alertmanager_is_named() {
+    let sink = Sink::start().await;
+    let config = |key: &str| {
+        format!(
+            "alerting:\n  alertmanagers:\n    - static_configs: [{{targets: ['{}']}}]\n      \
+             {key}: [{{action: keep, source_labels: [n], regex: '[0-9]'}}]\n",
+            sink.address()
+        )
+    };
+    let tocsin = TocsinBuilder::new(&config("relabel_configs")).start().await;
+    tocsin.wait_for_log(&["prometheus.yml:4:", "[target-relabeling]"]).await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    let rule = "dropped by relabel_configs[0] of the entry at prometheus.yml:3:";
+    for command in [&["queues"][..], &["explain", "n=0"]] {
+        eventually(command[0], || async {
+            tocsin.printed(command).await.contains(rule).then_some(())
+        })
+        .await;
+    }
+    tocsin.set_config(&config("alert_relabel_configs"));
+    assert_eq!(tocsin.reload().await.0, 200);
+    sink.wait_for(1).await;
+    eventually("the rule is not listed", || async {
+        (tocsin.json("/api/v1/queues").await["data"]["targetsDroppedBy"] == json!([])).then_some(())
+    })
+    .await;
 }

@@ -35,6 +35,7 @@ pub(crate) async fn get(
         has_failed_reload: daemon.has_failed_reload(),
         drops,
         lacks_alertmanagers: daemon.lacks_alertmanagers(),
+        targets_dropped_by: daemon.targets_dropped_by(),
         forwarding_errors,
         has_peers: has_peers(daemon),
     };

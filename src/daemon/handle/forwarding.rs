@@ -48,6 +48,12 @@ impl Handle {
         self.reloader.status().forwards && self.manager.alertmanagers().active.is_empty()
     }
 
+    /// The relabeling rules that leave an entry without Alertmanagers.
+    #[must_use]
+    pub fn targets_dropped_by(&self) -> Vec<String> {
+        self.manager.alertmanagers().dropped_by.iter().map(ToString::to_string).collect()
+    }
+
     /// The push URLs of the Alertmanagers whose requests currently fail.
     pub async fn failing_alertmanagers(&self) -> Vec<String> {
         let queues = self.manager.queues().await.into_iter();
@@ -78,6 +84,7 @@ impl Handle {
             "reloadError": reload.last_error.as_ref().map(ToString::to_string),
             "unheard": view.missed,
             "shadow": self.prepared.borrow().is_shadow(),
+            "targetsDroppedBy": self.targets_dropped_by(),
             "undiscovered": waiting.map(|(_, balance)| balance.pending).sum::<u64>(),
             "receivers": view.receivers(),
             "started": self.started.to_rfc3339_millis(),

@@ -5,6 +5,7 @@ pub(super) mod delivery;
 pub(super) mod intake_rules;
 mod referenced_files;
 pub(super) mod reloader;
+mod target_rules;
 pub(super) mod template_files;
 mod warnings;
 pub(super) mod wiring;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::referenced_files;
 use super::reloader::NO_DELIVERY_WARNING;
+use super::{referenced_files, target_rules};
 use crate::config::alertmanager::Integration as Settings;
 use crate::config::{AlertmanagerFile, Config, Position, Warning, WarningCode, glob};
 use crate::notify::{Integration, check_email_addresses};
@@ -23,6 +23,8 @@ pub(super) fn collect(
         warnings.extend(remarks.warnings.iter().cloned());
         warnings.extend(remarks.files.iter().flat_map(referenced_files::check));
     }
+    let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+    warnings.extend(entries.flat_map(target_rules::check));
     if let Some((file, templates)) = config.alertmanager.as_deref().zip(templates) {
         let mut checker = Checker {
             warnings: &mut warnings,

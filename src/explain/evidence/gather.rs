@@ -136,6 +136,7 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
     Alertmanagers {
         discovered: sources.live.alertmanagers.clone(),
         are_missing: sources.lacks_alertmanagers,
+        dropped_by: sources.targets_dropped_by.clone(),
         errors: errors.unwrap_or_default(),
         statuses: Vec::new(),
         inhibitors: HashMap::new(),

@@ -33,6 +33,8 @@ pub(crate) struct Sources {
     pub(crate) drops: Vec<RelabelDrop>,
     /// True if Alertmanagers are configured but none is discovered.
     pub(crate) lacks_alertmanagers: bool,
+    /// The relabeling rules that leave an entry without Alertmanagers.
+    pub(crate) targets_dropped_by: Vec<String>,
     /// The last error of each Alertmanager whose last request failed, by push URL.
     pub(crate) forwarding_errors: HashMap<String, String>,
     pub(crate) has_peers: bool,

@@ -83,6 +83,8 @@ pub(crate) struct Alertmanagers {
     pub(crate) discovered: Vec<Arc<str>>,
     /// True if some are configured but none is discovered.
     pub(crate) are_missing: bool,
+    /// The relabeling rules that leave an entry without any.
+    pub(crate) dropped_by: Vec<String>,
     /// The last errors, by push URL. Empty if the question is about the past.
     pub(crate) errors: HashMap<String, String>,
     /// What they report about the alert.

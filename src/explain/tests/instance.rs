@@ -280,6 +280,7 @@ impl Instance {
         Sources {
             now: self.now,
             lacks_alertmanagers: self.rules.forwards() && live.alertmanagers.is_empty(),
+            targets_dropped_by: Vec::new(),
             live,
             history: self.history.clone(),
             rules: self.rules.clone(),

@@ -111,7 +111,10 @@ impl Sentences<'_> {
                 sentence(&format!("{} rejected the alert: {error}", host(url)))
             }
             Cause::NoAlertmanager => {
-                "No Alertmanager is discovered, so the alert is pending.".to_owned()
+                let rules = self.evidence.alertmanagers.dropped_by.iter();
+                let mut text = "No Alertmanager is discovered, so the alert is pending.".to_owned();
+                text.extend(rules.map(|rule| format!(" Targets are dropped by {rule}.")));
+                text
             }
             Cause::RelabelledAway(record) => {
                 format!("The alert_relabel_configs for {} drop the alert.", host(&record.url))

@@ -15,6 +15,7 @@ impl Manager {
             discovered.healthy.extend(healthy.map(|am| am.tocsin.clone()));
             discovered.active.extend(set.active().map(|am| Arc::clone(&am.destination.url)));
             discovered.dropped.extend(set.dropped().iter().cloned());
+            discovered.dropped_by.extend(set.dropped_by.iter().cloned());
         }
         let metrics = &self.0.metrics;
         if state.sets.is_empty() {

@@ -6,6 +6,7 @@ use tocsin::config::WarningCode;
 use tokio::process::Command;
 
 const HOOK: &str = "webhook_configs: [{url: 'http://x/'}]";
+const STATIC: &str = "static_configs: [{targets: ['x:1'], labels: {zone: eu}}, {targets: ['y:1']}]";
 const EMAIL: &str = "smarthost: 'x:25', from: a@x, to: b@x";
 
 /// The files next to every configuration.
@@ -63,6 +64,11 @@ fn key_file(name: &str) -> String {
     integration("pagerduty", &format!("routing_key_file: {name}"), "")
 }
 
+/// The rules are on line 4.
+fn target_rules(discovery: &str, rules: &str) -> String {
+    format!("alerting:\n  alertmanagers:\n    - {discovery}\n      {rules}\n")
+}
+
 fn targets(name: &str) -> String {
     format!("alerting:\n  alertmanagers:\n    - file_sd_configs: [{{files: [{name}]}}]\n")
 }
@@ -113,6 +119,10 @@ fn receiver_cases() -> Vec<Case> {
     let email = |settings: &str, other| integration("email", &format!("{EMAIL}{settings}"), other);
     vec![
         ("no-delivery", receiver(&format!("<<>><<{HOOK}>>"), ""), &["not delivered anywhere"]),
+        ("target-relabeling", target_rules(STATIC, "<<>><<alert_>>relabel_configs: [{action: keep, source_labels: [team], regex: db}]"), &["a.yml:4:", "every static target is dropped", "use alert_relabel_configs"]),
+        ("target-relabeling", target_rules(STATIC, "relabel_configs: [{action: drop, source_labels: [<<team>><<zone>>], regex: eu}]"), &["a.yml:4:", "no target has the label \"team\""]),
+        ("target-relabeling", target_rules(STATIC, "relabel_configs: [{action: drop, source_labels: [__address__], regex: '<<.>><<x>>:1'}]"), &["every static target"]),
+        ("target-relabeling", target_rules("dns_sd_configs: [{names: [x]}]", "relabel_configs: [{target_label: <<a>><<b>>, replacement: c}, {action: keep, source_labels: [b]}]"), &["relabel_configs[1]: no target has"]),
         ("broken-integration", integration("webhook", "url: 'http://x:<<99999>><<9>>/'", ""), &["a.yml:3:", "every notification will fail"]),
         ("invalid-value", integration("pagerduty", "routing_key: k, severity: <<high>><<critical>>", ""), &["a.yml:3:", "\"high\"", "critical, error"]),
         ("invalid-value", integration("opsgenie", "api_key: k, priority: <<warning>><<'{{ .CommonLabels.p }}'>>", ""), &["P1, P2"]),
