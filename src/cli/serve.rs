@@ -142,6 +142,7 @@ fn api(
         limits: BodyLimits::new(options.max_body_size, options.read_timeout),
         origins: Origins::new(
             options.cors_origin.clone(),
+            external_url,
             own_names(external_url),
             options.ui_mode,
         ),

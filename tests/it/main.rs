@@ -51,6 +51,7 @@ mod regexes;
 mod reload;
 mod replay;
 mod services;
+mod reverse_proxy;
 mod shadow;
 mod sigv4;
 mod slips;

@@ -3,11 +3,12 @@
 //! A browser sends another site's requests with the user's network access and credentials, so other
 //! origins are denied unless `--web.cors.origin` allows them.
 //!
-//! A request that changes state is checked by the headers that only browsers send. `Sec-Fetch-Site`
-//! decides if it is present. Over plain HTTP there is only `Origin`, which must equal `Host`. A
-//! site can point its own name at tocsin's address (DNS rebinding), so that host must also be a
-//! name that no other site can control. Other clients send neither header, and their `Host` is not
-//! checked.
+//! A request that changes state is checked by the headers that only browsers send. The origin of
+//! the external URL is tocsin's own, whatever a proxy makes of `Host`. For any other,
+//! `Sec-Fetch-Site` decides if it is present. Over plain HTTP there is only `Origin`, which must
+//! equal `Host`. A site can point its own name at tocsin's address (DNS rebinding), so that host
+//! must also be a name that no other site can control. Other clients send neither header, and their
+//! `Host` is not checked.
 
 use http::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
@@ -25,6 +26,8 @@ use crate::model::Regex;
 pub struct Origins {
     /// `--web.cors.origin`
     allowed: Option<Regex>,
+    /// The origin of the external URL, as a browser sends it.
+    external: Option<String>,
     /// The hostname, and the host of the external URL.
     own_names: Vec<String>,
     /// `--web.page=read-only`
@@ -33,10 +36,19 @@ pub struct Origins {
 
 impl Origins {
     /// Allows the origins that match `allowed` in full, and tocsin's own web UI. The UI may be
-    /// reached by one of `own_names`, an IP address, or a name without a dot.
+    /// reached by `external_url`, one of `own_names`, an IP address, or a name without a dot.
     #[must_use]
-    pub fn new(allowed: Option<Regex>, own_names: Vec<String>, page: UiMode) -> Self {
-        Self { allowed, own_names, is_ui_read_only: page == UiMode::ReadOnly }
+    pub fn new(
+        allowed: Option<Regex>,
+        external_url: &str,
+        own_names: Vec<String>,
+        page: UiMode,
+    ) -> Self {
+        // An opaque origin is written `null`, which any site can send.
+        let external = url::Url::parse(external_url).ok().map(|url| url.origin());
+        let external =
+            external.filter(url::Origin::is_tuple).map(|origin| origin.ascii_serialization());
+        Self { allowed, external, own_names, is_ui_read_only: page == UiMode::ReadOnly }
     }
 
     fn allows(&self, origin: Option<&HeaderValue>) -> bool {
@@ -53,44 +65,36 @@ impl Origins {
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
         let site = text("sec-fetch-site");
         let origin = text(ORIGIN.as_str());
-        if is_read || (site.is_none() && origin.is_none()) || self.allows(headers.get(ORIGIN)) {
+        if is_read || (site.is_none() && origin.is_none()) {
             return None;
         }
         let origin = origin.unwrap_or("another site");
-        match site {
-            Some("same-origin" | "none") => return self.check_own_ui(),
-            Some(_) => {}
-            None => {
-                let host = request
-                    .uri()
-                    .authority()
-                    .map(|authority| authority.as_str())
-                    .or_else(|| text(HOST.as_str()));
-                let host = host.unwrap_or_default();
-                let page = origin.split_once("://").map_or("", |(_, page)| page);
-                if !page.eq_ignore_ascii_case(host) {
-                    if is_proxied(request) {
-                        return None;
-                    }
-                } else if self.is_trusted_host(host) {
-                    return self.check_own_ui();
-                } else {
-                    return Some(format!(
-                        "{host:?} is not a known hostname of this tocsin. Set it in --web.external-url, \
-                         or allow {origin:?} with --web.cors.origin."
-                    ));
-                }
-            }
+        let authority = request.uri().authority().map(|authority| authority.as_str());
+        let host = authority.or_else(|| text(HOST.as_str())).unwrap_or_default();
+        let is_host =
+            origin.split_once("://").is_some_and(|(_, page)| page.eq_ignore_ascii_case(host));
+        let is_external = self.external.as_deref() == Some(origin);
+        let is_allowed = self.allows(headers.get(ORIGIN));
+        // Behind a proxy the web UI can have any origin, so only other allowed origins are exempt.
+        if self.is_ui_read_only && (is_external || is_host || !is_allowed) {
+            let why = "The web UI is read-only (--web.page=read-only). Use amtool or the API.";
+            return Some(why.to_owned());
         }
-        Some(format!(
-            "Cross-origin request from {origin:?} rejected. Allow the origin with \
-             --web.cors.origin."
-        ))
-    }
-
-    fn check_own_ui(&self) -> Option<String> {
-        let why = "The web UI is read-only (--web.page=read-only). Use amtool or the API.";
-        self.is_ui_read_only.then(|| why.to_owned())
+        match site {
+            _ if is_external || is_allowed => None,
+            Some("same-origin" | "none") => None,
+            None if is_host => (!self.is_trusted_host(host)).then(|| {
+                format!(
+                    "{host:?} is not a known hostname of this tocsin. Set it in --web.external-url, \
+                     or allow {origin:?} with --web.cors.origin."
+                )
+            }),
+            None if is_proxied(request) => None,
+            _ => Some(format!(
+                "Cross-origin request from {origin:?} rejected. If that is tocsin's own address, \
+                 set it in --web.external-url. Otherwise allow it with --web.cors.origin."
+            )),
+        }
     }
 
     /// Returns true if `host`, from the `Host` header, cannot be the result of DNS rebinding.
@@ -156,7 +160,12 @@ mod tests {
 
     fn origins(allowed: Option<&str>) -> Origins {
         let allowed = allowed.map(|allowed| Regex::matcher(allowed).unwrap());
-        Origins::new(allowed, vec!["tocsin.example.org".to_owned()], UiMode::Full)
+        Origins::new(
+            allowed,
+            "http://Ops.example.org:80/am",
+            vec!["tocsin.example.org".to_owned()],
+            UiMode::Full,
+        )
     }
 
     fn post(headers: &[(&str, &str)]) -> Request<()> {
@@ -179,6 +188,8 @@ mod tests {
             &[("host", "10.1.2.3:9093"), ("origin", "http://10.1.2.3:9093")],
             &[("host", "[::1]:9093"), ("origin", "http://[::1]:9093")],
             &[("host", "Tocsin.example.org"), ("origin", "http://tocsin.example.org")],
+            // Through a proxy that replaces `Host`.
+            &[("host", "127.0.0.1:9093"), ("origin", "http://ops.example.org")],
             // karma's UI, proxied by karma.
             &[
                 ("host", "tocsin:9093"),
@@ -199,6 +210,9 @@ mod tests {
                 ("sec-fetch-site", "same-site"),
             ],
             &[("host", "localhost:9093"), ("sec-fetch-site", "cross-site")],
+            // The host of the external URL, with another port or scheme.
+            &[("host", "127.0.0.1:9093"), ("origin", "http://ops.example.org:3000")],
+            &[("host", "127.0.0.1:9093"), ("origin", "https://ops.example.org")],
             // DNS rebinding.
             &[("host", "evil.example:9093"), ("origin", "http://evil.example:9093")],
             // A form submitted through a reverse proxy.
@@ -226,6 +240,25 @@ mod tests {
             assert!(none.check(&post(own)).unwrap_or_default().contains("--web.page"), "{own:?}");
         }
         assert_eq!(none.check(&post(&[("host", "mon01")])), None, "amtool");
+    }
+
+    #[test]
+    fn read_only_mode_exempts_only_other_allowed_origins() {
+        let wide = Origins { is_ui_read_only: true, ..origins(Some(r"http://.*\.example\.org")) };
+        for (origin, is_rejected) in [
+            ("http://ops.example.org", true),
+            ("http://tocsin.example.org", true),
+            ("http://karma.example.org", false),
+        ] {
+            let why = wide.check(&post(&[("host", "tocsin.example.org"), ("origin", origin)]));
+            assert_eq!(why.is_some(), is_rejected, "{origin}");
+        }
+    }
+
+    #[test]
+    fn an_external_url_without_an_origin_does_not_allow_null() {
+        let origins = Origins::new(None, "mon01:9093", Vec::new(), UiMode::Full);
+        assert!(origins.check(&post(&[("host", "mon01:9093"), ("origin", "null")])).is_some());
     }
 
     #[test]
