@@ -20,6 +20,9 @@ pub(super) struct CheckConfig {
     /// tocsin.yml they are checked together. Default: standard input.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
+    /// Replace `${NAME}` in configuration values with that environment variable.
+    #[arg(long = "config.expand-env")]
+    expand_env: bool,
     /// Syntax of matchers and label names: classic-mode or utf8-strict-mode.
     #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "",
         value_parser = matcher_mode)]
@@ -74,7 +77,12 @@ impl CheckConfig {
 
     fn check(&self, files: &[PathBuf]) -> Report {
         let features = Features { matcher_mode: self.mode, ..Features::default() };
-        let options = Options { config_files: files.to_vec(), features, ..Options::default() };
+        let options = Options {
+            config_files: files.to_vec(),
+            features,
+            expand_env: self.expand_env,
+            ..Options::default()
+        };
         let CheckedConfig { config, mut warnings } = match daemon::check(&options) {
             Ok(checked) => checked,
             Err(error) => {
@@ -154,7 +162,13 @@ mod tests {
             .unwrap();
         std::fs::write(directory.path().join("bad.tmpl"), "{{ if }}").unwrap();
         let mode = MatcherMode::Fallback;
-        let command = CheckConfig { files: Vec::new(), mode, lint: false, ignored: Vec::new() };
+        let command = CheckConfig {
+            files: Vec::new(),
+            expand_env: false,
+            mode,
+            lint: false,
+            ignored: Vec::new(),
+        };
         let Report { text, is_valid, .. } = command.check(&[file]);
         (text.replace(&format!("{}/", directory.path().display()), ""), is_valid)
     }

@@ -25,11 +25,12 @@ const SILENCE_RETENTION: Duration = Duration::from_hours(1);
 pub(super) fn load(
     path: &Path,
     tocsin: Option<&Path>,
+    expand_env: bool,
 ) -> anyhow::Result<(AlertmanagerFile, Arc<Plan>)> {
-    let mut file = AlertmanagerFile::load(path, MatcherMode::default())?;
+    let mut file = AlertmanagerFile::load(path, MatcherMode::default(), expand_env)?;
     let mut definition = PlanDefinition::from_config(&file, Options::default());
     if let Some(path) = tocsin {
-        let tocsin = TocsinFile::load(path, MatcherMode::default(), &file)?;
+        let tocsin = TocsinFile::load(path, MatcherMode::default(), expand_env, &file)?;
         definition.extend(&tocsin);
         file.receivers.extend(tocsin.extra_receivers);
     }

@@ -40,6 +40,10 @@ pub(super) struct Test {
     #[arg(long = "config.file", value_name = "FILE", default_value = "alertmanager.yml")]
     config_file: Vec<PathBuf>,
 
+    /// Replace `${NAME}` in configuration values with that environment variable.
+    #[arg(long = "config.expand-env")]
+    expand_env: bool,
+
     /// State of the test alert. mixed sends one firing and one resolved alert.
     #[arg(long, value_name = "STATE", default_value = "firing")]
     state: State,
@@ -96,7 +100,7 @@ struct TestReport {
 impl Test {
     async fn send(&self) -> anyhow::Result<TestReport> {
         let environment = |name: &str| std::env::var(name).ok();
-        let config = Config::load(&self.config_file, &environment, self.mode)?;
+        let config = Config::load(&self.config_file, &environment, self.mode, self.expand_env)?;
         let Some(file) = &config.alertmanager else {
             bail!("no receivers to test: pass an alertmanager.yml with --config.file");
         };

@@ -10,6 +10,7 @@ use super::prometheus::PrometheusConfig;
 use super::text_file;
 use super::tocsin::TocsinFile;
 use super::warning::{Remarks, Warning};
+use super::yaml::Input;
 use crate::model::{MatcherMode, Timestamp};
 
 /// The current configuration, with at most one file of each kind.
@@ -48,6 +49,7 @@ pub struct Coordinator {
     kinds: Vec<FileKind>,
     environment: Box<Environment>,
     matcher_mode: MatcherMode,
+    expand_env: bool,
     subscribers: Vec<Prepare>,
     current: Arc<Config>,
     status: ReloadStatus,
@@ -78,6 +80,7 @@ impl Coordinator {
             kinds: Vec::new(),
             environment,
             matcher_mode: MatcherMode::default(),
+            expand_env: false,
             subscribers: Vec::new(),
             current: Arc::default(),
             status: ReloadStatus::default(),
@@ -88,6 +91,13 @@ impl Coordinator {
     #[must_use]
     pub fn with_matcher_mode(mut self, mode: MatcherMode) -> Self {
         self.matcher_mode = mode;
+        self
+    }
+
+    /// Sets whether `${NAME}` is expanded (`--config.expand-env`).
+    #[must_use]
+    pub fn with_expand_env(mut self, expand_env: bool) -> Self {
+        self.expand_env = expand_env;
         self
     }
 
@@ -146,7 +156,8 @@ impl Coordinator {
     }
 
     fn try_reload(&mut self, on_parsed: impl FnOnce(&Config)) -> Result<u64, ConfigError> {
-        let loaded = load(&self.paths, &self.kinds, &self.environment, self.matcher_mode)?;
+        let loaded =
+            load(&self.paths, &self.kinds, &self.environment, self.matcher_mode, self.expand_env)?;
         let config = Arc::new(loaded.config);
         on_parsed(&config);
         let prepared = self.subscribers.iter_mut().map(|prepare| {
@@ -155,7 +166,8 @@ impl Coordinator {
                 Err(rejection) => ConfigError::Rejected(Arc::from(rejection)),
             })
         });
-        let commits = prepared.collect::<Result<Vec<Commit>, _>>()?;
+        let commits = prepared.collect::<Result<Vec<Commit>, _>>();
+        let commits = commits.map_err(|error| error.redacted(|text| config.redact(text)))?;
         commits.into_iter().for_each(|commit| commit());
         self.current = config;
         self.kinds = loaded.kinds;
@@ -200,11 +212,20 @@ impl Config {
         prometheus.chain(alertmanager).chain(self.tocsin.iter().map(|file| &file.remarks))
     }
 
+    /// Replaces the values of expanded environment variables in a message with their names.
+    #[must_use]
+    pub fn redact(&self, message: &str) -> String {
+        self.remarks()
+            .fold(message.to_owned(), |message, remarks| remarks.variables.redact(&message))
+    }
+
     /// The findings that only `check-config --lint` reports.
     #[must_use]
     pub fn lint(&self) -> Vec<Warning> {
         let Some(file) = &self.alertmanager else { return Vec::new() };
-        lint::findings(file, |receiver| self.uses(receiver))
+        let mut findings = lint::findings(file, |receiver| self.uses(receiver));
+        findings.iter_mut().for_each(|found| found.message = self.redact(&found.message));
+        findings
     }
 
     /// Reads files, at most one of each kind, without applying them.
@@ -212,8 +233,9 @@ impl Config {
         paths: &[PathBuf],
         environment: &dyn Fn(&str) -> Option<String>,
         mode: MatcherMode,
+        expand_env: bool,
     ) -> Result<Self, ConfigError> {
-        load(paths, &[], environment, mode).map(|loaded| loaded.config)
+        load(paths, &[], environment, mode, expand_env).map(|loaded| loaded.config)
     }
 }
 
@@ -230,7 +252,9 @@ fn load(
     kinds: &[FileKind],
     environment: &dyn Fn(&str) -> Option<String>,
     mode: MatcherMode,
+    expand_env: bool,
 ) -> Result<Loaded, ConfigError> {
+    let lookup = expand_env.then_some(environment);
     let mut config = Config::default();
     let mut errors = Vec::new();
     let mut tocsin = None;
@@ -259,10 +283,11 @@ fn load(
             }
             seen.push((kind, path));
             config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&bytes))));
+            let input = Input::new(&text, lookup);
             match kind {
-                FileKind::Prometheus => PrometheusConfig::parse(path, &text, environment)
+                FileKind::Prometheus => PrometheusConfig::parse(path, input, environment)
                     .map(|prometheus| config.prometheus = Some(Arc::new(prometheus))),
-                FileKind::Alertmanager => AlertmanagerFile::parse(path, &text, mode)
+                FileKind::Alertmanager => AlertmanagerFile::parse(path, input, mode)
                     .map(|alertmanager| config.alertmanager = Some(Arc::new(alertmanager))),
                 FileKind::Tocsin => {
                     tocsin = Some((path, text.to_string()));
@@ -281,7 +306,12 @@ fn load(
     }
     // It extends the `alertmanager.yml`, so it comes last.
     if let Some((path, text)) = tocsin {
-        let file = TocsinFile::parse(path, &text, mode, config.alertmanager.as_deref())?;
+        let file = TocsinFile::parse(
+            path,
+            Input::new(&text, lookup),
+            mode,
+            config.alertmanager.as_deref(),
+        )?;
         config.tocsin = Some(Arc::new(file));
     }
     let digest = digest.finalize();
@@ -456,7 +486,7 @@ mod tests {
         let delivers = |text: &str| {
             let fixture = Fixture::new(&[("a.yml", text)]);
             let paths = fixture.coordinator.paths();
-            Config::load(paths, &|_| None, MatcherMode::default()).unwrap().delivers()
+            Config::load(paths, &|_| None, MatcherMode::default(), false).unwrap().delivers()
         };
         assert!(!delivers("alerting:"));
         assert!(delivers("alerting: {alertmanagers: [{dns_sd_configs: [{names: [a]}]}]}"));
@@ -503,10 +533,11 @@ mod tests {
         fixture.write("a.yml", &routing("1s"));
         fixture.write("p.yml", "alerting:");
         let classic =
-            Config::load(&paths, &|_| None, MatcherMode::Classic).unwrap_err().to_string();
+            Config::load(&paths, &|_| None, MatcherMode::Classic, false).unwrap_err().to_string();
         assert!(classic.contains("invalid label name \"a b\" in group_by list"), "{classic}");
         fixture.write("p.yml", &routing("1s"));
-        let two = Config::load(&paths, &|_| None, MatcherMode::default()).unwrap_err().to_string();
+        let two =
+            Config::load(&paths, &|_| None, MatcherMode::default(), false).unwrap_err().to_string();
         assert!(two.contains("are both alertmanager.yml files"), "{two}");
     }
 

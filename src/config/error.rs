@@ -59,6 +59,22 @@ impl ConfigError {
         }])
     }
 
+    /// Passes each message that a subscriber may have written through `redact`.
+    pub(super) fn redacted(mut self, redact: impl Fn(&str) -> String) -> Self {
+        match &mut self {
+            Self::Invalid(diagnostics) => {
+                diagnostics.iter_mut().for_each(|found| found.message = redact(&found.message));
+            }
+            Self::Rejected(error) => {
+                *error =
+                    Box::<dyn std::error::Error + Send + Sync>::from(redact(&error.to_string()))
+                        .into();
+            }
+            Self::Read { .. } | Self::DuplicateKind { .. } | Self::KindChanged { .. } => {}
+        }
+        self
+    }
+
     /// Returns the diagnostics in file order. Empty for errors without a position.
     #[must_use]
     pub fn diagnostics(&self) -> &[Diagnostic] {

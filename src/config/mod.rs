@@ -23,6 +23,7 @@ mod suggest;
 pub mod text_file;
 mod tocsin;
 mod url;
+mod variables;
 mod warning;
 mod watch;
 mod web;

@@ -11,7 +11,7 @@ use super::error::ConfigError;
 use super::expand::expand;
 use super::suggest::nearest;
 use super::warning::Remarks;
-use super::yaml::{Decode, Fields, Value, read_with_remarks};
+use super::yaml::{Decode, Fields, Input, Value, read_with_remarks};
 use crate::model::{LabelSet, NameValidation};
 
 /// The part of a `prometheus.yml` that a notifier needs.
@@ -42,13 +42,15 @@ const OTHER_SECTIONS: [&str; 9] = [
 
 impl PrometheusConfig {
     /// Parses `text`, the contents of `path`. Relative paths are resolved against its directory.
-    pub fn parse(
+    pub fn parse<'a>(
         path: &Path,
-        text: &str,
+        text: impl Into<Input<'a>>,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self, ConfigError> {
         let decode = |root: &Value<'_>| root.fields(|fields| Self::decode(fields, environment));
-        let (config, remarks) = read_with_remarks(path, text, None, decode)?;
+        // `external_labels` has Prometheus's own expansion, and the rest is not tocsin's to check.
+        let input = Input { section: Some("alerting"), ..text.into() };
+        let (config, remarks) = read_with_remarks(path, input, None, decode)?;
         Ok(Self { remarks, ..config })
     }
 

@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use super::position::Position;
 use super::suggest::nearest;
+use super::variables::Variables;
 use crate::model::printable_line;
 
 /// Declares the codes with their names. Each has a section in `docs/reference/warnings.md`.
@@ -113,6 +114,7 @@ pub struct Remarks {
     pub warnings: Vec<Warning>,
     /// Decoding opens none of them, because the text may be untrusted.
     pub files: Vec<FileReference>,
+    pub variables: Variables,
 }
 
 /// A file that a configuration names.

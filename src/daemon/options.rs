@@ -26,12 +26,13 @@ use crate::{history, journal};
 pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9095);
 
 /// Boolean flags, which can be negated as `--no-FLAG`.
-pub const BOOLEAN_FLAGS: [&str; 10] = [
+pub const BOOLEAN_FLAGS: [&str; 11] = [
     "alertmanager.drain-notification-queue-on-shutdown",
     "alerts.relabel",
     "auto-gomemlimit",
     "cluster.allow-insecure-public-advertise-address-discovery",
     "config.auto-reload",
+    "config.expand-env",
     "history.enabled",
     "log.silences",
     "notify.allow-exec",
@@ -59,11 +60,17 @@ pub struct Options {
         default_value = "prometheus.yml")]
     pub config_files: Vec<PathBuf>,
 
-    /// Reload automatically when a configuration file changes, after 2s without further writes.
+    /// Reload automatically when a config or template file changes, after 2s without further writes.
     #[arg(long = "config.auto-reload", help_heading = CONFIGURATION, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", default_value_t = true,
         action = clap::ArgAction::Set, value_name = "BOOL")]
     pub auto_reload: bool,
+
+    /// Replace `${NAME}` in configuration values with that environment variable.
+    #[arg(long = "config.expand-env", help_heading = CONFIGURATION, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", default_value_t = false,
+        action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub expand_env: bool,
 
     /// Comma-separated Alertmanager features. classic-mode and utf8-strict-mode select the syntax
     /// of matchers and label names. receiver-name-in-metrics adds a receiver label to notification

@@ -26,6 +26,7 @@ mod escalation;
 mod events;
 mod eventual_state;
 mod example_configs;
+mod expand_env;
 mod fallback;
 mod forwarding;
 mod gossip_interop;

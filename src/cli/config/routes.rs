@@ -17,6 +17,9 @@ pub(super) struct Source {
     /// Read the routes from this alertmanager.yml instead of a server.
     #[arg(long = "config.file", value_name = "FILE")]
     pub(super) file: Option<PathBuf>,
+    /// Replace `${NAME}` in configuration values with that environment variable.
+    #[arg(long = "config.expand-env")]
+    pub(super) expand_env: bool,
 }
 
 impl Source {
@@ -30,7 +33,7 @@ impl Source {
             if self.amtool.url.is_some() {
                 eprintln!("Warning: --config.file flag overrides the --alertmanager.url.");
             }
-            return command(&tree(&AlertmanagerFile::load(file, mode)?)?);
+            return command(&tree(&AlertmanagerFile::load(file, mode, self.expand_env)?)?);
         }
         self.amtool.run(async |client| {
             let original = client.status().await?.config.original;

@@ -35,7 +35,7 @@ pub(in crate::cli) struct Test {
 impl Test {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         if let Some(file) = self.tests {
-            return test::Test::of(file, self.source.file).run();
+            return test::Test::of(file, self.source.file, self.source.expand_env).run();
         }
         let labels = parse_labels(&self.labels, self.source.amtool.mode)?;
         self.source.run(|routes| {

@@ -202,9 +202,10 @@ mod tests {
             has_failed: false,
             escalation: None,
         };
-        let text = scenario.as_test(load(&config, None).unwrap().1.definition().clone()).unwrap();
+        let text =
+            scenario.as_test(load(&config, None, false).unwrap().1.definition().clone()).unwrap();
         std::fs::write(&test, &text).unwrap();
-        let result = crate::cli::test::Test::of(test, Some(config)).run().unwrap();
+        let result = crate::cli::test::Test::of(test, Some(config), false).run().unwrap();
         assert_eq!(result, std::process::ExitCode::SUCCESS, "{text}");
         text
     }
@@ -269,10 +270,10 @@ mod tests {
             }),
         };
         change(&mut scenario);
-        let plan = load(&config, Some(&rules)).unwrap().1.definition().clone();
+        let plan = load(&config, Some(&rules), false).unwrap().1.definition().clone();
         let text = scenario.as_test(plan).unwrap();
         std::fs::write(&test, &text).unwrap();
-        let result = crate::cli::test::Test::of(test, Some(config)).run().unwrap();
+        let result = crate::cli::test::Test::of(test, Some(config), false).run().unwrap();
         assert_eq!(result, std::process::ExitCode::SUCCESS, "{text}");
         text
     }

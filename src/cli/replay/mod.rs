@@ -48,6 +48,9 @@ pub(super) struct Replay {
     /// at the paths recorded in the history.
     #[arg(long = "old.file", value_name = "FILE")]
     old: Vec<PathBuf>,
+    /// Replace `${NAME}` in configuration values with that environment variable.
+    #[arg(long = "config.expand-env")]
+    expand_env: bool,
     /// Where to start: a time, or a duration before the last recorded event.
     #[arg(long, value_name = "TIME", default_value = "24h", value_parser = parse_since,
         allow_hyphen_values = true)]
@@ -107,7 +110,7 @@ impl Replay {
         let found = if self.new.is_empty() {
             check(&recorded, source)?
         } else {
-            compare(&recorded, &files::select(&recording, &self.old, &self.new)?)?
+            compare(&recorded, &files::select(&recording, &self.old, &self.new)?, self.expand_env)?
         };
         let shown = if self.json {
             format!("{}\n", found.json())
@@ -126,9 +129,10 @@ impl Replay {
 fn compare<'a>(
     recorded: &'a RecordedPeriod,
     [old, new]: &[ConfigFiles; 2],
+    expand_env: bool,
 ) -> anyhow::Result<Comparison<'a>> {
     let firings = FiringIndex::new(recorded);
-    let load = |files: &ConfigFiles| load(&files.alertmanager, files.tocsin.as_deref());
+    let load = |files: &ConfigFiles| load(&files.alertmanager, files.tocsin.as_deref(), expand_env);
     let files = [load(old)?, load(new)?];
     let mut escalations = files.iter().flat_map(|(_, plan)| &plan.definition().escalations);
     let has_undelivered_rules = escalations.any(|rule| rule.when == EscalateWhen::Undelivered);

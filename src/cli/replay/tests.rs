@@ -85,7 +85,7 @@ fn compared(recorded: &RecordedPeriod, old: &str, new: &str) -> (String, Vec<Fai
             tocsin: parts.next().map(|text| file(&format!("t-{name}"), text)),
         }
     };
-    let found = compare(recorded, &[side("old.yml", old), side("new.yml", new)]).unwrap();
+    let found = compare(recorded, &[side("old.yml", old), side("new.yml", new)], false).unwrap();
     let mut report = found.report(false);
     for item in &mut report.items {
         item.position = item.position.replace(&format!("{}/", directory.path().display()), "");

@@ -20,8 +20,12 @@ pub(super) struct Coverage {
 }
 
 impl Coverage {
-    pub(super) fn load(config: &Path, tocsin: Option<&Path>) -> anyhow::Result<Self> {
-        let (file, plan) = load(config, tocsin)?;
+    pub(super) fn load(
+        config: &Path,
+        tocsin: Option<&Path>,
+        expand_env: bool,
+    ) -> anyhow::Result<Self> {
+        let (file, plan) = load(config, tocsin, expand_env)?;
         Ok(Self::new(plan, Rules::new(&file)))
     }
 

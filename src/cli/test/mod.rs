@@ -37,6 +37,9 @@ pub(super) struct Test {
     /// The alertmanager.yml to test. Overrides config_file in the test files.
     #[arg(long = "config.file", value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Replace `${NAME}` in configuration values with that environment variable.
+    #[arg(long = "config.expand-env")]
+    expand_env: bool,
     /// Only run tests whose name contains this text.
     #[arg(long, value_name = "TEXT", default_value = "")]
     run: String,
@@ -50,8 +53,15 @@ pub(super) struct Test {
 
 impl Test {
     /// Runs a single file, for `config routes test --test-file`.
-    pub(super) fn of(file: PathBuf, config: Option<PathBuf>) -> Self {
-        Self { files: vec![file], config, run: String::new(), junit: None, fail_under: None }
+    pub(super) fn of(file: PathBuf, config: Option<PathBuf>, expand_env: bool) -> Self {
+        Self {
+            files: vec![file],
+            config,
+            expand_env,
+            run: String::new(),
+            junit: None,
+            fail_under: None,
+        }
     }
 
     /// Runs the tests and prints their results.
@@ -99,7 +109,9 @@ impl Test {
         };
         let coverage = match known.entry((config.clone(), file.tocsin.clone())) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(Coverage::load(config, file.tocsin.as_deref())?),
+            Entry::Vacant(new) => {
+                new.insert(Coverage::load(config, file.tocsin.as_deref(), self.expand_env)?)
+            }
         };
         let mut suite = Suite { file: path.display().to_string(), cases: Vec::new() };
         for case in file.tests.iter().filter(|case| case.name.contains(&self.run)) {

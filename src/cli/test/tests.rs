@@ -172,7 +172,7 @@ escalations:
   - {from: [pager], to: lead, when: unacknowledged, after: 15m}";
     std::fs::write(&config, CONFIG).unwrap();
     std::fs::write(&tocsin, rules).unwrap();
-    let mut coverage = Coverage::load(&config, Some(&tocsin)).unwrap();
+    let mut coverage = Coverage::load(&config, Some(&tocsin), false).unwrap();
     let outage = "
     alerts: [{labels: {severity: critical}}]
     failures: [{receiver: pager, until: 8m}]

@@ -14,8 +14,9 @@ use super::{receiver_checks, route_checks, time_interval};
 use crate::config::error::{ConfigError, read_file};
 use crate::config::glob::is_valid;
 use crate::config::http::TlsConfig;
+use crate::config::variables;
 use crate::config::warning::{Remarks, Warning, WarningCode};
-use crate::config::yaml::{Decode, Fields, Value, read_with_remarks};
+use crate::config::yaml::{Decode, Fields, Input, Value, read_with_remarks, to_yaml_without};
 use crate::model::{MatcherMode, NamedTimeInterval, RegexBudget};
 
 /// An `alertmanager.yml`.
@@ -45,18 +46,55 @@ pub struct AlertmanagerFile {
     /// The lint findings about time intervals, which do not keep their positions.
     #[serde(skip)]
     pub(super) interval_gaps: Vec<Warning>,
+    #[serde(skip)]
+    expanded: ExpandedParts,
+}
+
+/// The parts of a file that may hold the value of an environment variable.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct ExpandedParts {
+    /// Top-level keys.
+    sections: Vec<String>,
+    /// The indexes of the receivers whose integrations may.
+    receivers: Vec<usize>,
+}
+
+impl ExpandedParts {
+    fn of(root: &Value<'_>) -> Self {
+        let is_expanded =
+            |parent: &Value<'_>, key| parent.get(key).is_some_and(|value| value.is_expanded());
+        let receivers = root.get("receivers").map(|list| list.items()).unwrap_or_default();
+        let has_expanded_name =
+            receivers.iter().any(|item| is_expanded(item, "name") || is_expanded(item, "labels"));
+        let sections = root.entries().into_iter().filter(|(key, value)| {
+            value.is_expanded() && (*key != "receivers" || has_expanded_name)
+        });
+        // Integrations inherit from `global`.
+        let inherits = is_expanded(root, "global");
+        Self {
+            sections: sections.map(|(key, _)| key.to_owned()).collect(),
+            receivers: (0..receivers.len())
+                .filter(|index| inherits || receivers[*index].is_expanded())
+                .collect(),
+        }
+    }
 }
 
 impl AlertmanagerFile {
     /// Reads and parses a file.
-    pub fn load(path: &Path, mode: MatcherMode) -> Result<Self, ConfigError> {
-        Self::parse(path, &read_file(path)?, mode)
+    pub fn load(path: &Path, mode: MatcherMode, expand_env: bool) -> Result<Self, ConfigError> {
+        let text = read_file(path)?;
+        Self::parse(path, Input::new(&text, variables::from_process(expand_env)), mode)
     }
 
     /// Parses `text`, the contents of `path`. `mode` selects the matcher grammar and the valid
     /// label names.
-    pub fn parse(path: &Path, text: &str, mode: MatcherMode) -> Result<Self, ConfigError> {
-        Self::parse_within(path, text, mode, None)
+    pub fn parse<'a>(
+        path: &Path,
+        text: impl Into<Input<'a>>,
+        mode: MatcherMode,
+    ) -> Result<Self, ConfigError> {
+        Self::parse_within(path, text.into(), mode, None)
     }
 
     /// Like [`Self::parse`], but limits the cost of regular expressions because `text` is
@@ -66,12 +104,12 @@ impl AlertmanagerFile {
         text: &str,
         mode: MatcherMode,
     ) -> Result<Self, ConfigError> {
-        Self::parse_within(path, text, mode, Some(RegexBudget::for_file()))
+        Self::parse_within(path, text.into(), mode, Some(RegexBudget::for_file()))
     }
 
     fn parse_within(
         path: &Path,
-        text: &str,
+        text: Input<'_>,
         mode: MatcherMode,
         budget: Option<RegexBudget>,
     ) -> Result<Self, ConfigError> {
@@ -82,6 +120,7 @@ impl AlertmanagerFile {
             if !root.has_errors() {
                 route_checks::check(&root.get("route")?, &file.route);
                 receiver_checks::check(&root.get("receivers")?, &file.receivers, &file.global);
+                file.expanded = ExpandedParts::of(root);
                 let lists = ["mute_time_intervals", "time_intervals"].map(|key| root.get(key));
                 for named in lists.iter().flatten().flat_map(Value::items) {
                     file.interval_gaps.extend(time_interval::gaps(&named));
@@ -94,11 +133,24 @@ impl AlertmanagerFile {
 
     /// Prints the configuration like Alertmanager's `/api/v2/status` does, with defaults filled in
     /// and secrets redacted. Extensions are listed in trailing comments, so that amtool can still
-    /// parse the result.
+    /// parse the result. Parts with environment variables are omitted whole, because printing
+    /// reformats and copies values.
     #[must_use]
     pub fn to_yaml(&self) -> String {
-        let mut text = crate::config::yaml::to_yaml(self);
-        for receiver in &self.receivers {
+        let ExpandedParts { sections, receivers } = &self.expanded;
+        let mut shown = self.clone();
+        for index in receivers {
+            if let Some(receiver) = shown.receivers.get_mut(*index) {
+                receiver.integrations.clear();
+            }
+        }
+        let mut text = to_yaml_without(&shown, sections);
+        if self.expanded != ExpandedParts::default() {
+            text.push_str(
+                "# Sections and integrations that use environment variables are omitted.\n",
+            );
+        }
+        for receiver in &shown.receivers {
             let lines = receiver
                 .extensions()
                 .map(|line| format!("# receiver {:?}: {line}\n", receiver.name));
@@ -177,6 +229,7 @@ impl AlertmanagerFile {
             event_recorder,
             remarks: Remarks::default(),
             interval_gaps: Vec::new(),
+            expanded: ExpandedParts::default(),
         })
     }
 }

@@ -11,8 +11,9 @@ pub use expected_alert::ExpectedAlertConfig;
 use self::escalation::Receivers;
 use super::alertmanager::{AlertmanagerFile, ReceiverConfig};
 use super::error::{ConfigError, read_file};
+use super::variables;
 use super::warning::Remarks;
-use super::yaml::{Fields, read_with_remarks};
+use super::yaml::{Fields, Input, read_with_remarks};
 use crate::model::MatcherMode;
 
 /// A `tocsin.yml`.
@@ -29,19 +30,26 @@ impl TocsinFile {
     pub fn load(
         path: &Path,
         mode: MatcherMode,
+        expand_env: bool,
         alertmanager: &AlertmanagerFile,
     ) -> Result<Self, ConfigError> {
-        Self::parse(path, &read_file(path)?, mode, Some(alertmanager))
+        let text = read_file(path)?;
+        Self::parse(
+            path,
+            Input::new(&text, variables::from_process(expand_env)),
+            mode,
+            Some(alertmanager),
+        )
     }
 
     /// Parses `text`, the contents of `path`. `alertmanager` is the file that it extends.
-    pub fn parse(
+    pub fn parse<'a>(
         path: &Path,
-        text: &str,
+        text: impl Into<Input<'a>>,
         mode: MatcherMode,
         alertmanager: Option<&AlertmanagerFile>,
     ) -> Result<Self, ConfigError> {
-        let (file, remarks) = read_with_remarks(path, text, None, |root| {
+        let (file, remarks) = read_with_remarks(path, text.into(), None, |root| {
             // A receiver's paths must mean the same in both files.
             let file = root
                 .resolving_paths(false)

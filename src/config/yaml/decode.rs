@@ -41,12 +41,12 @@ impl Decode for Secret {
         if scalar.is_none() {
             value.secret_error("must be a string, not a list or mapping");
         }
-        if scalar.is_some_and(|scalar| scalar.text.starts_with("${") && scalar.text.ends_with('}'))
-        {
+        let is_variable = |text: &str| text.starts_with("${") && text.ends_with('}');
+        if scalar.is_some_and(|scalar| is_variable(&scalar.text)) && !value.is_expanded() {
             value.warn(
-WarningCode::UnexpandedVariable,
-"looks like an environment variable, but variables are not expanded in this file; write the \
-                 value itself, or read it from a file with the matching _file key",
+                WarningCode::UnexpandedVariable,
+                "looks like an environment variable, but is not expanded; pass \
+                 --config.expand-env, or read the value from a file with the matching _file key",
             );
         }
         scalar.map(|scalar| Self::new(&scalar.text))
@@ -59,7 +59,7 @@ WarningCode::UnexpandedVariable,
 
 impl Decode for bool {
     fn decode(value: &Value<'_>) -> Option<Self> {
-        let decoded = value.scalar().and_then(super::Scalar::as_bool);
+        let decoded = value.typed_scalar().and_then(|scalar| scalar.as_bool());
         if decoded.is_none() {
             value.expected("true or false");
         }
@@ -73,7 +73,7 @@ impl Decode for bool {
 
 /// Decodes an integer. `min` and `max` appear in the error message.
 fn integer<T: TryFrom<i128>>(value: &Value<'_>, min: i128, max: i128) -> Option<T> {
-    let integer = value.scalar().and_then(super::Scalar::as_integer);
+    let integer = value.typed_scalar().and_then(|scalar| scalar.as_integer());
     let decoded = integer.and_then(|integer| T::try_from(integer).ok());
     if decoded.is_none() {
         value.expected(&format!("a whole number from {min} to {max}"));
@@ -152,7 +152,7 @@ impl Decode for PathBuf {
 
 impl Decode for f64 {
     fn decode(value: &Value<'_>) -> Option<Self> {
-        let decoded = value.scalar().and_then(super::Scalar::as_float);
+        let decoded = value.typed_scalar().and_then(|scalar| scalar.as_float());
         if decoded.is_none() {
             value.expected("a number");
         }

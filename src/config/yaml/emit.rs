@@ -6,10 +6,22 @@ use super::scalar::Scalar;
 use super::serialize::{OutputNode, to_tree};
 use crate::model::{quote, unicode::is_print};
 
-/// Prints a value as YAML. If serialization fails, returns a YAML comment with the error.
+#[cfg(test)]
 pub fn to_yaml<T: Serialize + ?Sized>(value: &T) -> String {
+    to_yaml_without(value, &[])
+}
+
+/// Prints a value as YAML, without these top-level keys. If serialization fails, returns a YAML
+/// comment with the error.
+pub(in crate::config) fn to_yaml_without<T: Serialize + ?Sized>(
+    value: &T,
+    keys: &[String],
+) -> String {
     match to_tree(value) {
-        Ok(tree) => {
+        Ok(mut tree) => {
+            if let OutputNode::Map(pairs) = &mut tree {
+                pairs.retain(|(key, _)| !keys.contains(key));
+            }
             let mut text = String::new();
             push_value(&mut text, &tree, 0, true);
             text.remove(0);

@@ -14,6 +14,7 @@
 
 mod decode;
 mod emit;
+mod expand;
 mod fields;
 mod invisible;
 mod node;
@@ -26,7 +27,10 @@ mod value;
 mod tests;
 
 pub use decode::Decode;
+#[cfg(test)]
 pub use emit::to_yaml;
+pub(super) use emit::to_yaml_without;
+pub use expand::Input;
 pub use fields::{Fields, known_keys};
 pub use node::NodeKind;
 #[cfg(feature = "internals")]

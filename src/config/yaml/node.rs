@@ -35,6 +35,8 @@ pub struct Node {
     /// The number of characters to underline on that line. At least 1.
     pub width: u32,
     pub kind: NodeKind,
+    /// Whether an environment variable was expanded in this node or below it.
+    pub(super) is_expanded: bool,
     /// The size in bytes with aliases expanded.
     size: u64,
     depth: u32,
@@ -64,6 +66,7 @@ impl Node {
             column: location.column,
             width: location.width,
             kind,
+            is_expanded: false,
             size,
             depth,
         })
@@ -72,7 +75,11 @@ impl Node {
     /// The node of an empty document.
     pub(super) fn null() -> Self {
         let kind = NodeKind::Scalar(Scalar { text: String::new(), plain: true });
-        Self { line: 1, column: 1, width: 1, kind, size: NODE_BYTES, depth: 1 }
+        Self { line: 1, column: 1, width: 1, kind, is_expanded: false, size: NODE_BYTES, depth: 1 }
+    }
+
+    pub(super) fn expanded_to(&self, kind: NodeKind) -> Self {
+        Self { kind, is_expanded: true, ..*self }
     }
 }
 

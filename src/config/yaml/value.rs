@@ -8,12 +8,14 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::expand::{Expander, Input};
 use super::fields::Fields;
 use super::invisible;
 use super::node::{Node, NodeKind, parse};
 use super::scalar::Scalar;
 use crate::config::error::{ConfigError, Diagnostic, SourceLine};
 use crate::config::position::Position;
+use crate::config::variables::quotes_part;
 use crate::config::warning::{FileReference, FileRole, Remarks, Warning, WarningCode};
 use crate::model::RegexBudget;
 
@@ -25,17 +27,18 @@ pub fn read<T>(
     text: &str,
     decode: impl FnOnce(&Value<'_>) -> Option<T>,
 ) -> Result<T, ConfigError> {
-    read_with_remarks(file, text, None, decode).map(|(value, _)| value)
+    read_with_remarks(file, text.into(), None, decode).map(|(value, _)| value)
 }
 
 /// Like [`read`], but also returns warnings and file references. For untrusted input, `budget`
 /// limits the cost of regular expressions.
 pub fn read_with_remarks<T>(
     file: &Path,
-    text: &str,
+    input: Input<'_>,
     budget: Option<RegexBudget>,
     decode: impl FnOnce(&Value<'_>) -> Option<T>,
 ) -> Result<(T, Remarks), ConfigError> {
+    let text = input.text;
     let context = FileContext {
         file: Arc::from(file),
         directory: file.parent().map(Path::to_owned).unwrap_or_default(),
@@ -45,10 +48,10 @@ pub fn read_with_remarks<T>(
         budget: budget.map(RefCell::new),
     };
     let decoded = match parse(text) {
-        Ok(root) => {
+        Ok(root) => context.expand(root, input).and_then(|root| {
             let path = Rc::new(KeyPath::Root);
             decode(&Value { node: &root, key: None, path, context: &context, resolves_paths: true })
-        }
+        }),
         Err(error) => {
             let error = invisible::syntax_error(text).unwrap_or(error);
             let position = Position::new(Arc::clone(&context.file), error.line, error.column);
@@ -87,7 +90,36 @@ pub(super) struct FileContext<'a> {
 /// Further diagnostics are dropped.
 const MAX_DIAGNOSTICS: usize = 100;
 
+/// Stands in for a message that would reveal part of a variable's value.
+const WITHHELD: &str =
+    "invalid after expanding environment variables; the details would show the value";
+
 impl FileContext<'_> {
+    /// Returns `None` after reporting the variables that are not set.
+    fn expand(&self, root: Arc<Node>, input: Input<'_>) -> Option<Arc<Node>> {
+        let Some(lookup) = input.lookup else { return Some(root) };
+        let report_unset = &|node: &Node, name: &str| {
+            let position = Position::new(Arc::clone(&self.file), node.line, node.column);
+            let message = format!("environment variable {name} is not set");
+            let help = Some(format!("set it, or write $${{{name}}} for the text itself"));
+            self.push_error(position, node.width, String::new(), message, help, true);
+        };
+        let variables = &mut self.remarks.borrow_mut().variables;
+        let root = Expander { lookup, variables, report_unset }.expand(&root, input.section);
+        self.errors.borrow().is_empty().then_some(root)
+    }
+
+    /// Removes the values of variables from a message about `node`. Returns `None` if that fails.
+    fn redact(&self, node: &Node, message: &str) -> Option<String> {
+        let message = self.remarks.borrow().variables.redact(message);
+        match &node.kind {
+            NodeKind::Scalar(scalar) if node.is_expanded && quotes_part(&message, &scalar.text) => {
+                None
+            }
+            _ => Some(message),
+        }
+    }
+
     fn push_error(
         &self,
         position: Position,
@@ -159,6 +191,19 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Returns true if an environment variable was expanded in the value or below it.
+    #[must_use]
+    pub fn is_expanded(&self) -> bool {
+        self.node.is_expanded
+    }
+
+    /// The scalar to read as a number or a boolean. A variable may be quoted, because `${` is not
+    /// allowed unquoted in a flow collection.
+    pub(super) fn typed_scalar(&self) -> Option<Scalar> {
+        let scalar = self.scalar()?;
+        Some(Scalar { text: scalar.text.clone(), plain: scalar.plain || self.is_expanded() })
+    }
+
     /// Reports an error at the value.
     pub fn error(&self, message: impl Into<String>) {
         self.record(self.node, message.into(), None, false);
@@ -186,6 +231,8 @@ impl<'a> Value<'a> {
 
     /// Reports a warning at the value. `message` states the problem and then the fix.
     pub fn warn(&self, code: WarningCode, message: impl fmt::Display) {
+        let message = self.context.redact(self.node, &message.to_string());
+        let message = message.as_deref().unwrap_or(WITHHELD);
         let warnings = &mut self.context.remarks.borrow_mut().warnings;
         if warnings.len() < MAX_DIAGNOSTICS {
             warnings.push(Warning::at(code, &self.position(), format!("{}: {message}", self.path)));
@@ -388,29 +435,29 @@ impl<'a> Value<'a> {
         Position::new(Arc::clone(&self.context.file), node.line, node.column)
     }
 
-    fn record(&self, node: &Node, message: String, help: Option<String>, secret: bool) {
+    fn record(&self, node: &Node, message: impl Into<String>, help: Option<String>, secret: bool) {
         if self.error_limit_reached() {
             return;
         }
         let line = self.context.text.lines().nth((node.line as usize).saturating_sub(1));
         let found = line.and_then(invisible::in_line);
         let help = match &node.kind {
-            NodeKind::Scalar(scalar) if has_variable(&scalar.text) => {
-                Some("environment variables are not expanded in this file".to_owned())
-            }
-            _ => help,
+            NodeKind::Scalar(scalar) if has_variable(&scalar.text) => Some(UNEXPANDED.to_owned()),
+            _ => help.and_then(|help| self.context.redact(node, &help)),
         };
         let help = found.map(|(column, found)| format!("column {column} has {found}")).or(help);
         self.context.push_error(
             self.position_of(node),
             node.width,
             self.path.to_string(),
-            message,
+            self.context.redact(node, &message.into()).unwrap_or_else(|| WITHHELD.to_owned()),
             help,
             secret,
         );
     }
 }
+
+const UNEXPANDED: &str = "environment variables are not expanded here; --config.expand-env expands ${NAME} in the files of --config.file";
 
 /// Returns true if `text` starts like `$name`, `${name}` or `$(name)`, or contains `${NAME}`.
 fn has_variable(text: &str) -> bool {

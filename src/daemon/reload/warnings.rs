@@ -36,6 +36,7 @@ pub(super) fn collect(
         integrations.iter().for_each(|integration| checker.integration(integration));
         checker.template_files(file, templates);
     }
+    warnings.iter_mut().for_each(|warning| warning.message = config.redact(&warning.message));
     if !config.delivers() {
         let code = WarningCode::NoDelivery;
         warnings.push(Warning { code, position: None, message: NO_DELIVERY_WARNING.to_owned() });

@@ -57,7 +57,8 @@ impl Wiring {
             options.config_files.clone(),
             Box::new(|name| std::env::var(name).ok()),
         )
-        .with_matcher_mode(options.features.matcher_mode);
+        .with_matcher_mode(options.features.matcher_mode)
+        .with_expand_env(options.expand_env);
         if let Some(file) = options.web_config_file.clone() {
             // The server reads this file itself. Reading it here makes a reload report its errors.
             coordinator.subscribe(move |_config| {
