@@ -4,9 +4,11 @@ use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::{Once, mpsc};
 use std::thread;
 use std::time::{Duration, SystemTime};
+
+use rustix::io::Errno;
 
 use super::Error;
 
@@ -40,6 +42,38 @@ pub fn with_disk_timeout<T: Send + 'static>(
     // The caller may have timed out.
     thread::Builder::new().name("disk".to_owned()).spawn(move || drop(sender.send(operation())))?;
     Ok(receiver.recv_timeout(limit).ok())
+}
+
+/// Makes the file names in a directory durable, if the file system supports that.
+///
+/// # Errors
+///
+/// Fails if the directory cannot be opened, or on an I/O error.
+pub fn sync_directory(path: &Path) -> io::Result<()> {
+    static WARNED: Once = Once::new();
+    match File::open(path)?.sync_all() {
+        Err(err) if is_unsupported(&err) => {
+            WARNED.call_once(|| {
+                tracing::warn!(
+                    component = "journal",
+                    directory = %path.display(),
+                    %err,
+                    "The file system cannot sync directories, so a power loss may lose recently \
+                     created files. Use a local file system for --storage.path"
+                );
+            });
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+/// Whether the file system lacks an operation. Network and FUSE file systems differ in the error.
+fn is_unsupported(err: &io::Error) -> bool {
+    matches!(
+        Errno::from_io_error(err),
+        Some(Errno::INVAL | Errno::OPNOTSUPP | Errno::NOSYS | Errno::NOLCK | Errno::BADF)
+    )
 }
 
 /// A directory entry.
@@ -138,12 +172,25 @@ impl Disk {
     }
 
     fn lock_with(&self, options: &OpenOptions) -> Result<Lock, Error> {
+        static WARNED: Once = Once::new();
         let path = self.directory.join("lock");
         let failed = |source| Error::Directory { location: path.display().to_string(), source };
         let file = options.open(&path).map_err(failed)?;
         match file.try_lock() {
             Ok(()) => Ok(Box::new(file)),
             Err(TryLockError::WouldBlock) => Err(Error::Locked { location: self.location() }),
+            Err(TryLockError::Error(err)) if is_unsupported(&err) => {
+                WARNED.call_once(|| {
+                    tracing::warn!(
+                        component = "journal",
+                        directory = self.location(),
+                        %err,
+                        "The file system cannot lock files. Make sure that no other tocsin uses \
+                         this --storage.path"
+                    );
+                });
+                Ok(Box::new(file))
+            }
             Err(TryLockError::Error(source)) => Err(failed(source)),
         }
     }
@@ -165,7 +212,7 @@ impl Disk {
             return Ok(());
         }
         DirBuilder::new().recursive(true).mode(0o700).create(&self.directory)?;
-        missing.iter().try_for_each(|parent| File::open(parent)?.sync_all())
+        missing.iter().try_for_each(|parent| sync_directory(parent))
     }
 }
 
@@ -238,7 +285,7 @@ impl Files for Disk {
         names
             .iter()
             .try_for_each(|name| fs::rename(self.directory.join(name), aside.join(name)))?;
-        File::open(&aside)?.sync_all()?;
+        sync_directory(&aside)?;
         self.sync_dir()?;
         Ok(aside.display().to_string())
     }
@@ -248,7 +295,7 @@ impl Files for Disk {
     }
 
     fn sync_dir(&self) -> io::Result<()> {
-        File::open(&self.directory)?.sync_all()
+        sync_directory(&self.directory)
     }
 }
 

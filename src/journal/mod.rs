@@ -90,7 +90,7 @@ mod tests;
 
 pub use epoch::Epoch;
 pub use error::Error;
-pub use files::{Disk, Files, with_disk_timeout};
+pub use files::{Disk, Files, sync_directory, with_disk_timeout};
 pub use handle::Journal;
 pub use options::Options;
 pub use quarantine::{SetAside, unreadable_files};

@@ -28,6 +28,7 @@ mod eventual_state;
 mod example_configs;
 mod expand_env;
 mod fallback;
+mod file_systems;
 mod forwarding;
 mod gossip_interop;
 mod gossip_simulation;

@@ -19,6 +19,7 @@ use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
 
 use crate::engine::{DeliveryEvent, LocalDelivery};
+use crate::journal::sync_directory;
 use crate::model::statepb::{self, StateError};
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp};
 
@@ -199,7 +200,7 @@ pub(crate) fn replace_file(path: &Path, data: &[u8]) -> io::Result<()> {
         drop(fs::remove_file(&partial));
         return Err(error);
     }
-    path.parent().map_or(Ok(()), |directory| fs::File::open(directory)?.sync_all())
+    path.parent().map_or(Ok(()), sync_directory)
 }
 
 /// Gives `file` the owner and mode of the file at `path` that it replaces, so that an Alertmanager

@@ -1,0 +1,73 @@
+//! File systems that lack directory sync or `flock`, imitated by a preloaded library.
+
+use serde_json::json;
+use tokio::process::Command;
+
+use crate::harness::{Tocsin, TocsinBuilder, ago, firing, numbers};
+
+const LIBRARY: &str = "
+#include <errno.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+int fsync(int file) {
+    struct stat status;
+    if (fstat(file, &status) || !S_ISDIR(status.st_mode)) return syscall(SYS_fsync, file);
+    errno = SYNC_ERROR;
+    return -1;
+}
+
+int flock(int file, int operation) {
+    errno = LOCK_ERROR;
+    return -1;
+}
+";
+
+/// Starts a tocsin whose directory syncs and locks fail with these error numbers.
+async fn start(sync_error: &str, lock_error: &str) -> Tocsin {
+    let builder = TocsinBuilder::new("route: {receiver: team}\nreceivers: [{name: team}]\n")
+        .file("lacking.c", LIBRARY)
+        .environment("LD_PRELOAD", "./lacking.so");
+    let compiled = Command::new("cc")
+        .args(["-shared", "-fPIC", "-o", "lacking.so", "lacking.c"])
+        .args([format!("-DSYNC_ERROR={sync_error}"), format!("-DLOCK_ERROR={lock_error}")])
+        .current_dir(builder.directory())
+        .output()
+        .await
+        .expect("a C compiler");
+    assert!(compiled.status.success(), "{compiled:?}");
+    builder.start().await
+}
+
+#[tokio::test]
+async fn missing_directory_sync_and_locks_cost_one_warning_each() {
+    for (sync_error, lock_error) in [("EINVAL", "ENOLCK"), ("EOPNOTSUPP", "ENOSYS")] {
+        let mut tocsin = start(sync_error, lock_error).await;
+        assert_eq!(tocsin.push(&firing(0..3)).await, Ok(200));
+        let silence = json!({
+            "matchers": [{ "name": "job", "value": "db", "isRegex": false }],
+            "startsAt": ago(0), "endsAt": ago(-3600), "createdBy": "ops", "comment": "upgrade",
+        });
+        let set = tocsin.request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send();
+        assert_eq!(set.await.expect("a response").status(), 200);
+        tocsin.kill().await;
+
+        tocsin.start().await;
+        assert_eq!(tocsin.firing("n").await, numbers(0..3));
+        assert_eq!(tocsin.json("/api/v2/silences").await[0]["comment"], "upgrade");
+        assert_eq!(tocsin.stop().await, Some(0));
+        let log = tocsin.log();
+        for warning in ["cannot sync directories", "cannot lock files"] {
+            assert_eq!(log.matches(warning).count(), 2, "once per startup: {log}");
+        }
+        assert!(!log.to_lowercase().contains("level=error"), "{log}");
+    }
+}
+
+#[tokio::test]
+async fn a_directory_sync_that_fails_is_still_an_error() {
+    let tocsin = start("EIO", "ENOLCK").await;
+    assert_eq!(tocsin.push(&firing(0..3)).await, Ok(200));
+    tocsin.wait_for_log(&["kept in memory only", "Input/output error"]).await;
+}
