@@ -46,8 +46,8 @@ const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(20);
 const STATE_FILE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Extra time for the forwarding manager to stop after its own drain deadline.
 const MANAGER_GRACE: Duration = Duration::from_secs(5);
-/// How often journal retention is applied.
-const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
+/// How often journal retention is applied. The history may be waiting for the space.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The running daemon.
 pub struct Daemon {

@@ -38,9 +38,16 @@ pub enum FileError {
          a copy from `tocsin history export` instead"
     )]
     WalTooLarge,
+    #[error("the volume is nearly full, and the rest is reserved for the journal; free some space")]
+    NoSpace,
 }
 
 impl FileError {
+    /// Returns true if a write did not fit on the volume, or in the history's share of it.
+    pub(super) fn is_full(&self) -> bool {
+        matches!(self, Self::Sqlite(error) if error.sqlite_error_code() == Some(ErrorCode::DiskFull))
+    }
+
     /// Returns true if the file is corrupt, so that retrying cannot help.
     pub(super) fn is_damage(&self) -> bool {
         let Self::Sqlite(error) = self else { return false };

@@ -85,6 +85,13 @@ pub struct Entry {
     pub modified: SystemTime,
 }
 
+/// The size of a volume and its free space, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub struct Space {
+    pub total: u64,
+    pub free: u64,
+}
+
 /// A flat directory of files. [`Disk`] is the real implementation.
 pub trait Files: Send + Sync + 'static {
     /// The directory's path, for messages.
@@ -106,6 +113,9 @@ pub trait Files: Send + Sync + 'static {
 
     /// Lists the regular files, in any order.
     fn list(&self) -> io::Result<Vec<Entry>>;
+
+    /// Measures the volume. Returns `None` if the file system does not report its size.
+    fn space(&self) -> Option<Space>;
 
     /// Opens a file for reading.
     fn open(&self, name: &str) -> io::Result<Box<dyn Input>>;
@@ -251,6 +261,13 @@ impl Files for Disk {
             }
         }
         Ok(entries)
+    }
+
+    fn space(&self) -> Option<Space> {
+        let volume = rustix::fs::statvfs(&self.directory).ok()?;
+        let bytes = |blocks: u64| blocks.saturating_mul(volume.f_frsize);
+        let total = bytes(volume.f_blocks);
+        (total > 0).then(|| Space { total, free: bytes(volume.f_bavail) })
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Input>> {

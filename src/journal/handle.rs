@@ -113,7 +113,8 @@ impl Journal {
     }
 
     /// Deletes segments and snapshots older than
-    /// [`Options::retention_age`](super::Options::retention_age). Call it periodically.
+    /// [`Options::retention_age`](super::Options::retention_age), and frees space if the volume is
+    /// nearly full. Call it periodically.
     /// [`Options::retention_bytes`](super::Options::retention_bytes) is enforced automatically.
     pub fn expire(&self, now: SystemTime) {
         self.shared().expire(now);

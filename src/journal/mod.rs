@@ -19,6 +19,7 @@
 //! - A wholly unreadable journal, such as one from a newer version, is set aside and never deleted.
 //! - The queue ([`Options::buffer_bytes`]), disk usage ([`Options::retention_bytes`],
 //!   [`Options::retention_age`]) and commit time are bounded.
+//! - The journal does not fill its volume, as long as two snapshots fit on it; see [`Usage`].
 //!
 //! # Files
 //!
@@ -81,6 +82,7 @@ mod shared;
 #[cfg(feature = "internals")]
 mod simulated;
 mod snapshot;
+mod space;
 mod state;
 mod status;
 mod writer;
@@ -100,4 +102,5 @@ pub use recovery::Recovery;
 #[cfg(feature = "internals")]
 pub use simulated::SimulatedDisk;
 pub use snapshot::WriteSnapshot;
+pub use space::Usage;
 pub use status::{Durability, Position, Stats, Status};

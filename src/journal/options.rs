@@ -24,7 +24,7 @@ pub struct Options {
     /// that snapshot's size.
     pub snapshot_log_bytes: u64,
     /// Disk usage above which old segments and snapshots are deleted. The last two snapshots and
-    /// the log since the older of them are always kept.
+    /// the log since the older of them are kept unless the volume is nearly full.
     pub retention_bytes: u64,
     /// Old segments and snapshots are deleted this long after their last write.
     pub retention_age: Duration,

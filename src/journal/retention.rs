@@ -34,7 +34,7 @@ pub(super) fn deletable(
 ) -> Vec<String> {
     let mut total: u64 = entries.iter().map(|entry| entry.bytes).sum();
     let mut deletable = Vec::new();
-    for entry in obsolete(entries, damaged) {
+    for entry in superseded(entries, damaged, 2) {
         let too_old = retention.since.is_some_and(|since| entry.modified < since);
         if total > retention.bytes || too_old {
             total -= entry.bytes;
@@ -44,42 +44,21 @@ pub(super) fn deletable(
     deletable
 }
 
-/// The files before the second-newest valid snapshot, oldest first. Excludes damaged files.
-fn obsolete<'a>(entries: &'a [Entry], damaged: &BTreeSet<String>) -> Vec<&'a Entry> {
-    let sort_key = |entry: &Entry| {
-        FileKind::parse(entry.name.strip_suffix(DAMAGED_SUFFIX).unwrap_or(&entry.name))
-            .map(|(kind, position)| (position, kind))
-    };
-    let mut files: Vec<((u64, FileKind), &Entry)> =
-        entries.iter().filter_map(|entry| Some((sort_key(entry)?, entry))).collect();
-    files.sort_by_key(|(sort_key, _)| *sort_key);
-    let snapshots: Vec<u64> = files
-        .iter()
-        .filter(|((_, kind), entry)| *kind == FileKind::Snapshot && is_good(entry, damaged))
-        .map(|((position, _), _)| *position)
-        .collect();
-    let needed_from = snapshots.len().checked_sub(2).and_then(|index| snapshots.get(index));
-    let segments: Vec<u64> = files
-        .iter()
-        .filter(|((_, kind), _)| *kind == FileKind::Log)
-        .map(|((first, _), _)| *first)
-        .collect();
-    let is_obsolete = |(position, kind): (u64, FileKind), entry: &Entry| {
-        is_good(entry, damaged)
-            && needed_from.is_some_and(|&from| match kind {
-                FileKind::Snapshot => position < from,
-                // The snapshot covers a segment if the next one starts no later than the first
-                // uncovered record.
-                FileKind::Log => {
-                    segments.iter().any(|&first| first > position && first <= from + 1)
-                }
-            })
-    };
-    files
-        .into_iter()
-        .filter(|(sort_key, entry)| is_obsolete(*sort_key, entry))
-        .map(|(_, entry)| entry)
-        .collect()
+/// The files before the last `snapshots` valid snapshots, oldest first. Excludes damaged files.
+/// A snapshot always ends the active segment, so it covers every file that sorts before it.
+pub(super) fn superseded<'a>(
+    entries: &'a [Entry],
+    damaged: &BTreeSet<String>,
+    snapshots: usize,
+) -> Vec<&'a Entry> {
+    let good = entries.iter().filter(|entry| is_good(entry, damaged));
+    let mut files: Vec<((FileKind, u64), &Entry)> =
+        good.filter_map(|entry| Some((FileKind::parse(&entry.name)?, entry))).collect();
+    files.sort_by_key(|((kind, position), _)| (*position, *kind));
+    let indexes =
+        files.iter().enumerate().filter(|(_, ((kind, _), _))| *kind == FileKind::Snapshot);
+    let count = indexes.rev().nth(snapshots - 1).map_or(0, |(index, _)| index);
+    files.into_iter().take(count).map(|(_, entry)| entry).collect()
 }
 
 fn is_good(entry: &Entry, damaged: &BTreeSet<String>) -> bool {

@@ -200,6 +200,11 @@ impl Shared {
         }
     }
 
+    /// Requests a snapshot at the next commit, however short the log is.
+    pub(super) fn want_early_snapshot(&self) {
+        self.lock().wanted_at = 0;
+    }
+
     /// Records a failure that discarded `lost` records. Further records are discarded until a
     /// snapshot.
     pub(super) fn fail(&self, reason: String, lost: u64) {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use super::Error;
-use super::files::{Entry, Files, Input, Lock, Locked, Output};
+use super::files::{Entry, Files, Input, Lock, Locked, Output, Space};
 
 /// An in-memory directory. [`SimulatedDisk::power_cut`] loses unsynced data, and writes and syncs
 /// can be made to fail or hang. Clones share one disk.
@@ -38,6 +38,8 @@ struct State {
     sync_error: Option<io::ErrorKind>,
     sync_hangs: bool,
     sync_lies: bool,
+    /// The size of the volume, if it is limited.
+    capacity: Option<u64>,
     /// The modification time for writes, in Unix seconds.
     now: u64,
 }
@@ -64,6 +66,11 @@ impl SimulatedDisk {
     /// reading.
     pub fn fail_writes(&self, error: Option<io::ErrorKind>) {
         self.state().write_error = error;
+    }
+
+    /// Limits the total size of all files.
+    pub fn set_capacity(&self, bytes: u64) {
+        self.state().capacity = Some(bytes);
     }
 
     /// Makes every sync fail with `error`, or succeed again with `None`.
@@ -194,6 +201,13 @@ impl State {
         self.next_file
     }
 
+    fn space(&self) -> Option<Space> {
+        let total = self.capacity?;
+        let files = self.names.values().filter_map(|file| self.files.get(file));
+        let used: u64 = files.map(|content| content.bytes.len() as u64).sum();
+        Some(Space { total, free: total.saturating_sub(used) })
+    }
+
     fn content(&mut self, name: &str) -> io::Result<&mut Content> {
         let file = self.names.get(name).ok_or(io::ErrorKind::NotFound)?;
         self.files.get_mut(file).ok_or_else(|| io::ErrorKind::NotFound.into())
@@ -227,6 +241,10 @@ impl Files for SimulatedDisk {
             Some(Entry { name: name.clone(), bytes: content.bytes.len() as u64, modified })
         };
         Ok(state.names.iter().filter(|(name, _)| !name.contains('/')).filter_map(entry).collect())
+    }
+
+    fn space(&self) -> Option<Space> {
+        self.state().space()
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Input>> {
@@ -297,6 +315,8 @@ impl Output for OpenFile {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.disk.change(|state| {
             let now = state.now;
+            let free = state.space().map_or(u64::MAX, |space| space.free);
+            let fitting = bytes.len().min(usize::try_from(free).unwrap_or(usize::MAX));
             let content = state.files.get_mut(&self.file).ok_or(io::ErrorKind::NotFound)?;
             content.modified = now;
             if let Some(kind) = state.write_error {
@@ -304,8 +324,8 @@ impl Output for OpenFile {
                 content.bytes.extend_from_slice(&bytes[..bytes.len() / 2]);
                 return Err(kind.into());
             }
-            content.bytes.extend_from_slice(bytes);
-            Ok(())
+            content.bytes.extend_from_slice(&bytes[..fitting]);
+            if fitting < bytes.len() { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
         })
     }
 

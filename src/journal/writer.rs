@@ -7,12 +7,13 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, SystemTime};
 
 use super::Error;
-use super::files::{Lock, Output};
+use super::files::{Entry, Lock, Output};
 use super::frame::{FileKind, FrameKind, file_header, push_frame};
 use super::quarantine::{rename_damaged, set_aside};
-use super::retention::{Retention, deletable};
+use super::retention::{Retention, deletable, superseded};
 use super::shared::Shared;
 use super::snapshot;
+use super::space::Usage;
 use super::state::{InitialState, Instant, PendingWork, Record, SnapshotRequest, Task};
 
 /// The commit buffer is freed if it grows beyond this size.
@@ -20,6 +21,9 @@ const MAX_IDLE_BUFFER_BYTES: usize = 1 << 20;
 /// Written to check whether a failed disk works again.
 static PROBE: [u8; 64 << 10] = [0; 64 << 10];
 const PROBE_NAME: &str = "probe.tmp";
+/// A commit measures the free space after this long, or after this fraction of a margin.
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const SPACE_CHECKS_PER_MARGIN: u64 = 8;
 
 pub(super) struct Writer {
     shared: Arc<Shared>,
@@ -31,6 +35,9 @@ pub(super) struct Writer {
     damaged: BTreeSet<String>,
     /// Probes since the disk last worked.
     probes: u32,
+    /// When the free space was last measured, and how much may be written until the next time.
+    space_checked_at: Instant,
+    unchecked_bytes: u64,
     /// Held while the thread may write. `None` while the directory cannot be locked.
     lock: Option<Lock>,
     /// Why the directory's contents were not read.
@@ -59,6 +66,8 @@ impl Writer {
             snapshot_thread: None,
             damaged: start.damaged,
             probes: 0,
+            space_checked_at: Instant::now(),
+            unchecked_bytes: 0,
             lock: start.lock,
             unread_reason: start.unread_reason,
         };
@@ -114,6 +123,7 @@ impl Writer {
 
     fn commit(&mut self, records: &[Record]) -> Result<(), String> {
         let (Some(first), Some(last)) = (records.first(), records.last()) else { return Ok(()) };
+        self.check_space(records.iter().map(|record| record.payload.len() as u64).sum())?;
         if self
             .segment
             .as_ref()
@@ -145,6 +155,38 @@ impl Writer {
         Ok(())
     }
 
+    /// Makes room for a commit of `bytes`. Fails if the log must not grow.
+    fn check_space(&mut self, bytes: u64) -> Result<(), String> {
+        if bytes < self.unchecked_bytes && self.space_checked_at.elapsed() < SPACE_CHECK_INTERVAL {
+            self.unchecked_bytes -= bytes;
+            return Ok(());
+        }
+        let usage = self.make_room(bytes);
+        self.space_checked_at = Instant::now();
+        self.unchecked_bytes =
+            usage.map_or(u64::MAX, |usage| usage.margin / SPACE_CHECKS_PER_MARGIN);
+        if usage.is_some_and(|usage| usage.must_stop_log()) {
+            return Err(format!("{} has no space for a snapshot", self.shared.files.location()));
+        }
+        Ok(())
+    }
+
+    /// Frees space if a commit of `bytes` would leave too little. Returns the usage before that.
+    fn make_room(&self, bytes: u64) -> Option<Usage> {
+        let usage = Usage::measure(&*self.shared.files, &self.damaged)?.after_commit(bytes);
+        if usage.must_delete_backup() {
+            self.delete_all_unneeded();
+        } else if let Some(bytes) = usage.target_bytes() {
+            self.delete(|entries| {
+                deletable(entries, &self.damaged, Retention { bytes, since: None })
+            });
+        }
+        if usage.wants_snapshot() {
+            self.shared.want_early_snapshot();
+        }
+        Some(usage)
+    }
+
     /// Creates the segment whose first record is `first`.
     fn begin_segment(&self, first: u64) -> Result<Segment, String> {
         let name = FileKind::Log.name(first);
@@ -165,7 +207,7 @@ impl Writer {
     fn check_io<T>(&self, what: &str, file: &str, result: io::Result<T>) -> Result<T, String> {
         result.map_err(|err| {
             if matches!(err.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
-                self.delete(Retention { bytes: 0, since: None });
+                self.delete_all_unneeded();
             }
             format!("cannot {what} {}/{file}: {err}", self.shared.files.location())
         })
@@ -288,6 +330,7 @@ impl Writer {
         }
         if pending_work.snapshot_written || pending_work.expire.is_some() {
             self.apply_retention(pending_work.expire);
+            self.make_room(0);
         }
     }
 
@@ -297,20 +340,30 @@ impl Writer {
         let stats = self.shared.stats();
         let options = &self.shared.options;
         let headroom = options.segment_bytes.saturating_add(stats.snapshot_bytes);
-        self.delete(Retention::new(
-            options.retention_bytes.saturating_sub(headroom),
-            options.retention_age,
-            now,
-        ));
+        let bytes = options.retention_bytes.saturating_sub(headroom);
+        let retention = Retention::new(bytes, options.retention_age, now);
+        self.delete(|entries| deletable(entries, &self.damaged, retention));
     }
 
-    fn delete(&self, retention: Retention) {
+    /// Deletes all files before the last snapshot.
+    fn delete_all_unneeded(&self) {
+        self.delete(|entries| {
+            let mut unneeded = superseded(entries, &self.damaged, 1);
+            // The last snapshot's name may not be durable yet.
+            if !unneeded.is_empty() && self.shared.files.sync_dir().is_err() {
+                unneeded = superseded(entries, &self.damaged, 2);
+            }
+            unneeded.into_iter().map(|entry| entry.name.clone()).collect()
+        });
+    }
+
+    fn delete(&self, select: impl FnOnce(&[Entry]) -> Vec<String>) {
         if self.lock.is_none() || self.unread_reason.is_some() {
             return;
         }
         let Ok(entries) = self.shared.files.list() else { return };
         let mut bytes: u64 = entries.iter().map(|entry| entry.bytes).sum();
-        for name in deletable(&entries, &self.damaged, retention) {
+        for name in select(&entries) {
             match self.shared.files.remove(&name) {
                 Ok(()) => {
                     let freed = entries

@@ -57,6 +57,7 @@ mod reverse_proxy;
 mod shadow;
 mod sigv4;
 mod slips;
+mod small_volume;
 mod structure;
 mod surface;
 mod template;

@@ -20,6 +20,9 @@ const PAGE_BYTES: u32 = 8192;
 const WAL_BYTES: u32 = 4 << 20;
 /// Limits the disk space that a failing disk can fill with damaged files.
 const MAX_DAMAGED_FILES: usize = 10;
+/// The files of one database. The log goes first: SQLite deletes a log that it finds without its
+/// database.
+const SUFFIXES: [&str; 3] = ["-wal", "-shm", ""];
 
 /// The file that this release uses in `directory`.
 ///
@@ -154,10 +157,16 @@ fn damaged_names(path: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     })
 }
 
+/// Deletes the file and its log. Returns false if the file is still there.
+pub(crate) fn delete(path: &Path) -> bool {
+    for suffix in SUFFIXES {
+        drop(std::fs::remove_file(with_suffix(path, suffix)));
+    }
+    !path.exists()
+}
+
 /// Renames a damaged file and its log to an unused name, which it returns.
 pub(crate) fn set_aside(path: &Path) -> Result<PathBuf, FileError> {
-    // The log goes first: SQLite deletes a log that it finds without its database.
-    const SUFFIXES: [&str; 3] = ["-wal", "-shm", ""];
     let error = |source| FileError::SetAside { path: path.to_owned(), source };
     let is_unused =
         |name: &PathBuf| SUFFIXES.iter().all(|suffix| !with_suffix(name, suffix).exists());

@@ -42,6 +42,13 @@ impl RowCache {
             forwarded: List::new(forwarded::TABLE),
         }
     }
+
+    /// Retention may have removed rows that are still needed. Forgets them, so that they are
+    /// written again.
+    pub(super) fn forget_old_rows(&mut self) {
+        self.alerts.clear();
+        self.relabelling.clear();
+    }
 }
 
 /// The last `notifications` row of each alert that is muted in the current batch, by the combined

@@ -10,5 +10,6 @@ pub(super) mod muted;
 mod peers;
 pub(super) mod queue;
 pub(super) mod retention;
+mod room;
 mod row;
 pub(super) mod writer;

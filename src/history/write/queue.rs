@@ -22,7 +22,7 @@ const RECREATE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The status of the writer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Health {
-    /// How many events were dropped because the queue was full.
+    /// How many events were dropped because the queue or the volume was full.
     pub dropped: u64,
     /// Why the last write failed, or `None` if it succeeded.
     pub error: Option<String>,
@@ -82,6 +82,11 @@ impl Queue {
         if [1, BATCH_SIZE].iter().any(|count| before < *count && *count <= state.count) {
             self.changed.notify_all();
         }
+    }
+
+    /// Counts an event that the writer has dropped.
+    pub(crate) fn count_dropped(&self) {
+        self.lock().health.dropped += 1;
     }
 
     pub(crate) fn health(&self) -> Health {

@@ -11,6 +11,7 @@ use super::cache::RowCache;
 use super::insert::RowWriter;
 use super::queue::Queue;
 use super::retention::Retention;
+use super::room;
 use crate::engine::{Plan, Report};
 use crate::history::error::FileError;
 use crate::history::event::HistoryEvent;
@@ -23,6 +24,8 @@ use crate::history::types::Settings;
 use crate::model::{HashedMap, Timestamp};
 
 const RETENTION_INTERVAL: Duration = Duration::from_mins(1);
+/// How often an idle writer checks whether the journal needs space.
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The write-ahead log grows while another program reads the file. Writing pauses beyond this size.
 const MAX_WAL_BYTES: u64 = 64 << 20;
@@ -49,7 +52,13 @@ pub(crate) struct Writer {
     cache: RowCache,
     /// True if events must be recovered from the journal before the next write.
     is_behind: bool,
+    /// When the file was deleted to free space, until the new file has that gap.
+    deleted_at: Option<Timestamp>,
+    has_warned_of_space: bool,
 }
+
+/// Events in the order in which they were queued.
+type Batch = Vec<Vec<HistoryEvent>>;
 
 impl Writer {
     pub(crate) fn new(
@@ -74,6 +83,8 @@ impl Writer {
             file: None,
             cache: RowCache::new(HashedMap::default()),
             is_behind,
+            deleted_at: None,
+            has_warned_of_space: false,
         }
     }
 
@@ -87,10 +98,10 @@ impl Writer {
             );
         }
         // Create the tables at once, so that early queries find them.
-        self.write_until_done(&[], 0);
+        self.write_until_done(Vec::new(), 0);
         let mut enforced_at = Instant::now();
-        while let Some((events, dropped)) = self.queue.next_batch(RETENTION_INTERVAL) {
-            self.write_until_done(&events, dropped);
+        while let Some((events, dropped)) = self.queue.next_batch(SPACE_CHECK_INTERVAL) {
+            self.write_until_done(events, dropped);
             if enforced_at.elapsed() >= RETENTION_INTERVAL {
                 enforced_at = Instant::now();
                 self.enforce_retention();
@@ -117,9 +128,9 @@ impl Writer {
 
     /// Retries until the write succeeds or tocsin shuts down. New events wait in the queue
     /// meanwhile.
-    fn write_until_done(&mut self, events: &[Vec<HistoryEvent>], dropped: u64) {
+    fn write_until_done(&mut self, mut events: Batch, dropped: u64) {
         loop {
-            let error = match self.write(events, dropped) {
+            let error = match self.write(&mut events, dropped) {
                 Ok(()) => None,
                 Err(error) => Some(error.to_string()),
             };
@@ -142,35 +153,43 @@ impl Writer {
         }
     }
 
-    fn write(&mut self, events: &[Vec<HistoryEvent>], dropped: u64) -> Result<(), FileError> {
-        match self.write_or_reset(events, dropped) {
-            Err(error) if error.is_damage() => {
-                self.connection = None;
-                self.cache = RowCache::new(HashedMap::default());
-                let aside = file::set_aside(&self.path)?;
-                tracing::error!(
-                    component = "history",
-                    file = %aside.display(),
-                    err = %error,
-                    "The history file is damaged; renamed it and rebuilding the history from the journal"
-                );
-                self.write_or_reset(events, dropped)
+    fn write(&mut self, events: &mut Batch, dropped: u64) -> Result<(), FileError> {
+        let Err(error) = self.write_once(events, dropped) else { return Ok(()) };
+        if error.is_damage() {
+            self.disconnect();
+            let aside = file::set_aside(&self.path)?;
+            tracing::error!(
+                component = "history",
+                file = %aside.display(),
+                err = %error,
+                "The history file is damaged; renamed it and rebuilding the history from the journal"
+            );
+        } else if !matches!(error, FileError::Unsupported { .. })
+            && room::blocks_journal(&self.path)
+        {
+            self.disconnect();
+            if !file::delete(&self.path) {
+                return Err(error);
             }
-            result => result,
+            self.deleted_at = Some((self.settings.clock)());
+            tracing::error!(
+                component = "history",
+                file = %self.path.display(),
+                err = %error,
+                "The volume is full; deleted the history to keep the journal durable"
+            );
+        } else {
+            return Err(error);
         }
+        self.write_once(events, dropped)
     }
 
-    /// After an error, forgets the rows that were rolled back.
-    fn write_or_reset(
-        &mut self,
-        events: &[Vec<HistoryEvent>],
-        dropped: u64,
-    ) -> Result<(), FileError> {
-        let open = self.cache.open.clone();
-        self.write_once(events, dropped).inspect_err(|_| self.cache = RowCache::new(open))
+    fn disconnect(&mut self) {
+        self.connection = None;
+        self.cache = RowCache::new(HashedMap::default());
     }
 
-    fn write_once(&mut self, events: &[Vec<HistoryEvent>], dropped: u64) -> Result<(), FileError> {
+    fn write_once(&mut self, events: &mut Batch, dropped: u64) -> Result<(), FileError> {
         self.open()?;
         if let Some(event) =
             events.iter().flatten().rfind(|event| matches!(event.report, Report::Configured))
@@ -192,6 +211,8 @@ impl Writer {
     fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), FileError> {
         let Settings { directory, retention_time: time, rebuild_memory_bytes: memory, .. } =
             self.settings.clone();
+        // Replaying the journal is expensive, so first check that the result can be written.
+        self.prepare()?;
         let mut events = Vec::new();
         let mut written = Ok(());
         let mut in_force: Option<Option<Arc<Plan>>> = None;
@@ -213,7 +234,7 @@ impl Writer {
             let reports = reports.filter(|(at, _)| since < *at && *at < until);
             events.extend(reports.map(|(at, report)| HistoryEvent::new(at, report, &rules)));
             if events.len() >= RECOVERY_BATCH_SIZE {
-                written = self.commit(&[std::mem::take(&mut events)], 0);
+                written = self.commit(&mut vec![std::mem::take(&mut events)], 0);
             }
             written.is_ok() && !self.queue.pause(Duration::ZERO)
         });
@@ -224,7 +245,7 @@ impl Writer {
         {
             gaps::write(connection, gaps::DROPPED, [since, found].map(millis), 0)?;
         }
-        self.commit(&[events], 0)
+        self.commit(&mut vec![events], 0)
     }
 
     fn open(&mut self) -> Result<(), FileError> {
@@ -232,15 +253,18 @@ impl Writer {
             // SQLite would keep writing to the deleted file.
             tracing::warn!(component = "history", file = %self.path.display(), "The history file was deleted; rebuilding it from the journal");
             let is_emptied = std::fs::metadata(&self.path).is_ok_and(|file| file.len() == 0);
-            self.connection = None;
+            self.disconnect();
             if is_emptied {
                 // Closing the connection wrote some pages to the truncated file.
                 drop(std::fs::remove_file(&self.path));
             }
-            self.cache = RowCache::new(HashedMap::default());
         }
         if self.connection.is_none() {
             let connection = file::open(&self.path)?;
+            if let Some(at) = self.deleted_at {
+                gaps::write(&connection, gaps::REMOVED, [0, millis(at)], 0)?;
+                self.deleted_at = None;
+            }
             self.is_behind |= schema::until(&connection)?.is_none();
             self.connection = Some(connection);
             self.file = identity(&self.path);
@@ -248,21 +272,80 @@ impl Writer {
         Ok(())
     }
 
-    fn commit(&mut self, events: &[Vec<HistoryEvent>], dropped: u64) -> Result<(), FileError> {
-        let Some(connection) = &mut self.connection else { return Ok(()) };
+    /// Writes `events`, and removes those that are written. They take one transaction if that fits.
+    fn commit(&mut self, events: &mut Batch, dropped: u64) -> Result<(), FileError> {
+        let mut limit = usize::MAX;
+        loop {
+            self.prepare()?;
+            let count = events.len().min(limit);
+            let is_last = count == events.len();
+            let part = &events[..count];
+            // The dropped events came after all the queued ones.
+            let last = part.iter().flatten().next_back().map(|event| event.at);
+            let size = part.iter().map(Vec::len).sum::<usize>();
+            match self.transact(part, last, if is_last { dropped } else { 0 }) {
+                Err(error) if error.is_full() && size > 1 => {
+                    *events = events.drain(..).flatten().map(|event| vec![event]).collect();
+                    limit = size / 2;
+                    continue;
+                }
+                // If a gap can be written, the event is too large and would block all later ones.
+                Err(error) if error.is_full() && size == 1 => {
+                    self.transact(&[], last, if is_last { dropped + 1 } else { 1 })?;
+                    self.queue.count_dropped();
+                }
+                written => written?,
+            }
+            events.drain(..count);
+            if is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Makes room for the next transaction, and limits its size.
+    fn prepare(&mut self) -> Result<(), FileError> {
+        let Some(connection) = &self.connection else { return Ok(()) };
         check_wal_size(connection, &self.path)?;
+        let has_removed = room::make_room(connection, &self.path, millis((self.settings.clock)()));
+        if !matches!(has_removed, Ok(false)) {
+            self.cache.forget_old_rows();
+        }
+        if has_removed? && !std::mem::replace(&mut self.has_warned_of_space, true) {
+            tracing::warn!(
+                component = "history",
+                file = %self.path.display(),
+                "The volume is nearly full; removing the oldest history early to keep space for \
+                 the journal. Enlarge the volume, or lower --history.retention.size"
+            );
+        }
+        room::limit_growth(connection, &self.path)
+    }
+
+    /// Writes `events` in one transaction, with a gap for the `dropped` events after `since`.
+    fn transact(
+        &mut self,
+        events: &[Vec<HistoryEvent>],
+        since: Option<Timestamp>,
+        dropped: u64,
+    ) -> Result<(), FileError> {
+        let Some(connection) = &mut self.connection else { return Ok(()) };
         if events.iter().all(Vec::is_empty) && dropped == 0 {
             return Ok(());
         }
+        let open = self.cache.open.clone();
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         if dropped > 0 {
-            // The dropped events came after all the queued ones.
             let now = (self.settings.clock)();
-            let since = events.iter().flatten().next_back().map_or(now, |event| event.at);
-            gaps::write(&transaction, gaps::DROPPED, [since, now].map(millis), dropped)?;
+            let period = [since.unwrap_or(now), now].map(millis);
+            gaps::write(&transaction, gaps::DROPPED, period, dropped)?;
         }
-        RowWriter::new(&transaction, &mut self.cache).write_batch(events)?;
-        transaction.commit()?;
+        let written = RowWriter::new(&transaction, &mut self.cache).write_batch(events);
+        if let Err(error) = written.and_then(|()| transaction.commit()) {
+            // Forget the rows that were rolled back.
+            self.cache = RowCache::new(open);
+            return Err(error.into());
+        }
         self.cache.alerts.clear_above(MAX_KNOWN_ALERTS);
         if self.cache.by_peers.len() > MAX_PEER_NOTIFICATIONS {
             self.cache.by_peers.clear();
@@ -273,12 +356,7 @@ impl Writer {
     fn enforce_retention(&mut self) {
         let Some(connection) = &self.connection else { return };
         match self.retention.enforce(connection, millis((self.settings.clock)())) {
-            // Retention may have removed rows that are still needed. Forget them, so that they are
-            // written again.
-            Ok(true) => {
-                self.cache.alerts.clear();
-                self.cache.relabelling.clear();
-            }
+            Ok(true) => self.cache.forget_old_rows(),
             Ok(false) => {}
             Err(error) => {
                 tracing::warn!(component = "history", err = %error, "Failed to remove expired history");

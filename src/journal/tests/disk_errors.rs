@@ -285,12 +285,5 @@ async fn a_full_disk_deletes_obsolete_files() {
             .collect()
     };
     let kept: Vec<String> = kept(&disk);
-    assert_eq!(
-        kept,
-        [
-            "00000000000000000003.snapshot",
-            "00000000000000000004.log",
-            "00000000000000000004.snapshot"
-        ]
-    );
+    assert_eq!(kept, ["00000000000000000004.snapshot"]);
 }

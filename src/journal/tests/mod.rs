@@ -5,6 +5,7 @@ mod damage;
 mod disk_errors;
 mod power_loss;
 mod snapshots;
+mod space;
 
 use std::future::Future;
 use std::io::Read as _;

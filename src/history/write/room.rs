@@ -1,0 +1,77 @@
+//! Keeps the history out of the free space that the journal needs.
+
+use std::path::Path;
+
+use rusqlite::Connection;
+
+use super::retention::{pragma, shrink};
+use crate::history::error::FileError;
+use crate::history::format::file::{self, with_suffix};
+use crate::journal::Usage;
+
+/// Writing pauses unless a transaction may add this much.
+const MIN_GROWTH_BYTES: u64 = 128 << 10;
+/// Shrinking leaves a quarter of the history's space unused, within these limits, for new rows and
+/// the write-ahead log.
+const MIN_HEADROOM_BYTES: u64 = 4 * MIN_GROWTH_BYTES;
+const MAX_HEADROOM_BYTES: u64 = 32 << 20;
+
+/// The history's share of the volume, in bytes.
+struct Room {
+    /// The size to which the file shrinks.
+    limit: u64,
+    /// How much the next transaction may add.
+    growth: u64,
+    is_low: bool,
+}
+
+impl Room {
+    fn measure(connection: &Connection, path: &Path) -> rusqlite::Result<Self> {
+        let Some(usage) = path.parent().and_then(Usage::in_storage) else {
+            return Ok(Self { limit: u64::MAX, growth: u64::MAX, is_low: false });
+        };
+        let [file, log] = sizes(path);
+        // The journal deletes its old files as the history grows.
+        let share =
+            usage.free.saturating_add(usage.old + file + log).saturating_sub(usage.reserve());
+        let headroom = (share / 4).clamp(MIN_HEADROOM_BYTES, MAX_HEADROOM_BYTES);
+        // A new page takes space twice: in the write-ahead log, and then in the file.
+        let pages = pragma(connection, "page_count")? * pragma(connection, "page_size")?;
+        let growth = usage.free.saturating_sub(usage.reserve() + pages.saturating_sub(file)) / 2;
+        Ok(Self { limit: share.saturating_sub(headroom), growth, is_low: growth < headroom / 4 })
+    }
+}
+
+/// Removes the oldest rows if space is low. Returns true if it removed any.
+pub(super) fn make_room(connection: &Connection, path: &Path, now: i64) -> rusqlite::Result<bool> {
+    let room = Room::measure(connection, path)?;
+    if !room.is_low {
+        return Ok(false);
+    }
+    let has_removed = shrink(connection, room.limit, now)?;
+    file::checkpoint(connection)?;
+    Ok(has_removed)
+}
+
+/// Makes SQLite fail a transaction that does not fit, before it fills the volume.
+pub(super) fn limit_growth(connection: &Connection, path: &Path) -> Result<(), FileError> {
+    let growth = Room::measure(connection, path)?.growth;
+    if growth < MIN_GROWTH_BYTES {
+        return Err(FileError::NoSpace);
+    }
+    let pages = pragma(connection, "page_count")? + growth / pragma(connection, "page_size")?;
+    let pages = u32::try_from(pages).unwrap_or(u32::MAX);
+    Ok(connection.pragma_update(None, "max_page_count", pages)?)
+}
+
+/// Whether only deleting the file can free space: SQLite needs some even to remove rows.
+pub(super) fn blocks_journal(path: &Path) -> bool {
+    let usage = path.parent().and_then(Usage::in_storage);
+    usage.is_some_and(|usage| usage.usable() < MIN_HEADROOM_BYTES)
+        && sizes(path).iter().sum::<u64>() > MIN_HEADROOM_BYTES
+}
+
+/// The sizes of the file and its write-ahead log.
+fn sizes(path: &Path) -> [u64; 2] {
+    ["", "-wal"].map(|suffix| with_suffix(path, suffix).metadata().map_or(0, |file| file.len()))
+}
