@@ -28,9 +28,6 @@ pub enum GossipError {
     /// A flag has an invalid address.
     #[error("{flag} {text:?} is not IP:PORT")]
     BadAddress { flag: &'static str, text: String },
-    /// An interval flag is zero, which would cause a busy loop.
-    #[error("{0} must be greater than zero")]
-    ZeroInterval(&'static str),
     /// A `--cluster.peer` is not `host:port`.
     #[error("--cluster.peer {0:?} is not host:port")]
     BadPeer(String),

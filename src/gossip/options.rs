@@ -11,9 +11,7 @@ use super::cluster;
 use super::membership::Config;
 use super::peer::{Clock, PeerOptions};
 use super::{GossipError, fallback_name, ulid};
-use crate::model::{
-    Timestamp, parse_flag_duration as parse_duration, parse_positive_duration as parse_positive,
-};
+use crate::model::{Timestamp, parse_flag_duration as parse_duration};
 use crate::net::PeerTls;
 
 /// Set on each flag, because `next_help_heading` would also apply to the flags that follow these.
@@ -89,7 +87,7 @@ pub struct ClusterOptions {
         help_heading = HEADING,
         value_name = "DURATION",
         default_value = "200ms",
-        value_parser = parse_positive
+        value_parser = parse_duration
     )]
     pub gossip_interval: Duration,
 
@@ -99,7 +97,7 @@ pub struct ClusterOptions {
         help_heading = HEADING,
         value_name = "DURATION",
         default_value = "1m",
-        value_parser = parse_positive
+        value_parser = parse_duration
     )]
     pub push_pull_interval: Duration,
 
@@ -109,7 +107,7 @@ pub struct ClusterOptions {
         help_heading = HEADING,
         value_name = "DURATION",
         default_value = "10s",
-        value_parser = parse_positive
+        value_parser = parse_duration
     )]
     pub tcp_timeout: Duration,
 
@@ -119,7 +117,7 @@ pub struct ClusterOptions {
         help_heading = HEADING,
         value_name = "DURATION",
         default_value = "500ms",
-        value_parser = parse_positive
+        value_parser = parse_duration
     )]
     pub probe_timeout: Duration,
 
@@ -129,7 +127,7 @@ pub struct ClusterOptions {
         help_heading = HEADING,
         value_name = "DURATION",
         default_value = "1s",
-        value_parser = parse_positive
+        value_parser = parse_duration
     )]
     pub probe_interval: Duration,
 
@@ -149,7 +147,7 @@ pub struct ClusterOptions {
         help_heading = HEADING,
         value_name = "DURATION",
         default_value = "10s",
-        value_parser = parse_positive
+        value_parser = parse_duration
     )]
     pub reconnect_interval: Duration,
 
@@ -227,7 +225,7 @@ impl ClusterOptions {
     ///
     /// # Errors
     ///
-    /// Fails on an invalid address or a zero interval.
+    /// Fails on an invalid address.
     pub fn peer_options(&self, context: &PeerContext) -> Result<PeerOptions, GossipError> {
         let listen =
             parse_addr("--cluster.listen-address", self.listen_address().unwrap_or_default())?;
@@ -237,18 +235,6 @@ impl ClusterOptions {
         };
         if let Some(peer) = self.peers.iter().find(|peer| !is_host_and_port(peer)) {
             return Err(GossipError::BadPeer(peer.clone()));
-        }
-        for (flag, interval) in [
-            ("--cluster.gossip-interval", self.gossip_interval),
-            ("--cluster.pushpull-interval", self.push_pull_interval),
-            ("--cluster.probe-interval", self.probe_interval),
-            ("--cluster.probe-timeout", self.probe_timeout),
-            ("--cluster.tcp-timeout", self.tcp_timeout),
-            ("--cluster.reconnect-interval", self.reconnect_interval),
-        ] {
-            if interval.is_zero() {
-                return Err(GossipError::ZeroInterval(flag));
-            }
         }
         let mut rng = fastrand::Rng::with_seed(context.seed);
         let name = match self.peer_name.as_str() {
@@ -274,14 +260,18 @@ impl ClusterOptions {
     }
 
     fn membership(&self) -> Config {
+        let defaults = Config::default();
+        // With zero, Alertmanager starts but every exchange times out.
+        let tcp_timeout =
+            if self.tcp_timeout.is_zero() { defaults.tcp_timeout } else { self.tcp_timeout };
         Config {
             probe_interval: self.probe_interval,
             probe_timeout: self.probe_timeout,
             gossip_interval: self.gossip_interval,
             push_pull_interval: self.push_pull_interval,
-            tcp_timeout: self.tcp_timeout,
+            tcp_timeout,
             label: self.label.clone(),
-            ..Config::default()
+            ..defaults
         }
     }
 }
@@ -386,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_addresses_and_intervals_are_rejected() {
+    fn invalid_addresses_are_rejected() {
         let error =
             |options: ClusterOptions| options.peer_options(&context()).unwrap_err().to_string();
         assert_eq!(
@@ -402,7 +392,5 @@ mod tests {
         }
         let peers = ["a:1", "10.0.0.1:9094", "[::1]:9094"].map(str::to_owned).to_vec();
         ClusterOptions { peers, ..listening(":9094") }.peer_options(&context()).unwrap();
-        let idle = ClusterOptions { probe_interval: Duration::ZERO, ..listening(":9094") };
-        assert_eq!(error(idle), "--cluster.probe-interval must be greater than zero");
     }
 }

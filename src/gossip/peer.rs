@@ -18,7 +18,7 @@ use super::cluster::{self, Cluster, DialId, Now, Output, Status};
 use super::histograms::Metrics;
 use super::membership::{self, Event};
 use super::pending::Pending;
-use super::resolve::{resolve, wait_for_peers};
+use super::resolve::{resolve, resolve_all};
 use super::state::{Entry, StateKey};
 use super::transport::{Inbound, TlsCounters, Transport};
 use super::wire::{MAX_NAME, StreamMessage};
@@ -237,10 +237,24 @@ impl Peer {
     }
 
     /// Resolves and joins the configured peers. Unreachable peers are retried in the background and
-    /// are not an error.
+    /// are not an error. Returns within `--cluster.peers-resolve-timeout`; a name that resolves
+    /// later is still joined.
     pub async fn join(&self) -> Result<(), GossipError> {
-        let addrs = wait_for_peers(&self.peers, self.resolve_timeout).await;
-        self.command(Command::Join { addrs }).await
+        let (this, deadline) = (self.clone(), Instant::now() + self.resolve_timeout);
+        let joining = tokio::spawn(async move {
+            // The command fails only once the node has left.
+            let join = |addrs| async { drop(this.command(Command::Join { addrs }).await) };
+            resolve_all(&this.peers, deadline, join).await;
+        });
+        let is_late = tokio::time::timeout_at(deadline, joining).await.is_err();
+        if is_late && !self.resolve_timeout.is_zero() {
+            tracing::warn!(
+                component = "cluster",
+                "DNS did not respond within --cluster.peers-resolve-timeout; continuing with the \
+                 peers found so far"
+            );
+        }
+        if self.commands.is_closed() { Err(GossipError::Stopped) } else { Ok(()) }
     }
 
     /// Waits until the number of peers is stable, for at most `timeout`
@@ -480,10 +494,12 @@ impl Node {
                 });
             }
             Output::Resolve => {
-                let (peers, reporter) = (self.peers.clone(), self.reporter.clone());
-                self.dials.spawn(async move {
-                    reporter.send(Report::Resolved(resolve(&peers).await)).await.ok();
-                });
+                for peer in self.peers.iter().cloned() {
+                    let reporter = self.reporter.clone();
+                    self.dials.spawn(async move {
+                        reporter.send(Report::Resolved(resolve(peer).await)).await.ok();
+                    });
+                }
             }
             Output::Changed(entry) => {
                 if let Some(changes) = self.shared.changes.get(&entry.key) {

@@ -1,39 +1,48 @@
 //! Resolves the names in `--cluster.peer`.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// Delay between attempts at startup.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
-/// Further addresses are ignored.
+/// Further addresses of a name are ignored.
 const MAX_ADDRESSES: usize = 1024;
 
-/// Returns all addresses of all names. A name that does not resolve is logged and skipped.
-pub(super) async fn resolve(peers: &[String]) -> Vec<SocketAddr> {
-    let mut addrs = BTreeSet::new();
-    for peer in peers {
-        match tokio::net::lookup_host(peer.as_str()).await {
-            Ok(found) => {
-                addrs.extend(
-                    found.map(|addr| SocketAddr::new(addr.ip().to_canonical(), addr.port())),
-                );
-            }
-            Err(err) => tracing::warn!(component = "cluster", peer, %err, "failed to resolve peer"),
+/// Returns the addresses of a name. A name that does not resolve is logged and has none.
+pub(super) async fn resolve(peer: String) -> Vec<SocketAddr> {
+    match tokio::net::lookup_host(peer.as_str()).await {
+        Ok(found) => {
+            let canonical =
+                |addr: SocketAddr| SocketAddr::new(addr.ip().to_canonical(), addr.port());
+            found.take(MAX_ADDRESSES).map(canonical).collect()
+        }
+        Err(err) => {
+            tracing::warn!(component = "cluster", peer, %err, "failed to resolve peer");
+            Vec::new()
         }
     }
-    addrs.into_iter().take(MAX_ADDRESSES).collect()
 }
 
-/// Retries [`resolve`] until it returns an address or `timeout` expires.
-pub(super) async fn wait_for_peers(peers: &[String], timeout: Duration) -> Vec<SocketAddr> {
-    let deadline = Instant::now() + timeout;
+/// Resolves all names concurrently, and passes the addresses of each to `found` as they arrive.
+/// Retries until `deadline` if no name resolves. A lookup may run beyond the deadline.
+pub(super) async fn resolve_all<F: Future<Output = ()>>(
+    peers: &[String],
+    deadline: Instant,
+    found: impl Fn(Vec<SocketAddr>) -> F,
+) {
     loop {
-        let addrs = resolve(peers).await;
-        if !addrs.is_empty() || peers.is_empty() || Instant::now() + RETRY_INTERVAL > deadline {
-            return addrs;
+        let mut lookups: JoinSet<_> = peers.iter().cloned().map(resolve).collect();
+        let mut is_done = peers.is_empty();
+        while let Some(addrs) = lookups.join_next().await {
+            let addrs = addrs.unwrap_or_default();
+            is_done |= !addrs.is_empty();
+            found(addrs).await;
+        }
+        if is_done || Instant::now() + RETRY_INTERVAL > deadline {
+            return;
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     }

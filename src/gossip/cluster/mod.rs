@@ -63,9 +63,9 @@ pub struct Options {
     pub advertise: SocketAddr,
     /// Names or addresses of peers, `host:port` (`--cluster.peer`).
     pub peers: Vec<String>,
-    /// How often failed peers are redialed (`--cluster.reconnect-interval`).
+    /// How often failed peers are redialed (`--cluster.reconnect-interval`). Zero is never.
     pub reconnect_interval: Duration,
-    /// How long failed peers are redialed (`--cluster.reconnect-timeout`).
+    /// How long failed peers are redialed (`--cluster.reconnect-timeout`). Zero is forever.
     pub reconnect_timeout: Duration,
     /// How often [`Self::peers`] are resolved again.
     pub refresh_interval: Duration,
@@ -203,7 +203,7 @@ pub struct Cluster {
     /// Set after a disconnection longer than the retention: merge a peer's state before sending
     /// ours.
     merge_first: bool,
-    next_reconnect: Duration,
+    next_reconnect: Option<Duration>,
     next_refresh: Duration,
     next_gc: Duration,
     dials: BTreeMap<DialId, Purpose>,
@@ -236,7 +236,8 @@ impl Cluster {
             settling: Settling::default(),
             last_contact: options.last_contact,
             merge_first: disconnected_for > options.retention,
-            next_reconnect: now.elapsed + options.reconnect_interval,
+            next_reconnect: (!options.reconnect_interval.is_zero())
+                .then(|| now.elapsed + options.reconnect_interval),
             next_refresh: now.elapsed + options.refresh_interval,
             next_gc: now.elapsed + GC_INTERVAL,
             dials: BTreeMap::new(),
@@ -288,9 +289,10 @@ impl Cluster {
             for replica in self.states.values_mut() {
                 replica.collect_garbage(now.wall);
             }
+            self.forget_failed_peers(now);
         }
-        if self.next_reconnect <= now.elapsed {
-            self.next_reconnect = now.elapsed + self.options.reconnect_interval;
+        if self.next_reconnect.is_some_and(|due| due <= now.elapsed) {
+            self.next_reconnect = Some(now.elapsed + self.options.reconnect_interval);
             self.reconnect(now);
         }
         if self.next_refresh <= now.elapsed {
@@ -307,8 +309,8 @@ impl Cluster {
     /// When to call [`Self::handle_timeout`] next.
     #[must_use]
     pub fn next_timeout(&self) -> Duration {
-        let own = self.next_gc.min(self.next_reconnect).min(self.next_refresh);
-        [self.members.next_timeout(), self.settling.next_timeout()]
+        let own = self.next_gc.min(self.next_refresh);
+        [self.members.next_timeout(), self.settling.next_timeout(), self.next_reconnect]
             .into_iter()
             .flatten()
             .fold(own, Duration::min)

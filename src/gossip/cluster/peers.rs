@@ -73,9 +73,15 @@ impl Cluster {
         }
     }
 
-    pub(super) fn reconnect(&mut self, now: Now) {
+    pub(super) fn forget_failed_peers(&mut self, now: Now) {
         let timeout = self.options.reconnect_timeout;
-        self.failed.since.retain(|_, since| now.elapsed.saturating_sub(*since) <= timeout);
+        if !timeout.is_zero() {
+            self.failed.since.retain(|_, since| now.elapsed.saturating_sub(*since) <= timeout);
+        }
+    }
+
+    pub(super) fn reconnect(&mut self, now: Now) {
+        self.forget_failed_peers(now);
         let failed: Vec<SocketAddr> = self.failed.since.keys().copied().collect();
         for addr in failed {
             self.join_one(addr, JoinReason::Reconnect);

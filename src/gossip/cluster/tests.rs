@@ -289,6 +289,23 @@ fn failed_peers_are_dialled_again_until_the_timeout() {
 }
 
 #[test]
+fn a_zero_reconnect_timeout_is_forever_and_a_zero_interval_is_never() {
+    let after_a_day = |change: fn(&mut Options)| {
+        let mut first = with(1, change);
+        first.join(at(0), &[addr(2)]);
+        for hour in 0..=24 {
+            let now = at(hour * 3600);
+            first.handle_timeout(now);
+            connect(&mut [&mut first], now);
+            assert!(first.next_timeout() > now.elapsed, "no busy loop");
+        }
+        (first.failed_peers(), first.counters().reconnections_failed)
+    };
+    assert_eq!(after_a_day(|options| options.reconnect_timeout = Duration::ZERO), (1, 24));
+    assert_eq!(after_a_day(|options| options.reconnect_interval = Duration::ZERO), (0, 0));
+}
+
+#[test]
 fn only_the_named_node_acks_a_tcp_ping() {
     let mut first = node(1);
     let ping = |node: &str| {
