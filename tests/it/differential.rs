@@ -72,7 +72,7 @@ fn check(program: Program, script: &Script, transcript: &Transcript) -> Result<(
     result.map_err(|error| format!("{}: {program:?} {error}", script.name))
 }
 
-/// A run that differs is repeated only if the machine stalled during it.
+/// A run that differs is reported as a stall if the machine stalled during it.
 async fn compare_process(program: Program, script: &Script) -> Result<(), String> {
     let matches = |transcript: &Transcript| check(program, script, transcript).is_ok();
     check(program, script, &processes::run(program, script, matches).await?)
