@@ -34,7 +34,7 @@ pub(crate) fn log(notice: &Notice) {
             component = "silences",
             id = %id,
             err = %error,
-            "Ignoring a silence from a peer"
+            "Cannot apply a silence from a peer or the silences file"
         ),
         Notice::RuleEngineSilent(silent) => tracing::warn!(
             component = "engine",
