@@ -51,6 +51,8 @@ struct Inbox {
     /// By alert: whether the last confirmed message was a resolve.
     is_resolved: [bool; ALERTS],
     last: Option<Message>,
+    /// Whether a crash may have lost its response. It is then sent the current state, due or not.
+    is_in_doubt: bool,
 }
 
 #[derive(Default)]
@@ -101,7 +103,11 @@ impl Checker {
                 (0..ALERTS).for_each(|alert| peer.disturb(alert, now));
             }
             Observation::Stopped { peer } => {
-                self.peers.get_mut(&peer).into_iter().for_each(Peer::stop)
+                self.peers.get_mut(&peer).into_iter().for_each(|peer| peer.stop(now));
+                for (inbox, (receiver, _)) in self.inboxes.iter_mut().zip(INTEGRATIONS) {
+                    inbox.is_in_doubt |= self.working[receiver].0.is_none()
+                        || inbox.last.as_ref().is_some_and(|last| last.at == now);
+                }
             }
             Observation::Pushed { peer, alert, starts_at, ends_at } => {
                 self.is_cluster |= peer > 0;
@@ -137,6 +143,7 @@ impl Checker {
             }
         }
         for &alert in &entry.resolved {
+            peer.alerts[alert].is_known = true;
             peer.alerts[alert].firing = Since::default();
             peer.disturb(alert, now);
         }
@@ -149,8 +156,14 @@ impl Checker {
         }
         let mut sender = self.peers.get_mut(&peer);
         if let Some(sender) = &mut sender {
-            sender.entries[message.integration] = None;
-            sender.notified_at[message.integration] = message.at;
+            // A group that resolves also replaces the entries of integrations without `send_resolved`.
+            let all = integrations_of(INTEGRATIONS[message.integration].0);
+            for integration in
+                all.filter(|one| *one == message.integration || message.firing.is_empty())
+            {
+                sender.entries[integration] = None;
+                sender.notified_at[integration] = message.at;
+            }
         }
         let last = std::mem::replace(&mut inbox.last, is_confirmed.then(|| message.clone()));
         if !is_confirmed {
@@ -187,14 +200,19 @@ impl Checker {
         let (receiver, now) = (INTEGRATIONS[message.integration].0, message.at);
         let entry = peer.entries[message.integration].as_ref();
         let is_repeated = entry.is_some_and(|entry| {
-            entry.firing == message.firing
+            // An entry can list more than was sent.
+            self.inboxes[message.integration]
+                .last
+                .as_ref()
+                .is_some_and(|last| last.firing == entry.firing)
+                && entry.firing == message.firing
                 && message.resolved.is_empty()
                 && entry.firing.iter().all(|alert| peer.alerts[*alert].disturbed_at < entry.at)
         });
         let is_partial = message.firing.is_empty()
             && now < started_at + STARTUP
             && entry.is_some_and(|entry| {
-                entry.firing.iter().any(|alert| peer.alerts[*alert].pushed.is_none())
+                entry.firing.iter().any(|alert| !peer.alerts[*alert].is_known)
             });
         let route = ROUTES.iter().position(|route| route.receiver == receiver);
         let has_not_waited = route.and_then(|route| peer.grouped_at[route]).is_some_and(|at| {
@@ -206,7 +224,7 @@ impl Checker {
         for rule in RULES.iter().filter(|rule| rule.to == receiver) {
             let inbox = &self.inboxes[message.integration];
             // A message also lists what was escalated before, and peers may differ on what was.
-            let escalated = message.firing.iter().filter(|alert| {
+            let escalated = message.firing.iter().filter(|_| !inbox.is_in_doubt).filter(|alert| {
                 inbox.paged_at[**alert].is_zero()
                     || (inbox.is_resolved[**alert] && !self.is_cluster)
             });
@@ -237,7 +255,7 @@ impl Checker {
         let from = ROUTES[rule.from].receiver;
         let has_failed = self.working[from].0.is_none_or(|works_since| works_since > since);
         let was_sent =
-            integrations_of(from).all(|from| self.inboxes[from].paged_at[alert] >= since);
+            integrations_of(from).any(|from| self.inboxes[from].paged_at[alert] >= since);
         (now < since + secs(rule.after) || !(has_failed || was_sent))
             .then_some(Violation::EarlyEscalation)
     }

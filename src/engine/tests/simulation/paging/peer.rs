@@ -41,6 +41,8 @@ impl Since {
 pub(super) struct PeerAlert {
     /// The time and the `endsAt` of the last push.
     pub(super) pushed: Option<(Timestamp, Timestamp)>,
+    /// Whether the peer has received it, or a log entry with its resolve.
+    pub(super) is_known: bool,
     /// Nothing suggests that the firing has ended since.
     pub(super) firing: Since,
     /// The last event that could be a reason to notify it again.
@@ -95,8 +97,14 @@ impl Peer {
         secs(ROUTES[route].group_interval + 2 * PEER_TIMEOUT * self.position + 2 * STEP)
     }
 
-    pub(super) fn stop(&mut self) {
+    pub(super) fn stop(&mut self, now: Timestamp) {
         self.started_at = None;
+        // A crash may lose the gossip of its last moment.
+        self.entries = Default::default();
+        let told_resolved = self.told_resolved.iter_mut().flatten();
+        told_resolved
+            .filter(|(_, learned_at)| *learned_at == now)
+            .for_each(|told| *told = Default::default());
         for member in self.members.iter_mut().flatten() {
             [member.resolved, member.muted, member.pageable] = Default::default();
             [member.unacknowledged, member.escalating] = Default::default();
@@ -105,14 +113,21 @@ impl Peer {
 
     pub(super) fn push(&mut self, alert: usize, times: (Timestamp, Timestamp), now: Timestamp) {
         let (starts_at, ends_at) = times;
+        self.alerts[alert].is_known = true;
         let before = self.alerts[alert].pushed.replace((now, ends_at));
+        if before.is_none_or(|(_, last_end)| last_end <= now) && ends_at > now {
+            // A flush at this very moment may have found it timed out.
+            self.alerts[alert].firing = Since::default();
+            self.members.iter_mut().for_each(|members| members[alert].pageable = Since::default());
+            self.disturb(alert, now);
+        }
         let is_new_firing = before.is_some_and(|(at, last_end)| {
             Some(at) < self.started_at && starts_at > last_end + STARTUP && ends_at > now
         });
         for route in (0..ROUTES.len()).filter(|route| ROUTES[*route].alerts.contains(&alert)) {
             self.grouped_at[route].get_or_insert(now);
             if is_new_firing {
-                self.members[route][alert].ended = (starts_at, now - secs(STEP));
+                self.members[route][alert].ended = (starts_at - secs(STEP), starts_at - secs(STEP));
             }
         }
     }

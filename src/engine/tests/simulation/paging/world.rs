@@ -36,6 +36,8 @@ struct Node {
     down: Option<(Downtime, Timestamp)>,
     /// When a tocsin replaces it and reads its state files.
     cutover_at: Option<Timestamp>,
+    /// When it last got a plan or a mute.
+    stored_at: Timestamp,
     /// What it has been sent, so that a full exchange of state costs little.
     mutes: BTreeMap<usize, Mute>,
     entries: BTreeMap<LogKey, Timestamp>,
@@ -47,6 +49,7 @@ impl Node {
             program,
             down: None,
             cutover_at: None,
+            stored_at: START,
             mutes: BTreeMap::new(),
             entries: BTreeMap::new(),
         }
@@ -234,6 +237,12 @@ impl World {
     fn stop(&mut self, peer: usize, how: Downtime, until: Timestamp) {
         let node = &mut self.nodes[peer];
         if node.down.is_none() {
+            // The server waits until these are durable, and the simulated journal does not.
+            if let Program::Tocsin(sim) = &mut node.program
+                && node.stored_at == self.now
+            {
+                sim.checkpoint();
+            }
             node.notifier().go_down(how);
             node.down = Some((how, until));
             self.observe(Observation::Stopped { peer });
@@ -247,7 +256,8 @@ impl World {
         let cluster = Cluster { position: peer as u32, settled: false };
         let mut sim = Sim::starting(definition(), cluster, self.now);
         self.answers.iter().for_each(|(name, answer)| sim.set_response(name, *answer));
-        self.nodes[peer] = Node::new(Program::Tocsin(Box::new(sim)));
+        self.nodes[peer] =
+            Node { stored_at: self.now, ..Node::new(Program::Tocsin(Box::new(sim))) };
         self.observe(Observation::Started { peer, is_empty: true });
         files.into_iter().for_each(|gossip| self.receive(peer, gossip));
         self.join(peer);
@@ -306,8 +316,9 @@ impl World {
                     return;
                 }
                 node.mutes.insert(mute.id, mute.clone());
+                node.stored_at = self.now;
                 if let Program::Tocsin(sim) = &mut node.program {
-                    let silence = Box::new(as_silence(&mute, self.now));
+                    let silence = Box::new(as_silence(&mute));
                     let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
                     sim.handle(Event::Delivery(event));
                 }
@@ -419,13 +430,14 @@ impl World {
     }
 }
 
-fn as_silence(mute: &Mute, now: Timestamp) -> Silence {
+fn as_silence(mute: &Mute) -> Silence {
     let annotation = (ACKNOWLEDGEMENT.to_owned(), mute.is_acknowledgement.to_string());
     Silence {
         id: mute.id.to_string().into(),
         starts_at: mute.starts_at,
         ends_at: mute.ends_at,
-        updated_at: now,
+        // The version that ends earlier wins.
+        updated_at: START - mute.ends_at.since(mute.starts_at),
         annotations: [annotation].into(),
         ..silence(&[&selector(&mute.alerts)], 0)
     }
