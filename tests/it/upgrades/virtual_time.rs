@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use tocsin::daemon::{merge_set_aside, recover};
 use tocsin::engine::{
-    Action, Cluster, DeliveryEvent, Engine, EntryDefinition, Event, Loader, Plan, StoreLimits,
+    Cluster, DeliveryEvent, Engine, EntryDefinition, Event, Loader, Plan, Scheduled, StoreLimits,
+    VirtualRun,
 };
 use tocsin::journal::{Disk, Epoch, Options, unreadable_files};
 use tocsin::model::{
-    Alert, DeliveryOutcome, Destination, ForwardOutcome, LabelSet, NameValidation, Outcome,
-    Timestamp,
+    Alert, DeliveryOutcome, Destination, ForwardOutcome, LabelSet, NameValidation, Notification,
+    Outcome, Timestamp,
 };
 
 use super::unreadable::set_aside;
@@ -42,16 +43,22 @@ fn recovered(fixture: Fixture) -> Engine {
 struct Running {
     engine: Engine,
     now: Timestamp,
+    responses: Scheduled,
     records: Vec<Vec<u8>>,
+    sent: Vec<String>,
     /// With true if it accepts requests.
     alertmanager: Option<(Destination, bool)>,
 }
 
 impl Running {
+    fn new(engine: Engine, now: Timestamp) -> Self {
+        let (responses, records, sent) = Default::default();
+        Self { engine, now, responses, records, sent, alertmanager: None }
+    }
+
     fn start(engine: Engine) -> Self {
         let stopped_at = engine.ran_until();
-        let mut running =
-            Self { engine, now: stopped_at + MINUTE, records: Vec::new(), alertmanager: None };
+        let mut running = Self::new(engine, stopped_at + MINUTE);
         running.handle(Event::Delivery(DeliveryEvent::Started {
             cluster: Cluster::default(),
             stopped_at,
@@ -60,8 +67,7 @@ impl Running {
     }
 
     fn handle(&mut self, event: Event) {
-        let handled = self.engine.handle(self.now, event);
-        self.records.extend(handled.record);
+        let handled = self.submit(event);
         if let Some((destination, true)) = self.alertmanager.clone()
             && !handled.accepted.is_empty()
         {
@@ -96,42 +102,39 @@ impl Running {
     /// Lets time pass, and returns the notifications sent. Those under a fallback key end in its
     /// label.
     fn run_for(&mut self, duration: Duration) -> Vec<String> {
-        let (end, mut sent) = (self.now + duration, Vec::new());
+        let end = self.now + duration;
         while self.now < end {
-            self.now = self.now + Duration::from_secs(1);
+            self.run_until(self.now + Duration::from_secs(1));
             if let Some((destination, accepted)) = self.alertmanager.clone() {
                 self.handle(Event::Attempted { destination, accepted });
-            }
-            while self.engine.is_behind() {
-                self.engine.compare_silences();
-            }
-            self.engine.poll(self.now);
-            self.records.extend(self.engine.record_requests());
-            while let Some(action) = self.engine.next_action() {
-                let Action::Deliver(notification) = action else { continue };
-                let mark = notification
-                    .group_labels
-                    .get("tocsin")
-                    .map(|mark| format!(" {mark}"))
-                    .unwrap_or_default();
-                for alert in notification.alerts.iter() {
-                    let status =
-                        if notification.is_resolved(alert) { "resolved" } else { "firing" };
-                    sent.push(format!(
-                        "{} {status} {}{mark}",
-                        notification.integration.receiver,
-                        alert.name()
-                    ));
-                }
-                let (delivery, outcome) = (notification.delivery, DeliveryOutcome::Delivered(None));
-                self.handle(Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
             }
         }
         assert!(
             self.engine.ledger().balance().is_balanced()
                 && self.engine.delivery().balance().is_balanced()
         );
-        sorted(sent)
+        sorted(std::mem::take(&mut self.sent))
+    }
+}
+
+impl VirtualRun for Running {
+    fn parts(&mut self) -> (&mut Engine, &mut Timestamp, &mut Scheduled) {
+        (&mut self.engine, &mut self.now, &mut self.responses)
+    }
+
+    fn deliver(&mut self, notification: Notification) {
+        let mark = notification.group_labels.get("tocsin");
+        let mark = mark.map(|mark| format!(" {mark}")).unwrap_or_default();
+        let receiver = &notification.integration.receiver;
+        for alert in notification.alerts.iter() {
+            let status = if notification.is_resolved(alert) { "resolved" } else { "firing" };
+            self.sent.push(format!("{receiver} {status} {}{mark}", alert.name()));
+        }
+        self.responses.respond(self.now, notification.delivery, DeliveryOutcome::Delivered(None));
+    }
+
+    fn append_record(&mut self, record: Vec<u8>) {
+        self.records.push(record);
     }
 }
 
@@ -376,12 +379,7 @@ fn merge(running: &mut Running, fixture: Fixture) {
 /// written.
 fn empty_after(fixture: Fixture, duration: Duration) -> Running {
     let old = recovered(fixture);
-    let mut running = Running {
-        engine: Engine::new(StoreLimits::default()),
-        now: old.ran_until(),
-        records: Vec::new(),
-        alertmanager: None,
-    };
+    let mut running = Running::new(Engine::new(StoreLimits::default()), old.ran_until());
     running.handle(Event::PlanApplied(old.delivery().plan().expect("a plan").clone()));
     running.now = running.now + duration;
     running.engine.poll(running.now);
