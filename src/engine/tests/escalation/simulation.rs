@@ -39,6 +39,8 @@ struct TestAlert {
     resolved_at: Option<u64>,
     /// The end of the last acknowledgement or silence.
     muted_until: Option<u64>,
+    /// The end of an acknowledgement makes its page due again.
+    was_acknowledged: bool,
 }
 
 impl TestAlert {
@@ -102,7 +104,10 @@ impl Checker {
         let has_missed_push =
             truth.up_since[peer].is_none_or(|since| now <= since + RESEND_INTERVAL);
         assert!(alert.resolved_at.is_none() || has_missed_push, "{context} while resolved");
-        if when == EscalateWhen::Undelivered && alert.fired_at == alert.first_fired_at {
+        if when == EscalateWhen::Undelivered
+            && alert.fired_at == alert.first_fired_at
+            && !alert.was_acknowledged
+        {
             let delivered_at = self.first_sent.get(&("oncall".to_owned(), id));
             assert!(delivered_at.is_none_or(|at| at + STEP >= now), "{context} while delivered");
         }
@@ -294,7 +299,10 @@ impl Simulation {
             (14..20, Some(alert)) if alert.needs_attention(now) => {
                 let until = now + self.rng.u64(10..600);
                 alert.muted_until = Some(until);
-                let event = mute_event(&id.to_string(), START + secs(now), until, self.rng.bool());
+                let is_acknowledgement = self.rng.bool();
+                alert.was_acknowledged |= is_acknowledgement;
+                let event =
+                    mute_event(&id.to_string(), START + secs(now), until, is_acknowledgement);
                 self.running().for_each(|peer| drop(peer.handle(Event::Delivery(event.clone()))));
                 self.mutes.push(event);
             }
