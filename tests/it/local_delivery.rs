@@ -369,7 +369,7 @@ async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
 async fn the_fallback_notifies_an_alert_that_a_dying_alertmanager_accepted() {
     let (alertmanager, hook) = (Sink::start().await, Sink::start().await);
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
-        .file("alertmanager.yml", alertmanager_yml(&hook, "1h", "1s"))
+        .file("alertmanager.yml", alertmanager_yml(&hook, "1s", "1s"))
         .flag("--config.file=alertmanager.yml")
         .flag("--delivery.fallback-after=1s")
         .start()
