@@ -17,6 +17,8 @@ use crate::model::{
 
 /// The duration of an alert or a silence that has no known end.
 pub(super) const FOREVER: Duration = Duration::from_hours(24 * 365);
+/// How long the server has been running at the start, so that the rules for a startup do not apply.
+const UPTIME: Duration = Duration::from_hours(1);
 /// How long a silence is kept after it ends.
 const SILENCE_RETENTION: Duration = Duration::from_hours(1);
 
@@ -55,9 +57,10 @@ pub(super) struct DryRun {
 
 impl DryRun {
     pub(super) fn new(plan: &Arc<Plan>, start: Timestamp) -> Self {
+        let started_at = start - UPTIME;
         let mut run = Self {
             engine: Engine::new(StoreLimits::default()),
-            now: start,
+            now: started_at,
             scheduled: Scheduled::default(),
             outages: Vec::new(),
         };
@@ -65,8 +68,9 @@ impl DryRun {
         run.submit(Event::PlanApplied(Arc::clone(plan)));
         run.submit(Event::Delivery(DeliveryEvent::Started {
             cluster: Cluster::default(),
-            stopped_at: start,
+            stopped_at: started_at,
         }));
+        run.run_until(start);
         run
     }
 

@@ -67,7 +67,7 @@ impl Unack {
             let text = format!("Removed the acknowledgement{by} ({covered} {noun}{others}).");
             println!("{}", printable(&text));
         }
-        println!("Repeat notifications resume.");
+        println!("The next flush notifies again.");
         Ok(ExitCode::SUCCESS)
     }
 }

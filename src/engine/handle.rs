@@ -24,6 +24,7 @@ impl Engine {
 
     /// Fires the timers that are due, then applies an event that happened at `now`.
     pub fn handle(&mut self, now: Timestamp, event: Event) -> Handled {
+        self.delivery.firings.resume(self.polled_at);
         let due = match &event {
             Event::Delivery(event) => Self::due_before(now, event),
             _ => Some(now),

@@ -53,7 +53,7 @@ impl Engine {
         let mut slice = self.delivery.silences.budget.next_poll_slice();
         let mut until = now;
         // Recovery repeats timers only up to the last record, so these effects need one.
-        let effects = |outbox: &Outbox| (outbox.reports.count(), outbox.clock_changes);
+        let effects = |outbox: &Outbox| (outbox.reports.count(), outbox.flush_effects);
         let before = effects(&self.delivery.outbox);
         while let Some(due) = self.first_due(now) {
             let group = self.delivery.next_silence_check(due);

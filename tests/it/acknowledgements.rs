@@ -186,7 +186,7 @@ async fn unack_removes_every_acknowledgement_and_repeats_resume() {
     tocsin.printed(&["ack", "node=a", "--author=ben"]).await;
     assert_eq!(tocsin.json("/api/v1/groups").await["counts"]["acknowledged"], 2);
     let removed = "Removed the acknowledgement by ana (2 alerts, 1 not matching node=a).\n\
-                   Removed the acknowledgement by ben (1 alert).\nRepeat notifications resume.\n";
+                   Removed the acknowledgement by ben (1 alert).\nThe next flush notifies again.\n";
     assert_eq!(unack("node=a").await, (Some(0), removed.to_owned()));
     assert_eq!(tocsin.json("/api/v1/groups").await["counts"]["firing"], 2);
     let before = sink.bodies().len();

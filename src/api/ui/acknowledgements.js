@@ -49,7 +49,7 @@ export function unacknowledge(queries, feed) {
     await feed.refresh();
     const others = Math.max(0, ...unique.map(one => one.others));
     const also = others ? ` It also covered ${plural(others, 'other alert')}.` : '';
-    showToast(`Acknowledgement removed.${also} Repeat notifications resume.`);
+    showToast(`Acknowledgement removed.${also} The next flush notifies again.`);
   });
 }
 

@@ -46,6 +46,9 @@ impl LocalDelivery {
     fn merge_entry(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {
         let changed = self.nflog.merge(key.clone(), entry.clone(), now);
         if changed {
+            for hash in entry.resolved.iter() {
+                self.firings.end(&key.group_key, *hash, entry.timestamp.min(now), &self.nflog);
+            }
             self.forget_resolved(&key, &entry, now);
             self.counts.entries_propagated += 1;
             self.outbox.push(Action::GossipEntry(key, entry));

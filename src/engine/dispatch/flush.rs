@@ -16,6 +16,8 @@ use crate::model::{
 };
 
 const MIN_FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+/// When a request is first considered hung, for an integration without a `timeout`.
+pub(super) const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How long the integrations have to deliver a flush, after the wait for peers.
 pub(super) fn flush_timeout(options: &RouteOptions) -> Duration {

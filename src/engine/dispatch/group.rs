@@ -6,8 +6,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::balance::{record_outcome, record_pending};
-use super::batch::{FlushAlert, sort_alerts};
-use super::flush::Flush;
+use super::batch::{FlushAlert, FlushBatch, sort_alerts};
+use super::flush::{FIRST_ATTEMPT_TIMEOUT, Flush, IntegrationRun};
 use super::last_notification::LastNotification;
 use super::marker::GroupMarker;
 use super::member::GroupMember;
@@ -18,7 +18,7 @@ use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Alert, AlertId, Balance, Change, LabelSet, Outcome, Timestamp};
+use crate::model::{Alert, AlertId, Balance, Change, LabelSet, LogEntry, Outcome, Timestamp};
 
 /// A group's index in the dispatcher's table. It is reused after the group is removed.
 pub(crate) type GroupSlot = u32;
@@ -193,16 +193,17 @@ impl AggregationGroup {
     }
 
     /// Stores an alert's latest state. A change becomes pending for its recipients, and supersedes
-    /// any older pending change.
+    /// any older pending change. Returns the previous state.
     pub(crate) fn insert(
         &mut self,
         id: AlertId,
         alert: &Arc<Alert>,
         change: Option<Change>,
         balance: &mut Balance,
-    ) {
+    ) -> Option<Arc<Alert>> {
         let all = self.receiver.all();
-        let index = self.index_of(id).unwrap_or_else(|index| {
+        let found = self.index_of(id);
+        let index = found.unwrap_or_else(|index| {
             if self.members.is_empty() {
                 self.members.reserve_exact(1);
             }
@@ -210,11 +211,19 @@ impl AggregationGroup {
             index
         });
         let member = &mut self.members[index];
-        member.alert = Arc::clone(alert);
-        let Some(change) = change else { return };
-        member.supersede(member.pending, change == Change::Resolved, self.failing, balance);
-        member.pending = member.recipients(change, all);
-        record_pending(balance, member.pending);
+        let previous =
+            found.is_ok().then(|| std::mem::replace(&mut member.alert, Arc::clone(alert)));
+        if let Some(change) = change {
+            member.supersede(member.pending, change == Change::Resolved, self.failing, balance);
+            member.pending = member.recipients(change, all);
+            record_pending(balance, member.pending);
+        }
+        previous
+    }
+
+    /// The log entries of its integrations.
+    pub(super) fn entries<'a>(&'a self, nflog: &'a Nflog) -> impl Iterator<Item = &'a LogEntry> {
+        self.receiver.integrations.iter().filter_map(|(id, _)| nflog.get(&self.key, id))
     }
 
     /// Marks the alerts that the notification log lists as firing: a peer may have notified them.
@@ -224,6 +233,9 @@ impl AggregationGroup {
             let last = LastNotification::of(Some(entry));
             for member in self.members.iter_mut().filter(|member| last.has_firing(member.hash)) {
                 member.notified.insert(bit);
+                if last.covers(member, bit) {
+                    member.firing.delivered.insert(bit);
+                }
             }
         }
     }
@@ -243,6 +255,19 @@ impl AggregationGroup {
         alerts.extend(members.map(|member| FlushAlert::take_from(member, all, grace, at)));
         sort_alerts(&mut alerts, |alert| &alert.alert.labels);
         alerts
+    }
+
+    /// When a run's last attempt is abandoned. Once a request has got no response, the next may take
+    /// the rest of its flush, so that a slow service still succeeds.
+    pub(crate) fn attempt_deadline(&self, run: &IntegrationRun, batch: &FlushBatch) -> Timestamp {
+        let is_unconfirmed = |member: &GroupMember| member.unconfirmed.contains(run.bit);
+        if run.unconfirmed
+            || self.receiver.with_timeout.contains(run.bit)
+            || self.members.iter().any(is_unconfirmed)
+        {
+            return batch.deadline;
+        }
+        batch.deadline.min(run.started + FIRST_ATTEMPT_TIMEOUT)
     }
 
     /// Takes back a flush's undelivered changes, and records its failed and unconfirmed requests. A

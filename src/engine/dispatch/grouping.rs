@@ -55,15 +55,17 @@ impl LocalDelivery {
         change: Option<Change>,
     ) {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
-        let before = group.members.len();
         // It may have come due while it was resolved, or restored with an `endsAt` in the past.
         let needs_check = group.clocks.is_some()
             && !alert.is_resolved_at(now)
             && group.member(id).is_some_and(|member| member.alert.is_resolved_at(now))
             && group.escalation_check().is_none_or(|at| at > now + RECHECK_DELAY);
-        group.insert(id, alert, change, &mut self.balance);
+        let previous = group.insert(id, alert, change, &mut self.balance);
+        if (previous.is_none() || change == Some(Change::Firing)) && group.kind().is_routed() {
+            self.firings.begin(group, (id, previous.as_deref()), change, self.grace, now);
+        }
         let is_awaited = std::mem::take(&mut group.awaits_change);
-        if group.members.len() > before {
+        if previous.is_none() {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
             self.outbox.reports.note_event(now, report);
             if group.kind().is_routed() {
@@ -126,7 +128,7 @@ impl LocalDelivery {
                 alert: alert.name().to_owned(),
             }));
         } else if found.is_none() {
-            let at = first_flush(group, now);
+            let at = first_flush(group, self.filled_at, now);
             self.dispatcher.schedule(slot, Some(at));
         }
         Some(slot)
@@ -138,10 +140,7 @@ impl LocalDelivery {
         let hash = alert_hash(&alert.labels);
         let knows =
             |entry: &LogEntry| entry.firing.contains(&hash) || entry.resolved.contains(&hash);
-        let mut integrations = group.receiver.integrations.iter();
-        group.member(id).is_some()
-            || integrations
-                .any(|(integration, _)| self.nflog.get(&group.key, integration).is_some_and(knows))
+        group.member(id).is_some() || group.entries(&self.nflog).any(knows)
     }
 
     /// Returns true if a group may still notify about the alert, so the store must keep it. Groups
@@ -208,7 +207,7 @@ impl LocalDelivery {
         let limit = self.options().max_aggregation_groups;
         while let Some(slot) = self.dispatcher.admit(limit) {
             if let Some(group) = self.dispatcher.group(slot) {
-                let at = first_flush(group, now);
+                let at = first_flush(group, self.filled_at, now);
                 self.dispatcher.schedule(slot, Some(at));
             }
         }
@@ -216,9 +215,12 @@ impl LocalDelivery {
 }
 
 /// When a new group first flushes: after `group_wait`, or at once if an alert started longer ago
-/// than that.
-pub(super) fn first_flush(group: &AggregationGroup, now: Timestamp) -> Timestamp {
+/// than that. Before `filled_at` its inhibitor may be about to arrive, so its own arrival counts.
+fn first_flush(group: &AggregationGroup, filled_at: Timestamp, now: Timestamp) -> Timestamp {
     let group_wait = group.options.group_wait;
-    let is_overdue = group.members.iter().any(|member| member.alert.starts_at + group_wait < now);
+    let is_overdue = group.members.iter().any(|member| {
+        let since = if now < filled_at { member.firing.began_at } else { Timestamp::ZERO };
+        member.alert.starts_at.max(since) + group_wait < now
+    });
     if is_overdue { now } else { now + group_wait }
 }

@@ -1,20 +1,37 @@
-//! What the notification log says about restored alerts.
+//! What the notification log says about each alert.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
+use super::member::GroupMember;
 use crate::model::{Alert, LogEntry, NotifiedBy, Timestamp};
+
+/// When an alert that an entry has only kept from an earlier one counts as notified.
+const LONG_AGO: Timestamp = Timestamp::UNIX_EPOCH;
+
+/// How an entry lists an alert that was not in its notification: twice. Alertmanager reads the list as
+/// a set, and a tocsin peer can tell that this is no proof of a page that has become due since.
+pub(super) fn kept(hash: u64) -> [u64; 2] {
+    [hash; 2]
+}
 
 /// An integration's log entry, prepared for many lookups.
 pub(crate) struct LastNotification {
-    firing: HashSet<u64>,
+    /// When each alert was notified as firing.
+    firing: HashMap<u64, Timestamp>,
     /// The entry's timestamp, if a peer wrote it.
     by_peer: Option<Timestamp>,
 }
 
 impl LastNotification {
     pub(crate) fn of(entry: Option<&LogEntry>) -> Self {
+        let mut firing = HashMap::with_capacity(entry.map_or(0, |entry| entry.firing.len()));
+        if let Some(entry) = entry {
+            for hash in entry.firing.iter() {
+                firing.entry(*hash).and_modify(|at| *at = LONG_AGO).or_insert(entry.timestamp);
+            }
+        }
         Self {
-            firing: entry.into_iter().flat_map(|entry| entry.firing.iter().copied()).collect(),
+            firing,
             by_peer: entry
                 .filter(|entry| entry.by == NotifiedBy::Peer)
                 .map(|entry| entry.timestamp),
@@ -24,11 +41,21 @@ impl LastNotification {
     /// Returns true if a restored alert counts as firing: the log lists it, whatever its `endsAt`,
     /// or its first notification is still due.
     pub(super) fn counts_as_firing(&self, alert: &Alert, hash: u64, now: Timestamp) -> bool {
-        self.firing.contains(&hash) || self.needs_first_notification(alert, hash, now)
+        self.firing.contains_key(&hash) || self.needs_first_notification(alert, hash, now)
+    }
+
+    /// When the alert was last notified, if the entry lists it as firing.
+    pub(crate) fn notified_at(&self, hash: u64) -> Option<Timestamp> {
+        self.firing.get(&hash).copied()
+    }
+
+    /// Returns true if the entry lists the member as firing, and no page has become due since.
+    pub(super) fn covers(&self, member: &GroupMember, bit: u8) -> bool {
+        self.notified_at(member.hash).is_some_and(|at| member.firing.is_delivered(bit, at))
     }
 
     pub(super) fn has_firing(&self, hash: u64) -> bool {
-        self.firing.contains(&hash)
+        self.firing.contains_key(&hash)
     }
 
     /// Returns true if the entry lists firing alerts besides the `known` hashes.
@@ -51,7 +78,7 @@ impl LastNotification {
         hash: u64,
         now: Timestamp,
     ) -> bool {
-        !self.firing.contains(&hash)
+        !self.firing.contains_key(&hash)
             && !alert.is_resolved_at(now)
             && self.by_peer.is_none_or(|notified_at| notified_at <= alert.updated_at)
     }

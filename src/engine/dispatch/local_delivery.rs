@@ -10,6 +10,7 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 
 use super::dispatcher::Dispatcher;
+use super::firing::Firings;
 use super::marker::AlertState;
 use super::nflog::Nflog;
 use super::outbox::Outbox;
@@ -38,12 +39,15 @@ pub struct LocalDelivery {
     pub(in crate::engine) inhibitor: Inhibitor,
     pub(in crate::engine) silences: Silences,
     pub(in crate::engine) nflog: Nflog,
+    pub(in crate::engine) firings: Firings,
     /// `None` unless tocsin is a fallback.
     pub(in crate::engine) coverage: Option<Coverage>,
     pub(in crate::engine) balance: Balance,
     pub(in crate::engine) counts: PipelineCounts,
     pub(in crate::engine) outbox: Outbox,
     pub(in crate::engine) grace: RestartGrace,
+    /// After a startup without restored alerts, inhibitors may be missing until this time.
+    pub(in crate::engine) filled_at: Timestamp,
     /// When expired silences and log entries are next removed.
     pub(in crate::engine) maintenance_at: Option<Timestamp>,
 }

@@ -19,6 +19,7 @@ impl LocalDelivery {
         // notified.
         if now > self.grace.ends_at() {
             self.nflog.gc(now);
+            self.firings.gc(now, &self.nflog);
         }
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::balance::record_outcome;
+use super::firing::Firing;
 use super::marker::AlertState;
 use super::nflog::alert_hash;
 use crate::engine::routing::integration_set::IntegrationSet;
@@ -22,6 +23,7 @@ pub(crate) struct GroupMember {
     /// The integrations that did not respond to a request with this alert. They are sent its
     /// current state, whatever the log says.
     pub(crate) unconfirmed: IntegrationSet,
+    pub(crate) firing: Firing,
     /// Whether a reload has routed the alert away from this group.
     pub(crate) orphaned: bool,
     pub(crate) state: AlertState,
@@ -39,6 +41,7 @@ impl GroupMember {
             pending: IntegrationSet::EMPTY,
             notified: IntegrationSet::EMPTY,
             unconfirmed: IntegrationSet::EMPTY,
+            firing: Firing::default(),
             orphaned: false,
             state: AlertState::Unprocessed,
             muted_by: 0,

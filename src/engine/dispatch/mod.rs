@@ -5,7 +5,7 @@
 //! the data of a running flush, which `pipeline` advances.
 //!
 //! Alertmanager has none of the following, and each has a module of its own: `escalation`,
-//! `fallback`, `orphans` (alerts that a reload has moved) and `restored` (alerts after a startup).
+//! `fallback`, `firing`, `orphans` (alerts that a reload has moved) and `restored` (alerts after a startup).
 
 pub(super) mod balance;
 pub(super) mod batch;
@@ -14,6 +14,7 @@ pub(super) mod due;
 pub(super) mod escalation;
 pub(super) mod events;
 pub(super) mod fallback;
+pub(super) mod firing;
 pub(super) mod flush;
 pub(super) mod group;
 pub(super) mod grouping;

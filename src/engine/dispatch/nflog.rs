@@ -71,6 +71,13 @@ impl Nflog {
             .map(|(_, entry)| entry)
     }
 
+    /// The group key and the hash of every alert that an entry lists as firing.
+    pub(super) fn firing(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.entries.iter().flat_map(|(key, entries)| {
+            entries.iter().flat_map(|(_, entry)| entry.firing.iter()).map(|hash| (&**key, *hash))
+        })
+    }
+
     /// Returns false if no entry of a derived group lists the alert with this hash as firing.
     pub(super) fn may_be_escalated(&self, hash: u64) -> bool {
         self.escalated.contains(&hash)

@@ -17,8 +17,8 @@ pub(crate) struct Outbox {
     pub(crate) next_delivery: u64,
     /// How many requests this process has started or withheld.
     pub(crate) requests_started: u64,
-    /// How many flushes have started or cleared an escalation clock.
-    pub(crate) clock_changes: u64,
+    /// How many flushes have ended a firing, or started or cleared an escalation clock.
+    pub(crate) flush_effects: u64,
     pub(crate) reports: Reports,
     /// Set during shutdown. New requests then wait for the next startup.
     pub(crate) is_closed: bool,

@@ -218,6 +218,13 @@ impl LocalDelivery {
         let restored = members.filter(|member| self.grace.is_restored(&member.alert, now));
         let known: HashSet<AlertId> =
             restored.filter(|member| member.is_known()).map(|member| member.id).collect();
+        // An acknowledgement follows its alert into the new group.
+        let members = self.dispatcher.groups().flat_map(|group| &group.members);
+        let mut began: HashMap<AlertId, Timestamp> = HashMap::new();
+        for member in members.filter(|member| !member.orphaned) {
+            let began_at = began.entry(member.id).or_default();
+            *began_at = member.firing.began_at.max(*began_at);
+        }
         for (id, alert) in alerts {
             for route_index in plan.routes.matching(&alert.labels) {
                 let Some(route) = plan.routes.get(route_index) else { continue };
@@ -227,7 +234,12 @@ impl LocalDelivery {
                     .and_then(|slot| self.dispatcher.group(slot))
                     .is_some_and(|group| group.member(*id).is_some());
                 if !is_member && !known.contains(id) && self.grace.is_firing(alert, now) {
-                    self.group_alert(plan, route_index, now, *id, alert, None);
+                    let slot = self.group_alert(plan, route_index, now, *id, alert, None);
+                    let member =
+                        slot.and_then(|slot| self.dispatcher.group_mut(slot)?.member_mut(*id));
+                    if let Some((member, began_at)) = member.zip(began.get(id)) {
+                        member.firing.began_at = *began_at;
+                    }
                 }
                 let derived = plan.routes.derived_from(route);
                 let derived = derived.filter(|(_, route)| route.matchers.matches(&alert.labels));
@@ -309,6 +321,7 @@ impl AggregationGroup {
             expired += remap(&mut member.pending);
             remap(&mut member.notified);
             remap(&mut member.unconfirmed);
+            remap(&mut member.firing.delivered);
         }
         remap(&mut self.failing);
         if let Some(flush) = &mut self.flush {

@@ -10,6 +10,9 @@ use super::restored::has_pending;
 use crate::engine::cluster::Cluster;
 use crate::model::Timestamp;
 
+/// How long rule engines take to resend every firing alert.
+const RESEND_INTERVAL: Duration = Duration::from_mins(1);
+
 impl LocalDelivery {
     /// Handles a startup. Requests that were in flight become unconfirmed, and their flushes start
     /// over.
@@ -21,6 +24,12 @@ impl LocalDelivery {
     ) {
         self.cluster = cluster;
         self.begin_grace(stopped_at, now);
+        let mut members = self.dispatcher.groups.iter().flatten().flat_map(|group| &group.members);
+        if self.firings.is_tracking()
+            && !members.any(|member| self.grace.is_firing(&member.alert, now))
+        {
+            self.filled_at = now + RESEND_INTERVAL;
+        }
         self.outbox.is_closed = false;
         self.outbox.forget_all();
         self.outbox.clear_actions();
@@ -62,6 +71,7 @@ impl LocalDelivery {
     }
 
     fn begin_grace(&mut self, stopped_at: Timestamp, now: Timestamp) {
+        self.firings.stop(self.grace, stopped_at);
         self.grace = self.grace.after(stopped_at, now);
         self.coverage.iter_mut().for_each(|coverage| coverage.resume(stopped_at, now));
         self.inhibitor.set_grace(self.grace);
@@ -95,6 +105,8 @@ impl LocalDelivery {
         self.dispatcher.set_clock_back(now, by);
         self.coverage.iter_mut().for_each(|coverage| coverage.set_clock_back(by));
         self.silences.matches.start_over();
+        self.firings.set_clock_back(now);
+        self.filled_at = (self.filled_at - by).max(Timestamp::ZERO);
         self.grace.stopped_at = self.grace.stopped_at - by;
         self.grace.previous_run = (self.grace.previous_run.0 - by, self.grace.previous_run.1 - by);
         self.grace.started_at = self.grace.started_at - by;

@@ -1,7 +1,8 @@
 //! What a group does with restored alerts, which have not been pushed since startup. The
 //! notification log says what each integration knows about them.
 
-use super::batch::FlushBatch;
+use super::batch::{FlushAlert, FlushBatch};
+use super::firing::Firing;
 use super::group::AggregationGroup;
 use super::last_notification::LastNotification;
 use super::nflog::Nflog;
@@ -32,6 +33,12 @@ pub(super) fn classify(
     }
 }
 
+/// Returns true if a restored alert may have resolved since its page became due. It is then not paged
+/// until it is pushed again.
+pub(super) fn is_in_doubt(alert: &FlushAlert, firing: &Firing, now: Timestamp) -> bool {
+    alert.restored && (alert.alert.is_resolved_at(now) || alert.alert.updated_at < firing.due_since)
+}
+
 /// Returns true if a request is unconfirmed or a change has not been sent. The flush decides
 /// whether it is still worth sending.
 pub(super) fn has_pending(group: &AggregationGroup, nflog: &Nflog, now: Timestamp) -> bool {
@@ -40,7 +47,7 @@ pub(super) fn has_pending(group: &AggregationGroup, nflog: &Nflog, now: Timestam
         || (0..).zip(&group.receiver.integrations).any(|(bit, (integration, _))| {
             let last = LastNotification::of(nflog.get(&group.key, integration));
             members().any(|member| {
-                let is_pending = member.pending.contains(bit) && !last.has_firing(member.hash);
+                let is_pending = member.pending.contains(bit) && !last.covers(member, bit);
                 is_pending || last.needs_first_notification(&member.alert, member.hash, now)
             })
         })

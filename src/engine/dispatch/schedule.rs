@@ -87,10 +87,10 @@ impl Dispatcher {
     /// Moves all times back with the clock.
     pub(crate) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         for group in self.groups.iter_mut().flatten() {
-            group
-                .members
-                .iter_mut()
-                .for_each(|member| member.alert = member.alert.after_clock_step_back(now, by));
+            for member in &mut group.members {
+                member.alert = member.alert.after_clock_step_back(now, by);
+                member.firing.set_clock_back(now);
+            }
             group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
             group.queued_since = group.queued_since.map(|since| since - by);
             group.clocks.iter_mut().for_each(|clocks| clocks.set_back(by));

@@ -8,6 +8,7 @@ use super::flush::{Flush, IntegrationRun, RunState, flush_timeout};
 use super::group::GroupSlot;
 use super::local_delivery::LocalDelivery;
 use super::member::GroupMember;
+use super::nflog::alert_hash;
 use super::pipeline::context::FlushContext;
 use super::pipeline::driver;
 use super::pipeline::driver::FlushEvent;
@@ -100,7 +101,7 @@ impl LocalDelivery {
         event: FlushEvent,
         now: Timestamp,
     ) {
-        let is_start = matches!(event, FlushEvent::Start);
+        let is_start = matches!(event, FlushEvent::Start | FlushEvent::WaitEnded);
         let due = self.due_for(slot, now);
         let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(slot)) else {
             return;
@@ -118,6 +119,7 @@ impl LocalDelivery {
                 inhibitor: &self.inhibitor,
                 silences: &mut self.silences,
                 nflog: &mut self.nflog,
+                firings: &mut self.firings,
                 coverage: self.coverage.as_ref(),
                 due: due.as_deref(),
                 counts: &mut self.counts,
@@ -154,6 +156,11 @@ impl LocalDelivery {
         if flush.succeeded() {
             group.queued_since = None;
             let alerts = group.remove_resolved(flush);
+            // A restored alert that has timed out leaves without having been found resolved.
+            let restored = alerts.iter().filter(|alert| self.grace.is_restored(alert, now));
+            for alert in restored.filter(|alert| alert.is_resolved_at(now)) {
+                self.firings.end(&group.key, alert_hash(&alert.labels), alert.ends_at, &self.nflog);
+            }
             if !alerts.is_empty() {
                 let report = || Report::Ungrouped { group: group.origin(), alerts };
                 self.outbox.reports.note_event(now, report);

@@ -20,8 +20,8 @@ use crate::engine::stopwatch::Stopwatch;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp, statepb};
 
-/// The memory limit for all silences and their regexes. About 13,000 silences that search for a
-/// substring fit.
+/// The memory limit for all silences and their regexes. `docs/reference/limits.md` says how many
+/// fit.
 const MAX_SILENCES_BYTES: usize = 128 << 20;
 
 /// Why a silence was rejected. Where Alertmanager has the same error, the message is the same.
@@ -269,14 +269,26 @@ impl Silences {
         stopwatch.run(|| matches.first_active(id, labels, table, now)).flatten()
     }
 
-    /// Returns true if the alert is acknowledged. It uses cached matches only, so call
-    /// [`Self::muted_by`] first.
-    #[must_use]
-    pub fn is_acknowledged(&self, id: AlertId, starts_at: Timestamp, now: Timestamp) -> bool {
-        self.matches
-            .matching(id)
-            .known(&self.table)
-            .any(|stored| stored.acknowledges(starts_at, now))
+    /// Like [`Self::muted_by`], but not counted as a query.
+    pub(in crate::engine) fn mutes(
+        &mut self,
+        id: AlertId,
+        labels: &LabelSet,
+        now: Timestamp,
+    ) -> bool {
+        self.matches.first_active(id, labels, &self.table, now).is_some()
+    }
+
+    /// The matching acknowledgements that have started, including those that have ended. It uses
+    /// cached matches only, so call [`Self::muted_by`] first.
+    pub(in crate::engine) fn acknowledgements(
+        &self,
+        id: AlertId,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &Silence> {
+        let known = self.matches.get(id).into_iter().flat_map(|matched| matched.known(&self.table));
+        let silences = known.map(|stored| &**stored.silence());
+        silences.filter(move |silence| silence.starts_at <= now && silence.is_acknowledgement())
     }
 
     /// Queues a new alert for comparison.

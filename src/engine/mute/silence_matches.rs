@@ -8,9 +8,9 @@
 use std::sync::Arc;
 
 use super::budget::WorkSlice;
-use super::silence_table::{MAX_MATCH_STEPS, MatchedSilences, SilenceTable, StoredSilence};
+use super::silence_table::{MAX_MATCH_STEPS, MatchedSilences, SilenceTable};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
-use crate::model::{AlertId, HashedMap, LabelSet, Silence, SilenceState, Timestamp};
+use crate::model::{AlertId, HashedMap, LabelSet, Silence, Timestamp};
 
 /// The cost of a comparison without a regex, in automaton steps.
 const BASE_MATCH_STEPS: u64 = 10;
@@ -59,6 +59,10 @@ impl SilenceMatches {
         self.count_work(&slice);
         let found = self.alerts.get(&id.0)?.known(table).find(|stored| stored.silences_at(now));
         found.map(|stored| Arc::clone(stored.silence()))
+    }
+
+    pub(super) fn get(&self, id: AlertId) -> Option<&MatchedSilences> {
+        self.alerts.get(&id.0)
     }
 
     pub(crate) fn matching(&self, id: AlertId) -> MatchedSilences {
@@ -142,13 +146,12 @@ impl MatchedSilences {
         }
         table.candidates(labels, self.next, candidates);
         if let Some(numbers) = &mut self.numbers {
-            let is_unexpired =
-                |stored: &StoredSilence| stored.state_at(now) != SilenceState::Expired;
-            Arc::make_mut(numbers).retain(|number| table.stored(*number).is_some_and(is_unexpired));
+            let matters = |number: &u32| table.stored(*number).is_some_and(|it| it.matters_at(now));
+            Arc::make_mut(numbers).retain(matters);
         }
         for number in &*candidates {
             let Some(stored) = table.stored(*number) else { continue };
-            if stored.state_at(now) == SilenceState::Expired {
+            if !stored.matters_at(now) {
                 continue;
             }
             let work = BASE_MATCH_STEPS + stored.work(labels).min(MAX_MATCH_STEPS);

@@ -298,12 +298,10 @@ impl StoredSilence {
         self.state_at(now) == SilenceState::Active && !self.silence.is_acknowledgement()
     }
 
-    /// Returns true if it acknowledges a matching alert that started at `starts_at`. A future start
-    /// is ignored, because an alert pushed without `startsAt` gets its `endsAt` as its start.
-    pub(crate) fn acknowledges(&self, starts_at: Timestamp, now: Timestamp) -> bool {
-        self.state_at(now) == SilenceState::Active
-            && self.silence.is_acknowledgement()
-            && (starts_at <= self.silence.starts_at || starts_at > now)
+    /// Returns true if it can still affect an alert. An acknowledgement does after it has ended,
+    /// because that makes a page due.
+    pub(super) fn matters_at(&self, now: Timestamp) -> bool {
+        self.state_at(now) != SilenceState::Expired || self.silence.is_acknowledgement()
     }
 
     /// Returns true if it matches, whether or not it is active.

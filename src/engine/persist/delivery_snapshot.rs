@@ -9,6 +9,7 @@
 //! | 8 groups | sorted by serial; see `group_snapshot` |
 //! | 9 | only in version 2, and ignored |
 //! | 10 coverage | a value; absent unless tocsin is a fallback |
+//! | 11 firings | a value: their ends, and until when inhibitors may be missing |
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use serde::de::DeserializeOwned;
 
 use super::codec::{DecodeError, Reader, Writer, read_balance, write_balance};
 use super::group_snapshot::{read_groups, write_group};
-use super::legacy::v2;
+use super::legacy::{v2, v3};
 use crate::engine::cluster::Cluster;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::mute::inhibit::Inhibitor;
@@ -29,7 +30,8 @@ pub(super) const PLAN: u8 = 5;
 pub(super) const SILENCES: u8 = 6;
 pub(super) const LOG: u8 = 7;
 pub(super) const GROUPS: u8 = 8;
-pub(super) const COVERAGE: u8 = 10;
+const COVERAGE: u8 = 10;
+pub(super) const FIRINGS: u8 = 11;
 
 /// Returns each section's number and content. They are encoded at once, because an encoded group is
 /// smaller than a clone of it.
@@ -67,6 +69,9 @@ pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
         writer.value(coverage);
         sections.push((COVERAGE, writer.bytes));
     }
+    let mut firings = Writer::default();
+    firings.value(&(&delivery.firings, delivery.filled_at));
+    sections.push((FIRINGS, firings.bytes));
     sections
 }
 
@@ -99,6 +104,7 @@ pub(crate) fn restore(
             }
             GROUPS => read_groups(version, &mut delivery, &mut reader, alerts)?,
             COVERAGE => delivery.coverage = Some(reader.value("coverage")?),
+            FIRINGS => (delivery.firings, delivery.filled_at) = reader.value("firings")?,
             _ => {}
         }
     }
@@ -106,6 +112,9 @@ pub(crate) fn restore(
     let pending = delivery.count_pending();
     delivery.balance.accepted = delivery.balance.accepted - delivery.balance.pending + pending;
     delivery.balance.pending = pending;
+    if version <= v3::VERSION {
+        delivery.firings.suspend();
+    }
     if version == v2::VERSION {
         v2::end_gate_flushes(&mut delivery);
     }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, Writer};
-use super::legacy::v2;
+use super::legacy::{v2, v3};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, RunState};
@@ -67,6 +67,7 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
     for member in &group.members {
         let sets = (member.pending, member.notified, member.unconfirmed);
         writer.value(&(member.id, sets, member.orphaned, member.state));
+        writer.value(&member.firing);
     }
     writer.byte(u8::from(group.flush.is_some()));
     if let Some(flush) = &group.flush {
@@ -115,21 +116,7 @@ fn read_group(
     };
     let mut members = Vec::new();
     for _ in 0..reader.number("number of alerts")? {
-        let (id, (pending, notified, unconfirmed), orphaned, state) = if version == v2::VERSION {
-            let (id, masks, orphaned, state): (_, v2::Masks, _, _) =
-                reader.value("alert of a group")?;
-            (id, masks.upgrade(plan), orphaned, state)
-        } else {
-            reader.value("alert of a group")?
-        };
-        members.extend(alerts.get_by_id(id).map(|stored| GroupMember {
-            pending,
-            notified,
-            unconfirmed,
-            orphaned,
-            state,
-            ..GroupMember::new(id, &stored.alert)
-        }));
+        members.extend(read_member(version, reader, plan, alerts)?);
     }
     members.sort_unstable_by_key(|member| member.id);
     members.dedup_by_key(|member| member.id);
@@ -157,6 +144,32 @@ fn read_group(
         flush: flush.map(Box::new),
         clocks,
     })
+}
+
+/// Returns `None` for an alert that is not in the store.
+fn read_member(
+    version: u8,
+    reader: &mut Reader<'_>,
+    plan: &Plan,
+    alerts: &Alerts,
+) -> Result<Option<GroupMember>, DecodeError> {
+    let (id, (pending, notified, unconfirmed), orphaned, state) = if version == v2::VERSION {
+        let (id, masks, orphaned, state): (_, v2::Masks, _, _) =
+            reader.value("alert of a group")?;
+        (id, masks.upgrade(plan), orphaned, state)
+    } else {
+        reader.value("alert of a group")?
+    };
+    let firing = (version > v3::VERSION).then(|| reader.value("firing")).transpose()?;
+    Ok(alerts.get_by_id(id).map(|stored| GroupMember {
+        pending,
+        notified,
+        unconfirmed,
+        firing: firing.unwrap_or_else(|| v3::firing(&stored.alert, notified)),
+        orphaned,
+        state,
+        ..GroupMember::new(id, &stored.alert)
+    }))
 }
 
 fn write_flush(writer: &mut Writer, flush: &Flush, options: &Arc<RouteOptions>) {

@@ -73,7 +73,7 @@ impl Engine {
                 let Some(group) = self.delivery.dispatcher.group_mut(slot) else { continue };
                 let is_same = group.key == from.key && group.receiver == from.receiver;
                 if let Some(member) = group.member_mut(id).filter(|_| is_same) {
-                    member.notified = known.notified;
+                    (member.notified, member.firing) = (known.notified, known.firing);
                 }
             }
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::alerts_record::AlertEntry;
 use super::codec::DecodeError;
 use super::delivery_record::DeliveryRecord;
-use super::legacy::v2;
+use super::legacy::{v2, v3};
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -39,6 +39,11 @@ impl Engine {
 
     fn replay_part(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
         let (now, decoded) = record::decode(record)?;
+        if record.first().is_some_and(|version| *version <= v3::VERSION) {
+            self.delivery.firings.suspend();
+        } else {
+            self.delivery.firings.resume(self.polled_at);
+        }
         match &decoded {
             Record::Delivery(DeliveryRecord::Event(event)) => {
                 Self::due_before(now, event).into_iter().for_each(|due| self.replay_poll(due));

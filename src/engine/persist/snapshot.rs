@@ -10,7 +10,7 @@
 //! - 3 alerts: compressed with LZ4, sorted by id, and repeated as needed. Each alert is its id,
 //!   changed, newest, tag (1: resolved, 2: pushed without endsAt), path, labels, annotations,
 //!   generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags per destination.
-//! - 4 to 10: local delivery, including silences, the notification log and groups. See
+//! - 4 to 11: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 
@@ -25,7 +25,7 @@ use super::codec::{
     write_destination,
 };
 use super::delivery_snapshot;
-use super::delivery_snapshot::COVERAGE;
+use super::delivery_snapshot::FIRINGS;
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
@@ -193,7 +193,7 @@ impl Snapshot {
                 // error.
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
-                DELIVERY..=COVERAGE => snapshot.delivery.push((section, bytes)),
+                DELIVERY..=FIRINGS => snapshot.delivery.push((section, bytes)),
                 _ => {}
             }
         }

@@ -97,6 +97,9 @@ pub struct Integration {
     /// Its index among the receiver's integrations of this kind.
     pub index: u32,
     pub send_resolved: bool,
+    /// Whether it has a `timeout` of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_timeout: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

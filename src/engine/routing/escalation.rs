@@ -64,6 +64,11 @@ pub(in crate::engine) fn may_be_derived(group_key: &str) -> bool {
     group_key.contains('>')
 }
 
+/// Returns true for the key of a derived group. In a label value, these quotes would be escaped.
+pub(in crate::engine) fn is_derived(group_key: &str) -> bool {
+    may_be_derived(group_key) && group_key.contains("\"->\"")
+}
+
 fn options(source: &RouteOptions, escalation: &Arc<Escalation>) -> RouteOptions {
     let mut labels = BTreeMap::clone(&source.labels);
     labels.insert("escalated_from".into(), template_literal(&escalation.from));

@@ -85,6 +85,7 @@ fn receiver(config: &ReceiverConfig) -> Receiver {
         kind: Arc::from(integration.kind),
         index: integration.index,
         send_resolved: integration.send_resolved,
+        has_timeout: integration.settings.has_timeout(),
     });
     Receiver { name: Arc::from(config.name.as_str()), integrations: integrations.collect() }
 }

@@ -12,6 +12,8 @@ pub struct PlannedReceiver {
     pub name: Arc<str>,
     /// Each integration with its `send_resolved`.
     pub integrations: Vec<(IntegrationId, bool)>,
+    /// The integrations that have a `timeout` of their own.
+    pub(crate) with_timeout: IntegrationSet,
 }
 
 impl PlannedReceiver {
@@ -24,12 +26,20 @@ impl PlannedReceiver {
             };
             (id, integration.send_resolved)
         });
-        Self { name: Arc::clone(&definition.name), integrations: integrations.collect() }
+        let mut with_timeout = IntegrationSet::EMPTY;
+        for (bit, integration) in (0..).zip(&definition.integrations) {
+            with_timeout.set(bit, integration.has_timeout);
+        }
+        Self {
+            name: Arc::clone(&definition.name),
+            integrations: integrations.collect(),
+            with_timeout,
+        }
     }
 
     /// Stands in for a receiver that a reload has removed.
     pub(crate) fn without_integrations(name: Arc<str>) -> Arc<Self> {
-        Arc::new(Self { name, integrations: Vec::new() })
+        Arc::new(Self { name, integrations: Vec::new(), with_timeout: IntegrationSet::EMPTY })
     }
 
     pub(crate) fn all(&self) -> IntegrationSet {

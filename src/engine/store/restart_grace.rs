@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{Alert, Timestamp};
 
-const GRACE_PERIOD: Duration = Duration::from_mins(15);
+pub(in crate::engine) const GRACE_PERIOD: Duration = Duration::from_mins(15);
 
 /// When tocsin last stopped and started. With the default value, no alert is restored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -35,14 +35,26 @@ fn a_group_waits_then_flushes_every_interval() {
 #[test]
 fn an_old_alert_is_notified_at_once() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
-    sim.push(&[("name", "a")], START - secs(31), START + Duration::from_hours(9));
-    assert_eq!(sim.take_sent(), [sent(0, &["a"])]);
+    sim.advance(secs(60));
+    sim.push(&[("name", "a")], sim.now - secs(31), START + Duration::from_hours(9));
+    assert_eq!(sim.take_sent(), [sent(60, &["a"])]);
     // Only the alert that creates the group can skip `group_wait`.
     sim.push(&[("name", "b")], START - secs(3600), START + Duration::from_hours(9));
     sim.advance(secs(299));
     assert_eq!(sim.take_sent(), []);
     sim.advance(secs(1));
-    assert_eq!(sim.take_sent(), [sent(300, &["a", "b"])]);
+    assert_eq!(sim.take_sent(), [sent(360, &["a", "b"])]);
+}
+
+#[test]
+fn an_old_alert_waits_in_the_first_minute_unless_alerts_were_restored() {
+    let mut sim = Sim::new(plan(vec![root(&["name"])]));
+    sim.advance(secs(59));
+    sim.push(&[("name", "a")], START - secs(3600), START + Duration::from_hours(9));
+    sim.advance(secs(30));
+    sim.kill();
+    sim.push(&[("name", "b")], START - secs(3600), START + Duration::from_hours(9));
+    assert_eq!(sim.take_sent(), [sent(89, &["a"]), sent(89, &["b"])]);
 }
 
 #[test]

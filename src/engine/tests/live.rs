@@ -159,15 +159,9 @@ fn a_notification_of_an_earlier_episode_shows_as_notified_before() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(60));
-    let silence = Silence {
-        matcher_sets: vec![vec![silence_matcher("name=a")]].into(),
-        starts_at: sim.now,
-        ends_at: at(700),
-        ..Silence::default()
-    };
-    sim.handle(Event::SilenceSet { silence: Box::new(silence), new_id: "1".into() });
+    // It fires again before a flush has found it resolved.
     sim.resolve(&[("name", "a")]);
-    sim.advance(secs(700));
+    sim.advance(secs(100));
     sim.take_sent();
     sim.fire(&[("name", "a")]);
     for _ in 0..2 {
@@ -194,8 +188,8 @@ fn a_receiver_that_never_responds_is_failing() {
     sim.advance(secs(31));
     assert_eq!(
         notify_statuses(&sim, "a"),
-        [NotifyStatus::Pending { next: Some(sim.now) }],
-        "the request is in flight"
+        [NotifyStatus::Pending { next: Some(at(90)) }],
+        "the request is in flight, and is retried after a minute"
     );
     // The next flush is in flight.
     sim.advance(secs(400));

@@ -135,9 +135,10 @@ fn a_request_in_flight_finishes() {
     sim.advance(secs(32));
     // A new integration is inserted first, so the one in flight becomes the second.
     let mut changed = two_routes(300);
-    changed.receivers[1]
-        .integrations
-        .insert(0, Integration { kind: Arc::from("email"), index: 0, send_resolved: true });
+    changed.receivers[1].integrations.insert(
+        0,
+        Integration { kind: Arc::from("email"), index: 0, send_resolved: true, has_timeout: false },
+    );
     sim.apply(changed);
     sim.advance(secs(340));
     let notified: Vec<String> =
@@ -529,6 +530,7 @@ fn a_removed_integration_does_not_clear_the_failure_of_the_one_that_takes_its_pl
             kind: (*kind).into(),
             index: 0,
             send_resolved: true,
+            has_timeout: false,
         });
         let receivers =
             vec![Receiver { name: "team".into(), integrations: integrations.collect() }];

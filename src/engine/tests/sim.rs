@@ -55,6 +55,7 @@ pub(super) fn receiver(name: &str, send_resolved: &[bool]) -> Receiver {
         kind: Arc::from("webhook"),
         index,
         send_resolved,
+        has_timeout: false,
     });
     Receiver { name: Arc::from(name), integrations: integrations.collect() }
 }

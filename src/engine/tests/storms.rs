@@ -17,6 +17,8 @@ fn storm(names: &[&str]) -> Sim {
     let mut definition = plan(vec![root(&["name"]), other]);
     definition.receivers.push(receiver("other", &[true]));
     definition.options.max_requests = 4;
+    // Requests take longer than the default timeout.
+    definition.receivers[0].integrations[0].has_timeout = true;
     let mut sim = Sim::new(definition);
     sim.latency = secs(200);
     names.iter().for_each(|name| sim.fire(&[("name", name)]));

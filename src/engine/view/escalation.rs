@@ -43,7 +43,13 @@ impl NextEscalations {
             let mut next = Vec::new();
             for (_, route) in plan.routes.derived_from(source) {
                 let Some(rule) = &route.options.escalation else { continue };
-                let later = group.deadlines(route).filter(|(_, at)| *at > now);
+                // The next flush restarts the clock of an alert that has lost its acknowledgement.
+                let later = group.deadlines(route).filter(|(member, at)| {
+                    let (silences, nflog) = (&delivery.silences, &delivery.nflog);
+                    *at > now
+                        && delivery.firings.review((group, member), silences, nflog, now).due_since
+                            == member.firing.due_since
+                });
                 next.extend(later.map(|(member, at)| (member.id, at, rule)));
             }
             // One of each kind: an `undelivered` rule usually comes first and never applies.

@@ -10,6 +10,7 @@ use super::delivery::DeliveryView;
 use super::escalation::{NextEscalation, NextEscalations};
 use super::live_alert::LiveAlert;
 use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
+use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
@@ -98,6 +99,7 @@ impl Engine {
                     .is_resolved_at(now)
                     .then(|| grace.end_of(&stored.alert)),
                 is_covered: self.delivery.is_covered(stored.id),
+                began_at: Timestamp::ZERO,
                 accepted,
                 pending,
                 matching: self.delivery.silences.matches.matching(stored.id),
@@ -105,7 +107,7 @@ impl Engine {
         }
         alerts.sort_unstable_by_key(|alert| alert.id);
 
-        let groups = self.delivery.dispatcher.groups();
+        let groups = self.delivery.live_groups(&mut alerts, now);
         let alertmanagers: Vec<_> = known.map(|state| Arc::clone(&state.destination.url)).collect();
         let rejections = self.ledger.rejected().filter_map(|rejected| {
             let stored = self.alerts.get(&rejected.labels)?;
@@ -117,7 +119,7 @@ impl Engine {
             delivery: self.delivery.view(),
             alerts,
             timed_out,
-            groups: groups.filter_map(|group| self.delivery.live_group(group, now)).collect(),
+            groups,
             is_idle: self.delivery.is_idle(),
             escalations: NextEscalations::new(&self.delivery, now),
             rejections: rejections.collect(),
@@ -212,7 +214,7 @@ impl StatusView {
     /// Every acknowledgement that covers an alert.
     #[must_use]
     pub fn acknowledgements(&self, alert: &LiveAlert) -> Vec<&Arc<Silence>> {
-        self.matching(alert, |stored| stored.acknowledges(alert.starts_at, self.at))
+        self.matching(alert, |stored| acknowledges(stored.silence(), alert.began_at, self.at))
     }
 
     /// An alert's next escalations, earliest first: one per group and condition.

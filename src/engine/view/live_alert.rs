@@ -16,6 +16,8 @@ pub struct LiveAlert {
     pub restored_until: Option<Timestamp>,
     /// Whether tocsin is a fallback and leaves this alert to the Alertmanagers.
     pub is_covered: bool,
+    /// An acknowledgement covers the alert if it starts at this time or later.
+    pub(in crate::engine) began_at: Timestamp,
     /// One bit for each Alertmanager that has accepted the firing.
     pub(in crate::engine) accepted: u64,
     /// One bit for each Alertmanager for which the firing is pending.

@@ -1,26 +1,27 @@
 //! The notification status of each firing alert at each integration.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::live_alert::LiveAlert;
+use crate::engine::dispatch::firing::Firing;
 use crate::engine::dispatch::flush::{IntegrationRun, Phase, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
+use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{AlertId, IntegrationId, LabelSet, LogEntry, NotifiedBy, Timestamp};
+use crate::model::{AlertId, IntegrationId, LabelSet, NotifiedBy, Timestamp};
 
 /// An aggregation group and the state of its integrations.
 #[derive(Debug, Clone)]
 pub struct LiveGroup {
     pub labels: LabelSet,
     pub options: Arc<RouteOptions>,
-    /// Sorted by id. This includes resolved alerts, which the view's `members` method skips.
+    /// The firing alerts, sorted by id.
     pub members: Vec<LiveMember>,
     /// False while the group waits for `group_wait`. Later flushes follow `group_interval`.
     pub has_flushed: bool,
@@ -40,6 +41,8 @@ pub struct LiveGroup {
 pub struct LiveMember {
     pub id: AlertId,
     notified: IntegrationSet,
+    /// The integrations for which no page is due.
+    delivered: IntegrationSet,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -49,14 +52,11 @@ struct LiveIntegration {
     is_failing: bool,
     attempts: u32,
     error: Option<Arc<str>>,
-    /// When the next attempt is due. The current time if one is in flight or queued.
+    /// When the next attempt is due. The current time if one is queued.
     attempt_at: Option<Timestamp>,
     /// Whether the flush is waiting for the peers that come first.
     is_waiting_for_peers: bool,
     is_queued: bool,
-    /// Whether the log already lists as firing all alerts that the group has not sent. They fired
-    /// again before their resolve was sent.
-    is_known: bool,
 }
 
 /// The status of a firing, unmuted alert at one integration.
@@ -82,14 +82,40 @@ pub enum NotifyStatus {
 }
 
 impl LocalDelivery {
-    pub(super) fn live_group(&self, group: &AggregationGroup, now: Timestamp) -> Option<LiveGroup> {
-        let mut firing = firing(group, self.grace, now).peekable();
-        firing.peek()?;
+    /// The groups with firing alerts. Also tells `alerts`, which are sorted by id, when they began.
+    pub(super) fn live_groups(&self, alerts: &mut [LiveAlert], now: Timestamp) -> Vec<LiveGroup> {
+        let mut groups = Vec::new();
+        for group in self.dispatcher.groups() {
+            let review =
+                |member| self.firings.review((group, member), &self.silences, &self.nflog, now);
+            let firing: Vec<_> =
+                firing(group, self.grace, now).map(|member| (member, review(member))).collect();
+            for (member, firing) in &firing {
+                if let Ok(index) = member.id.search_in(alerts, |alert| alert.id) {
+                    alerts[index].began_at = alerts[index].began_at.max(firing.began_at);
+                }
+            }
+            groups.extend((!firing.is_empty()).then(|| self.live_group(group, &firing, now)));
+        }
+        groups
+    }
+
+    fn live_group(
+        &self,
+        group: &AggregationGroup,
+        firing: &[(&GroupMember, Firing)],
+        now: Timestamp,
+    ) -> LiveGroup {
         let due = self.due_ids(group, now);
+        let is_idle = |id| {
+            self.is_covered(id) || due.as_ref().is_some_and(|due| due.binary_search(&id).is_err())
+        };
         let mut repeating = firing
-            .filter(|member| due.as_ref().is_none_or(|due| due.binary_search(&member.id).is_ok()))
-            .filter(|member| !self.is_covered(member.id))
-            .filter(|member| !self.silences.is_acknowledged(member.id, member.alert.starts_at, now))
+            .iter()
+            .filter(|(member, firing)| {
+                !is_idle(member.id) && !firing.is_acknowledged(member.id, &self.silences, now)
+            })
+            .map(|(member, _)| member)
             .peekable();
         let is_quiet = repeating.peek().is_none();
         let reminders = self.coverage.as_ref().map(|coverage| {
@@ -97,56 +123,101 @@ impl LocalDelivery {
                 .filter_map(|member| coverage.reminder_at(member.id, group.options.group_interval))
                 .collect()
         });
-        // An earlier flush's error stays visible until a notification succeeds.
-        let failed_before = |bit: u8, id| {
-            let counts = self.counts.integrations.get(id).filter(|_| group.failing.contains(bit));
-            counts
-                .and_then(|counts| counts.failure_streak.as_ref())
-                .map(|streak| Arc::from(streak.error.as_str()))
-        };
-        let integrations = (0..).zip(&group.receiver.integrations).map(|(bit, (id, _))| {
-            let entry = self.nflog.get(&group.key, id);
-            let notified_at = entry.map(|entry| entry.timestamp);
-            let flush = group.flush.as_deref();
-            let run = flush.and_then(|flush| flush.runs.iter().find(|run| run.integration == *id));
-            let wait_ends_at = flush.and_then(|flush| match flush.phase {
-                Phase::Waiting(until) => Some(until),
-                _ => None,
-            });
-            match run.filter(|run| !run.is_done() && wait_ends_at.is_none()) {
-                Some(run) => {
-                    let error = error_of(run).or_else(|| failed_before(bit, id));
-                    LiveIntegration::running(run, notified_at, error, now)
-                }
-                None => LiveIntegration {
-                    notified_at,
-                    notified_by: entry.map(|entry| entry.by),
-                    is_failing: group.failing.contains(bit),
-                    error: run.and_then(error_of).or_else(|| failed_before(bit, id)),
-                    attempts: run.map_or(0, |run| run.attempts),
-                    attempt_at: wait_ends_at,
-                    is_waiting_for_peers: wait_ends_at.is_some(),
-                    is_queued: false,
-                    is_known: entry.is_some_and(|entry| is_known(entry, group, bit)),
-                },
-            }
-        });
-        Some(LiveGroup {
+        let mut members: Vec<LiveMember> = firing
+            .iter()
+            .map(|&(&GroupMember { id, notified, .. }, firing)| LiveMember {
+                id,
+                notified,
+                delivered: if is_idle(id) { notified } else { firing.delivered },
+            })
+            .collect();
+        self.add_logged(group, firing, &mut members, now);
+        let integrations = (0..).zip(&group.receiver.integrations);
+        LiveGroup {
             labels: group.labels.clone(),
             options: Arc::clone(&group.options),
-            members: group
-                .members
-                .iter()
-                .filter(|member| !member.orphaned)
-                .map(|member| LiveMember { id: member.id, notified: member.notified })
+            members,
+            integrations: integrations
+                .map(|(bit, (id, _))| self.live_integration(group, bit, id, now))
                 .collect(),
-            integrations: integrations.collect(),
             receiver: Arc::clone(&group.receiver),
             has_flushed: group.has_flushed,
             next_flush: group.next_flush,
             is_quiet,
             reminders: reminders.unwrap_or_default(),
-        })
+        }
+    }
+
+    /// Marks the alerts as delivered to each integration for which the next flush will find all of
+    /// them in the log.
+    fn add_logged(
+        &self,
+        group: &AggregationGroup,
+        firing: &[(&GroupMember, Firing)],
+        members: &mut [LiveMember],
+        now: Timestamp,
+    ) {
+        let is_waiting =
+            group.flush.as_ref().is_some_and(|flush| matches!(flush.phase, Phase::Waiting(_)));
+        let Some(plan) = self.plan.as_deref().filter(|_| !is_waiting) else { return };
+        for (bit, (id, send_resolved)) in (0..).zip(&group.receiver.integrations) {
+            let all = firing.iter().zip(&*members);
+            let mut new = all.filter(|(_, member)| !member.delivered.contains(bit)).peekable();
+            let Some(entry) = new.peek().and_then(|_| self.nflog.get(&group.key, id)) else {
+                continue;
+            };
+            let (last, state) =
+                (LastNotification::of(Some(entry)), (plan, &self.silences, self.grace));
+            if new.all(|((member, firing), _)| {
+                last.notified_at(member.hash).is_some_and(|at| {
+                    firing.is_delivered(bit, at)
+                        || (!send_resolved && group.is_repeat(member, at, state, now))
+                })
+            }) {
+                members.iter_mut().for_each(|member| member.delivered.insert(bit));
+            }
+        }
+    }
+
+    fn live_integration(
+        &self,
+        group: &AggregationGroup,
+        bit: u8,
+        id: &IntegrationId,
+        now: Timestamp,
+    ) -> LiveIntegration {
+        let entry = self.nflog.get(&group.key, id);
+        let notified_at = entry.map(|entry| entry.timestamp);
+        let flush = group.flush.as_deref();
+        let run = flush.and_then(|flush| flush.runs.iter().find(|run| run.integration == *id));
+        // An earlier flush's error stays visible until a notification succeeds.
+        let error = run.and_then(error_of).or_else(|| {
+            let counts = self.counts.integrations.get(id).filter(|_| group.failing.contains(bit));
+            Some(Arc::from(counts?.failure_streak.as_ref()?.error.as_str()))
+        });
+        let wait_ends_at = flush.and_then(|flush| match flush.phase {
+            Phase::Waiting(until) => Some(until),
+            _ => None,
+        });
+        match run.filter(|run| !run.is_done() && wait_ends_at.is_none()).zip(flush) {
+            Some((run, flush)) => {
+                // An integration's own `timeout` is not part of the plan.
+                let is_timed = group.receiver.with_timeout.contains(bit);
+                let abandoned_at =
+                    if is_timed { now } else { group.attempt_deadline(run, &flush.batch) };
+                LiveIntegration::running(run, notified_at, error, (now, abandoned_at))
+            }
+            None => LiveIntegration {
+                notified_at,
+                notified_by: entry.map(|entry| entry.by),
+                is_failing: group.failing.contains(bit),
+                error,
+                attempts: run.map_or(0, |run| run.attempts),
+                attempt_at: wait_ends_at,
+                is_waiting_for_peers: wait_ends_at.is_some(),
+                is_queued: false,
+            },
+        }
     }
 }
 
@@ -161,17 +232,6 @@ fn firing(
         .filter(move |member| !member.orphaned && grace.is_firing(&member.alert, now))
 }
 
-/// Returns true if the log lists as firing all alerts that the group has not sent to this
-/// integration.
-fn is_known(entry: &LogEntry, group: &AggregationGroup, bit: u8) -> bool {
-    let mut new = group.members.iter().filter(|member| !member.notified.contains(bit)).peekable();
-    if !new.peek().is_some_and(|first| entry.firing.contains(&first.hash)) {
-        return false;
-    }
-    let firing: HashSet<u64> = entry.firing.iter().copied().collect();
-    new.all(|member| firing.contains(&member.hash))
-}
-
 fn error_of(run: &IntegrationRun) -> Option<Arc<str>> {
     run.last_error.as_ref().map(|(error, _)| Arc::from(error.as_str()))
 }
@@ -181,11 +241,12 @@ impl LiveIntegration {
         run: &IntegrationRun,
         notified_at: Option<Timestamp>,
         error: Option<Arc<str>>,
-        now: Timestamp,
+        (now, abandoned_at): (Timestamp, Timestamp),
     ) -> Self {
         let attempt_at = match run.state {
             RunState::BackOff(at) => Some(at),
-            RunState::InFlight | RunState::Queued(_) => Some(now),
+            RunState::InFlight => Some(abandoned_at),
+            RunState::Queued(_) => Some(now),
             RunState::New | RunState::Done(_) => None,
         };
         let is_failing = error.is_some();
@@ -199,7 +260,6 @@ impl LiveIntegration {
             attempt_at,
             is_waiting_for_peers: false,
             is_queued: matches!(run.state, RunState::Queued(_)),
-            is_known: false,
         }
     }
 }
@@ -243,10 +303,10 @@ impl LiveGroup {
             let error = integration.error.clone();
             return NotifyStatus::Failed { next, attempts, error };
         }
-        if !member.notified.contains(bit) && integration.is_waiting_for_peers {
+        if !member.delivered.contains(bit) && integration.is_waiting_for_peers {
             return NotifyStatus::PeersFirst { next };
         }
-        if !member.notified.contains(bit) && !integration.is_known {
+        if !member.delivered.contains(bit) {
             return if integration.is_queued {
                 NotifyStatus::Queued
             } else {

@@ -49,6 +49,7 @@ fn an_acknowledgement_that_stops_an_escalation_is_named() {
     let expected = [
         "12:01:00 Acknowledged by ana",
         "12:11:00 Acknowledgement by ana ended",
+        "12:15:30 Notified pager",
         "12:17:30 Escalated to quiet",
     ];
     assert_eq!(timeline(&tocsin.explain("Disk"))[3..], expected);

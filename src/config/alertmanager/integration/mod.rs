@@ -126,3 +126,20 @@ kinds! {
     #[serde(skip)]
     "exec" Exec(ExecConfig), true, false;
 }
+
+impl Integration {
+    /// Returns true if a `timeout` limits its attempts.
+    #[must_use]
+    pub fn has_timeout(&self) -> bool {
+        let timeout = match self {
+            Self::Webhook(config) => config.timeout,
+            Self::Pagerduty(config) => config.timeout,
+            Self::Slack(config) => config.timeout,
+            Self::Telegram(config) => config.timeout,
+            Self::Incidentio(config) => config.timeout,
+            Self::Exec(config) => config.timeout,
+            _ => return false,
+        };
+        !timeout.is_zero()
+    }
+}

@@ -20,15 +20,27 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    /// Keeps or starts the clocks of `ids`, and clears all others. Returns true if any changed.
-    pub(crate) fn keep_running(&mut self, ids: Vec<AlertId>, now: Timestamp) -> bool {
-        let started = |id: AlertId| {
-            let index = id.search_in(&self.started, |(id, _)| *id);
-            (id, index.map_or(now, |index| self.started[index].1))
+    /// Runs the clocks of these alerts, and clears all others. One whose page has not been attempted,
+    /// as its flag says, starts over. Returns true if any changed.
+    pub(crate) fn keep_running(&mut self, alerts: Vec<(AlertId, bool)>, now: Timestamp) -> bool {
+        let started = |(id, was_attempted): (AlertId, bool)| {
+            (id, self.find(id).filter(|_| was_attempted).map_or(now, |index| self.started[index].1))
         };
-        let mut started: Vec<_> = ids.into_iter().map(started).collect();
+        let mut started: Vec<_> = alerts.into_iter().map(started).collect();
         started.sort_unstable();
         std::mem::replace(&mut self.started, started) != self.started
+    }
+
+    /// The index of an alert's clock, if it is running.
+    fn find(&self, id: AlertId) -> Option<usize> {
+        id.search_in(&self.started, |(id, _)| *id).ok()
+    }
+
+    /// Clears a clock that started before `at`.
+    pub(crate) fn clear_if_before(&mut self, id: AlertId, at: Timestamp) {
+        if let Some(index) = self.find(id).filter(|index| self.started[*index].1 < at) {
+            self.started.remove(index);
+        }
     }
 
     /// When each alert is due under `rule`.

@@ -13,6 +13,14 @@ impl AggregationGroup {
         self.clocks.as_ref()?.check_at
     }
 
+    /// Returns true if the alert's page was tried here or delivered by a peer. Until then it does not
+    /// escalate.
+    pub(crate) fn was_attempted(&self, member: &GroupMember) -> bool {
+        member.firing.was_attempted
+            || !member.firing.delivered.is_empty()
+            || self.receiver.integrations.is_empty()
+    }
+
     /// The alerts that a route derived from this group's applies to, and when each is due.
     pub(crate) fn deadlines<'a>(
         &'a self,
@@ -24,7 +32,7 @@ impl AggregationGroup {
             clocks.deadlines(rule).filter_map(move |(id, at)| {
                 let member = self.member(id).filter(|member| !member.orphaned)?;
                 let is_met = rule.when == EscalateWhen::Unacknowledged
-                    || !(all - member.notified).is_empty();
+                    || !(all - member.firing.delivered).is_empty();
                 (is_met && route.matchers.matches(&member.alert.labels)).then_some((member, at))
             })
         })

@@ -1,4 +1,5 @@
-//! Adds alerts to derived groups: those that are due, and those that a peer has escalated.
+//! Copies alerts from a source group to its derived groups when they are due for escalation, or when
+//! a peer has escalated them.
 //!
 //! Mutes and acknowledgements are left to the derived group's flush. Looking them up here would
 //! bypass the work budget for silences.
@@ -6,15 +7,17 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use crate::engine::dispatch::firing::Firing;
 use crate::engine::dispatch::flush::Phase;
 use crate::engine::dispatch::group::GroupSlot;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::dispatch::member::GroupMember;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::Route;
-use crate::model::{Alert, AlertId, Change, EscalateWhen, Timestamp};
+use crate::model::{AlertId, Change, EscalateWhen, Timestamp};
 
 impl LocalDelivery {
-    /// Follows the muting stages of any group, which have just updated its clocks.
+    /// Follows the muting stages of any group, which update its clocks, and its first attempts.
     pub(in crate::engine::dispatch) fn escalate_after_flush(
         &mut self,
         source: GroupSlot,
@@ -39,7 +42,8 @@ impl LocalDelivery {
         // These two rule out most rules without a pass over the alerts.
         let oldest = clocks.started.iter().map(|(_, started)| *started).min().unwrap_or(now);
         let all = group.receiver.all();
-        let is_delivered = group.members.iter().all(|member| (all - member.notified).is_empty());
+        let is_delivered =
+            group.members.iter().all(|member| (all - member.firing.delivered).is_empty());
         let mut next = Timestamp::MAX;
         if let Some((plan, route_index)) = self.source_route(source)
             && let Some(route) = plan.routes.get(route_index)
@@ -69,10 +73,47 @@ impl LocalDelivery {
         now: Timestamp,
     ) -> Option<Vec<AlertId>> {
         self.dispatcher.group(slot)?.options.escalation.as_ref()?;
-        let due = self.source_of(slot).and_then(|(plan, source, index)| {
-            Some(self.due_alerts(source, plan.routes.get(index)?, now).0)
-        });
-        Some(due.unwrap_or_default())
+        let Some((plan, source, index)) = self.source_of(slot) else { return Some(Vec::new()) };
+        let acknowledged = self.review_escalated(source, slot, now);
+        let mut due = self.due_alerts(source, plan.routes.get(index)?, now).0;
+        due.retain(|id| !acknowledged.contains(id));
+        for id in &due {
+            if let Some(firing) = self.newly_due(source, slot, *id) {
+                self.dispatcher.group_mut(slot)?.set_firing(*id, firing);
+            }
+        }
+        Some(due)
+    }
+
+    /// Reviews a derived group's alerts in their source group, because an acknowledgement may have
+    /// begun or ended since that was flushed. Returns those that are acknowledged.
+    fn review_escalated(
+        &mut self,
+        source: GroupSlot,
+        slot: GroupSlot,
+        now: Timestamp,
+    ) -> HashSet<AlertId> {
+        let members = self.dispatcher.group(slot).into_iter().flat_map(|group| &group.members);
+        let ids: Vec<AlertId> = members.map(|member| member.id).collect();
+        let mut acknowledged = HashSet::new();
+        let Some(group) = self.dispatcher.group_mut(source) else { return acknowledged };
+        for id in ids {
+            let member = group.member(id).filter(|member| !member.alert.is_resolved_at(now));
+            let member =
+                member.filter(|member| !self.silences.mutes(id, &member.alert.labels, now));
+            let Some(member) = member else { continue };
+            let firing = self.firings.review((group, member), &self.silences, &self.nflog, now);
+            acknowledged.extend(firing.is_acknowledged(id, &self.silences, now).then_some(id));
+            group.set_firing(id, firing);
+        }
+        acknowledged
+    }
+
+    /// The firing that an alert needs in a derived group, if its page has become due again.
+    fn newly_due(&self, source: GroupSlot, slot: GroupSlot, id: AlertId) -> Option<Firing> {
+        let firing = |slot| Some(self.dispatcher.group(slot)?.member(id)?.firing);
+        let (new, old) = (firing(source)?.escalated(), firing(slot)?);
+        (new.due_since > old.due_since).then_some(new)
     }
 
     /// Completes a derived group with the alerts that a peer has escalated. Without them, its flush
@@ -118,7 +159,7 @@ impl LocalDelivery {
         for (member, at) in group.deadlines(route) {
             if at > now {
                 next = next.into_iter().chain([at]).min();
-            } else if !member.alert.is_resolved_at(now) {
+            } else if group.was_attempted(member) && !member.alert.is_resolved_at(now) {
                 // As for any first notification, a restored alert's own `endsAt` counts.
                 due.push(member.id);
             }
@@ -144,7 +185,11 @@ impl LocalDelivery {
             .into_iter()
             .flat_map(|receiver| &receiver.integrations);
         let entries = integrations.filter_map(|(id, _)| self.nflog.get(&key, id));
-        let logged: HashSet<u64> = entries.flat_map(|entry| entry.firing.iter().copied()).collect();
+        // Without `send_resolved`, an entry goes on listing an alert whose escalation has ended.
+        let listed =
+            entries.flat_map(|entry| entry.firing.iter().map(|hash| (*hash, entry.timestamp)));
+        let is_open = |(hash, at): &(u64, Timestamp)| self.firings.end_in(&key, *hash) < Some(*at);
+        let logged: HashSet<u64> = listed.filter(is_open).map(|(hash, _)| hash).collect();
         let ids = members
             .filter(|member| logged.contains(&member.hash))
             .map(|member| member.id)
@@ -168,7 +213,7 @@ impl LocalDelivery {
     }
 
     /// Copies alerts from a source group to its group under a derived route, and schedules that
-    /// group at once. Returns it if any alert was new.
+    /// group at once. Returns it if any alert was new or has come due again.
     fn join(
         &mut self,
         plan: &Plan,
@@ -181,17 +226,22 @@ impl LocalDelivery {
         let labels = group.labels.clone();
         let found = self.dispatcher.find(route_index, &labels);
         let derived = found.and_then(|slot| self.dispatcher.group(slot));
-        let new: Vec<(AlertId, Arc<Alert>)> = ids
+        let is_due_again = change.is_some()
+            && found.is_some_and(|slot| {
+                ids.iter().any(|id| self.newly_due(source, slot, *id).is_some())
+            });
+        let new: Vec<GroupMember> = ids
             .into_iter()
             .filter(|id| derived.is_none_or(|derived| derived.member(*id).is_none()))
-            .filter_map(|id| Some((id, Arc::clone(&group.member(id)?.alert))))
+            .filter_map(|id| group.member(id).cloned())
             .collect();
-        if new.is_empty() {
+        if new.is_empty() && !is_due_again {
             return None;
         }
         let slot = found.or_else(|| self.dispatcher.create(plan, route_index, labels))?;
-        for (id, alert) in new {
+        for GroupMember { id, alert, firing, .. } in new {
             self.insert(slot, now, id, &alert, change);
+            self.dispatcher.group_mut(slot)?.set_firing(id, firing.escalated());
             self.dispatcher.add_unrouted(id, slot);
         }
         self.dispatcher.schedule(slot, Some(now));

@@ -47,8 +47,7 @@ impl LocalDelivery {
         let next_tick = group.next_flush?;
         let interval = group.options.group_interval;
         let last_tick = (next_tick - interval).min(now);
-        let entries =
-            group.receiver.integrations.iter().filter_map(|(id, _)| self.nflog.get(&group.key, id));
+        let entries = group.entries(&self.nflog);
         let limits =
             entries.map(|entry| entry.timestamp + interval).chain([last_tick + MIN_FLUSH_INTERVAL]);
         Some(limits.fold(now, Timestamp::max)).filter(|at| *at < next_tick)

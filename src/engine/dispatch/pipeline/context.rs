@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::{IntegrationCounts, PipelineCounts};
+use crate::engine::dispatch::firing::Firings;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::nflog::Nflog;
 use crate::engine::dispatch::outbox::Outbox;
@@ -24,6 +25,7 @@ pub(crate) struct FlushContext<'a> {
     pub(crate) inhibitor: &'a Inhibitor,
     pub(crate) silences: &'a mut Silences,
     pub(crate) nflog: &'a mut Nflog,
+    pub(in crate::engine) firings: &'a mut Firings,
     /// `None` unless tocsin is a fallback.
     pub(crate) coverage: Option<&'a Coverage>,
     /// The alerts that are due for escalation, sorted by id. `None` unless the group is derived.
@@ -42,6 +44,12 @@ impl FlushContext<'_> {
     /// Returns true if the group is derived and its rule does not apply to the alert at present.
     pub(super) fn is_not_due(&self, id: AlertId) -> bool {
         self.due.is_some_and(|due| due.binary_search(&id).is_err())
+    }
+
+    /// In a derived group, an acknowledged alert is not due instead.
+    pub(super) fn is_acknowledged(&self, id: AlertId) -> bool {
+        let member = self.group.member(id).filter(|_| self.due.is_none());
+        member.is_some_and(|member| member.firing.is_acknowledged(id, self.silences, self.now))
     }
 
     pub(super) fn counts_of(&mut self, integration: &IntegrationId) -> &mut IntegrationCounts {

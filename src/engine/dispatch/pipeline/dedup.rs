@@ -1,12 +1,15 @@
 //! Dedup stage: decides from the notification log whether an integration must be notified. This
 //! includes repeats after `repeat_interval`.
 //!
-//! `needs_update` is Alertmanager's rule. The rest covers what the log alone cannot tell: restored
-//! alerts, unconfirmed requests, acknowledgements and the fallback.
+//! `needs_update` is Alertmanager's rule. The rest covers what the log alone cannot tell: which
+//! firing an entry belongs to, unconfirmed requests, and alerts that cause no repeats.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
+use super::awaited::awaited;
 use super::context::FlushContext;
+use super::escalation::hide_unescalated;
 use super::set_notifies;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
@@ -39,7 +42,8 @@ pub(super) fn dedup(
     let last = LastNotification::of(entry.as_ref());
     run.logged_at = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
     restored::classify(run.bit, batch, &last, context.group, context.grace);
-    let entry = entry.map(|entry| with_quiet_alerts(entry, run.bit, &last, batch, context));
+    hide_unescalated(run.bit, batch, context);
+    let entry = entry.map(|entry| as_delivered(entry, run, &last, batch, context));
     let has_state = |alert: &FlushAlert| (alert.firing_for | alert.resolved_for).contains(run.bit);
     run.reason = if !batch.unmuted().any(has_state) {
         // All alerts are restored and unknown to the integration. That does not resolve what the
@@ -48,6 +52,12 @@ pub(super) fn dedup(
     } else if context.group.is_left_to_peer(&last) {
         orphans::keep_unlogged_resolves(run.bit, batch, entry.as_ref());
         NotificationReason::None
+    } else if batch.firing(run.bit).next().is_none() && !awaited(run, batch, context).is_empty() {
+        // The resolves stay pending, and their alerts stay in the group.
+        context.group.mark_logged(context.nflog);
+        run.reason = NotificationReason::None;
+        run.state = RunState::Done(true);
+        return;
     } else {
         reason(run, batch, entry.as_ref(), &last, context)
     };
@@ -189,25 +199,45 @@ fn is_missing_from_log(
             && !last.is_by_peer_after(unconfirmed_at))
 }
 
-/// Adds the quiet alerts that the log forgot while they were muted. The end of a silence is no
-/// reason to notify them again.
-fn with_quiet_alerts(
+/// The entry with exactly those firing alerts that need no page. It may list an alert from before its
+/// page became due. It may also have forgotten a quiet one while that was muted.
+fn as_delivered(
     entry: LogEntry,
-    bit: u8,
+    run: &IntegrationRun,
     last: &LastNotification,
     batch: &FlushBatch,
-    context: &FlushContext<'_>,
+    context: &mut FlushContext<'_>,
 ) -> LogEntry {
-    let is_forgotten = |alert: &&FlushAlert| {
-        !last.has_firing(alert.hash)
-            && context.group.member(alert.id).is_some_and(|member| member.notified.contains(bit))
-            && is_quiet(alert, context)
-    };
-    let mut forgotten = batch.firing(bit).filter(is_forgotten).map(|alert| alert.hash).peekable();
-    if forgotten.peek().is_none() {
+    let (mut due, mut forgotten) = (HashSet::new(), Vec::new());
+    for alert in batch.firing(run.bit) {
+        let Some(member) = context.group.member(alert.id) else { continue };
+        let is_idle = context.is_covered(alert.id) || context.is_not_due(alert.id);
+        let Some(notified_at) = last.notified_at(alert.hash) else {
+            let known = if is_idle { member.notified } else { member.firing.delivered };
+            forgotten.extend(
+                (known.contains(run.bit) && is_quiet(alert, context)).then_some(alert.hash),
+            );
+            continue;
+        };
+        if member.firing.delivered.contains(run.bit) {
+            continue;
+        }
+        let state = (context.plan, &*context.silences, context.grace);
+        if member.firing.is_delivered(run.bit, notified_at)
+            || (!run.send_resolved
+                && context.group.is_repeat(member, notified_at, state, context.now))
+        {
+            let member = context.group.member_mut(alert.id);
+            member.into_iter().for_each(|member| member.firing.delivered.insert(run.bit));
+        } else if !is_idle && !restored::is_in_doubt(alert, &member.firing, batch.at) {
+            due.insert(alert.hash);
+        }
+    }
+    if due.is_empty() && forgotten.is_empty() {
         return entry;
     }
-    LogEntry { firing: entry.firing.iter().copied().chain(forgotten).collect(), ..entry }
+    let listed = entry.firing.iter().copied().filter(|hash| !due.contains(hash));
+    LogEntry { firing: listed.chain(forgotten).collect(), ..entry }
 }
 
 /// Returns true if a firing alert causes no repeats: it is acknowledged, an Alertmanager covers it,
@@ -215,7 +245,7 @@ fn with_quiet_alerts(
 fn is_quiet(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
     context.is_covered(alert.id)
         || context.is_not_due(alert.id)
-        || context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
+        || context.is_acknowledged(alert.id)
 }
 
 /// Returns true if alerts are firing and all of them are quiet.

@@ -4,6 +4,7 @@ use super::context::FlushContext;
 use super::dedup::dedup;
 use super::escalation::{escalation, has_withdrawn, update_clocks};
 use super::fallback::fallback;
+use super::firings::update_firings;
 use super::inhibit::inhibit;
 use super::muting::record_muted;
 use super::retry;
@@ -76,6 +77,7 @@ fn start(flush: &mut Flush, context: &mut FlushContext<'_>) {
         }
     }
     record_muted(&mut flush.batch, context);
+    update_firings(&flush.batch, context);
     update_clocks(&flush.batch, context);
     if flush.batch.has_unmuted() {
         let integrations = (0..).zip(&context.group.receiver.integrations);
@@ -99,6 +101,7 @@ fn notify(flush: &mut Flush, context: &mut FlushContext<'_>) {
     if context.now > flush.batch.at && flush.runs.iter().any(|run| !run.is_done()) {
         refresh_batch(&mut flush.batch, context);
         if flush.batch.at == context.now {
+            update_firings(&flush.batch, context);
             deduplicate(flush, context);
         }
     }

@@ -8,7 +8,7 @@ use super::context::FlushContext;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::member::GroupMember;
-use crate::model::{AlertId, Outcome, Suppression};
+use crate::model::{Outcome, Suppression};
 
 /// Keeps the due alerts, and those that tocsin or a peer has escalated.
 pub(super) fn escalation(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
@@ -28,6 +28,26 @@ pub(super) fn escalation(batch: &mut FlushBatch, context: &mut FlushContext<'_>)
     }
 }
 
+/// Keeps an alert that is not due from an integration that has not been sent it, although another has.
+pub(super) fn hide_unescalated(bit: u8, batch: &mut FlushBatch, context: &FlushContext<'_>) {
+    for alert in batch.alerts.iter_mut().filter(|alert| context.is_not_due(alert.id)) {
+        if context.group.member(alert.id).is_none_or(|member| !member.known_to().contains(bit)) {
+            alert.firing_for.remove(bit);
+        }
+    }
+}
+
+/// Notes that a source group's alerts are being sent, so that they may escalate.
+pub(super) fn mark_attempted(bit: u8, batch: &FlushBatch, context: &mut FlushContext<'_>) {
+    if context.group.clocks.is_none() {
+        return;
+    }
+    for alert in batch.firing(bit) {
+        let member = context.group.member_mut(alert.id);
+        member.into_iter().for_each(|member| member.firing.was_attempted = true);
+    }
+}
+
 /// Returns true if a retry would escalate an alert that has stopped being due.
 pub(super) fn has_withdrawn(batch: &FlushBatch, context: &mut FlushContext<'_>) -> bool {
     context.due.is_some() && batch.unmuted().any(|alert| is_withdrawn(alert, context))
@@ -42,7 +62,6 @@ fn is_withdrawn(alert: &FlushAlert, context: &mut FlushContext<'_>) -> bool {
     context.is_not_due(alert.id)
         || context.inhibitor.muted_by(context.plan, labels, now, &mut Vec::new()).is_some()
         || context.silences.muted_by(alert.id, labels, now).is_some()
-        || context.silences.is_acknowledged(alert.id, alert.alert.starts_at, now)
 }
 
 /// Runs a clock for each alert that the muting stages found firing, unmuted and unacknowledged.
@@ -56,11 +75,17 @@ pub(super) fn update_clocks(batch: &FlushBatch, context: &mut FlushContext<'_>) 
         has_rules
             && !alert.resolved
             && !context.is_covered(alert.id)
-            && !context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
+            && !context.is_acknowledged(alert.id)
     };
-    let ids: Vec<AlertId> = batch.unmuted().filter(is_running).map(|alert| alert.id).collect();
-    let changed = context.group.clocks.get_or_insert_default().keep_running(ids, context.now);
-    context.outbox.clock_changes += u64::from(changed);
+    let was_attempted =
+        |id| context.group.member(id).is_some_and(|member| context.group.was_attempted(member));
+    let running = batch
+        .unmuted()
+        .filter(is_running)
+        .map(|alert| (alert.id, was_attempted(alert.id)))
+        .collect();
+    let changed = context.group.clocks.get_or_insert_default().keep_running(running, context.now);
+    context.outbox.flush_effects += u64::from(changed);
 }
 
 /// Counts the alerts that a delivered notification has escalated. Call it before they are marked
@@ -68,7 +93,7 @@ pub(super) fn update_clocks(batch: &FlushBatch, context: &mut FlushContext<'_>) 
 pub(super) fn count_escalated(bit: u8, batch: &FlushBatch, context: &mut FlushContext<'_>) {
     let Some(rule) = &batch.options.escalation else { return };
     let is_first = |alert: &&FlushAlert| {
-        context.group.member(alert.id).is_some_and(|member| member.notified.is_empty())
+        context.group.member(alert.id).is_some_and(|member| member.firing.delivered.is_empty())
     };
     let count = batch.firing(bit).filter(is_first).count() as u64;
     let key = (Arc::clone(&rule.from), Arc::clone(&rule.to), rule.when);

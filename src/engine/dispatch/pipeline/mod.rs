@@ -1,7 +1,7 @@
 //! The notification pipeline, with one file per stage, in Alertmanager's order:
 //!
 //! ```text
-//! once per flush:   settle → inhibit → time_active → time_mute → silence → wait
+//! once per flush:   settle → inhibit → time_active → time_mute → silence → firings → wait
 //! after the wait:   fallback → escalation
 //! per integration:  dedup → retry → set_notifies
 //! ```
@@ -12,11 +12,13 @@
 //! To add a stage that drops alerts, write a `Stage` function in a file of its own and list it in
 //! `BEFORE_WAIT` or `AFTER_WAIT` in `driver`. `silence` is the smallest example.
 
+mod awaited;
 pub(super) mod context;
 pub(crate) mod dedup;
 pub(super) mod driver;
 mod escalation;
 mod fallback;
+mod firings;
 mod inhibit;
 mod muting;
 mod retry;

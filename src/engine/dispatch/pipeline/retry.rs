@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::context::FlushContext;
-use super::escalation::count_escalated;
+use super::escalation::{count_escalated, mark_attempted};
 use super::fallback::is_left_to_alertmanagers;
 use super::set_notifies::set_notifies;
 use crate::engine::action::{Action, Notice};
@@ -51,6 +51,7 @@ pub(super) fn start(
         set_notifies(run, NotifiedBy::Us, receiver_data, batch, context);
         return;
     }
+    mark_attempted(run.bit, batch, context);
     attempt(run, index, batch, context);
 }
 
@@ -106,7 +107,7 @@ pub(super) fn attempt(
         newly_firing: newly_firing(run, batch, context),
         previous_at: run.logged_at,
         receiver_data: run.receiver_data.clone(),
-        deadline: batch.deadline,
+        deadline: context.group.attempt_deadline(run, batch),
         fallback: is_fallback(batch, context),
     };
     context.outbox.send(notification, context.slot, index);
@@ -122,7 +123,9 @@ fn newly_firing(
         return Arc::default();
     }
     let last = LastNotification::of(context.nflog.get(&context.group.key, &run.integration));
-    let new = batch.firing(run.bit).filter(|alert| !last.has_firing(alert.hash));
+    let new = batch.firing(run.bit).filter(|alert| {
+        context.group.member(alert.id).is_none_or(|member| !last.covers(member, run.bit))
+    });
     new.map(|alert| alert.alert.fingerprint()).collect()
 }
 

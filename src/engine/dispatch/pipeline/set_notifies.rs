@@ -4,10 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::awaited::awaited;
 use super::context::FlushContext;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
+use crate::engine::dispatch::last_notification::kept;
 use crate::engine::dispatch::nflog::NotifiedAlerts;
 use crate::engine::report::{PeerNotification, Report};
 use crate::engine::routing::integration_set::IntegrationSet;
@@ -29,7 +31,8 @@ pub(super) fn set_notifies(
     };
     finish_run(run, false, outcome, batch, context);
     let key = context.log_key(&run.integration);
-    let (firing, resolved) = batch.hashes(run.bit);
+    let (mut firing, resolved) = batch.hashes(run.bit);
+    firing.extend(awaited(run, batch, context).into_iter().flat_map(kept));
     let notified =
         NotifiedAlerts { firing: firing.into(), resolved: resolved.into(), receiver_data, by };
     let lifetime = entry_lifetime(&batch.options, context.plan.options().retention);
@@ -76,6 +79,9 @@ pub(super) fn finish_run(
         if let Some(member) = context.group.member_mut(alert.id) {
             if is_firing || is_resolved {
                 member.notified.set(run.bit, is_firing);
+                if was_sent || is_resolved {
+                    member.firing.delivered.set(run.bit, is_firing);
+                }
             }
             // An orphan that fires again was not in the notification, so its resolve is still to
             // come.

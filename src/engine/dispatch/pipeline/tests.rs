@@ -204,6 +204,7 @@ fn with_inhibitor(inhibitor: &Inhibitor, test: impl FnOnce(&mut FlushContext<'_>
         inhibitor,
         silences: &mut silences,
         nflog: &mut Nflog::default(),
+        firings: &mut Default::default(),
         coverage: None,
         due: None,
         counts: &mut PipelineCounts::default(),
@@ -254,7 +255,12 @@ fn fixture() -> (Plan, Silences) {
         ..RouteDefinition::default()
     };
     let root = RouteDefinition { receiver: Some(Arc::from("team")), ..RouteDefinition::default() };
-    let webhook = Integration { kind: Arc::from("webhook"), index: 0, send_resolved: true };
+    let webhook = Integration {
+        kind: Arc::from("webhook"),
+        index: 0,
+        send_resolved: true,
+        has_timeout: false,
+    };
     let definition = PlanDefinition {
         entries: Vec::new(),
         escalations: Vec::new(),

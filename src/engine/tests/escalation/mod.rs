@@ -3,6 +3,7 @@
 //! `lead` when a critical alert is unacknowledged for 15m.
 
 mod cluster;
+mod paging;
 mod reload;
 mod scale;
 mod scenarios;

@@ -35,13 +35,6 @@ fn an_acknowledged_alert_does_not_escalate() {
 }
 
 #[test]
-fn the_clock_starts_over_when_an_acknowledgement_ends() {
-    let mut world = World::new(definition());
-    world.at("10:00").acknowledge("a", "32:00");
-    assert_eq!(world.sent_by("60:00"), ["0:30 oncall a", "50:30 lead a"]);
-}
-
-#[test]
 fn the_backup_is_notified_while_the_receiver_rejects() {
     let mut world = World::new(definition());
     world.respond("oncall", Answer::Refuse);
@@ -172,7 +165,9 @@ fn escalations_repeat_only_while_their_reason_holds() {
     world.at("27:00").acknowledge("a", "60:00");
     assert_eq!(world.sent_to("lead", "75:00"), ["15:30 lead a", "25:30 lead a"]);
     assert_eq!(world.sent_to("lead", "80:00")[2..], ["75:30 lead a"]);
-    assert_eq!(world.sent_to("sms", "120:00"), ["2:30 sms a", "12:30 sms a"]);
+    // The page after the acknowledgement fails, which is a new reason.
+    let sms = ["2:30 sms a", "12:30 sms a", "62:30 sms a", "72:30 sms a"];
+    assert_eq!(world.sent_to("sms", "80:00"), sms);
 }
 
 #[test]

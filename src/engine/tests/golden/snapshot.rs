@@ -8,6 +8,7 @@ use serde_json::json;
 use super::values::{self, alert, at, destination, secs};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
+use crate::engine::dispatch::firing::Firing;
 use crate::engine::dispatch::flush::{Flush, Phase};
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
@@ -103,6 +104,10 @@ pub(super) fn engine() -> Engine {
         delivery.nflog.merge(key, entry, Timestamp::ZERO);
     }
     delivery.coverage = Some(coverage());
+    delivery.firings.suspend();
+    delivery.firings.resume(at(55));
+    delivery.firings.end("{}:{}", 7, at(56), &delivery.nflog);
+    delivery.filled_at = at(57);
     engine
 }
 
@@ -149,6 +154,13 @@ fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
         pending: IntegrationSet::from_bits(1),
         notified: IntegrationSet::from_bits(2),
         unconfirmed: IntegrationSet::from_bits(8),
+        firing: Firing {
+            began_at: at(52),
+            due_since: at(53),
+            paused_at: at(54),
+            delivered: IntegrationSet::from_bits(32),
+            was_attempted: number == 1,
+        },
         orphaned: number == 0,
         state: nth(&variants!(AlertState: Unprocessed, Active, Suppressed), number),
         muted_by: 0,

@@ -192,7 +192,8 @@ pub(super) fn escalation_plan() -> Plan {
 }
 
 pub(super) fn plan() -> Plan {
-    let integration = Integration { kind: "webhook".into(), index: 1, send_resolved: true };
+    let integration =
+        Integration { kind: "webhook".into(), index: 1, send_resolved: true, has_timeout: false };
     let definition = PlanDefinition {
         routes: routes(),
         receivers: vec![Receiver { name: "team".into(), integrations: vec![integration] }],

@@ -9,6 +9,7 @@ use crate::engine::dispatch::balance::{record_outcome, record_pending};
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::engine::Engine;
 use crate::engine::persist::codec::DecodeError;
+use crate::engine::persist::legacy::v3;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
@@ -55,6 +56,7 @@ impl Notified {
             for member in &mut group.members {
                 let Some(&(change, by)) = alerts.get(&member.hash) else { continue };
                 member.notified.set(bit, change == Change::Firing);
+                member.firing.delivered = member.notified;
                 if member.alert.is_resolved_at(now) == (change == Change::Resolved) {
                     let by_peer = Outcome::Suppressed(Suppression::Peer);
                     let outcome = if by == NotifiedBy::Us { Outcome::Delivered } else { by_peer };
@@ -145,6 +147,7 @@ fn restore_group(engine: &mut Engine, plan: &Plan, old: Group) -> Result<(), Dec
         member.pending = IntegrationSet::from_bits(old.pending);
         member.notified = IntegrationSet::from_bits(old.notified);
         member.unconfirmed = IntegrationSet::from_bits(old.unconfirmed);
+        member.firing = v3::firing(&stored.alert, member.notified);
         record_pending(&mut delivery.balance, member.pending);
     }
     group.unconfirmed_at = *polled_at;

@@ -47,6 +47,7 @@ impl Migration {
         for (silence, expires_at) in state.silences {
             engine.delivery.silences.merge(silence, expires_at, Timestamp::ZERO);
         }
+        engine.delivery.firings.suspend();
         let mut migration = Self::default();
         for (key, entry) in state.log {
             migration.log(&mut engine, key, entry);
@@ -63,6 +64,7 @@ impl Migration {
         record: &[u8],
     ) -> Result<Replayed, DecodeError> {
         let (now, record) = record::decode(record)?;
+        engine.delivery.firings.suspend();
         engine.sweep(now);
         engine.polled_at = now;
         let mut replayed = Replayed { applied: 1, skipped: 0 };

@@ -44,6 +44,21 @@ fn simulate(setup: Setup, seeds: std::ops::Range<u64>) -> usize {
     duplicates
 }
 
+#[test]
+fn standalone() {
+    assert_eq!(simulate(Setup::Standalone, 0..100), 0, "duplicates");
+}
+
+#[test]
+fn a_cluster_of_three() {
+    assert_eq!(simulate(Setup::ClusterOfThree, 0..40), 0, "duplicates");
+}
+
+#[test]
+fn a_cluster_with_an_alertmanager() {
+    assert_eq!(simulate(Setup::MixedCluster, 0..40), 0, "duplicates");
+}
+
 /// `TOCSIN_SEEDS=17..18` selects other runs.
 mod long_runs {
     use super::*;

@@ -1,0 +1,181 @@
+//! Remembers when firings ended, and begins the next ones. A group forgets an alert that has
+//! resolved, and the log does not record a resolve that was muted.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh64::xxh64;
+
+use super::Firing;
+use crate::engine::dispatch::group::AggregationGroup;
+use crate::engine::dispatch::nflog::Nflog;
+use crate::engine::routing::escalation::is_derived;
+use crate::engine::store::restart_grace::{GRACE_PERIOD, RestartGrace};
+use crate::model::{Alert, AlertId, Change, HashedMap, Timestamp};
+
+/// How long an end is kept although no log entry lists its alert. A peer's entry may arrive late.
+const RETENTION: Duration = Duration::from_hours(24);
+/// After this many ends, those that no log entry needs are dropped at once.
+const MAX_UNLISTED: usize = 100_000;
+
+/// The last end of each alert's firings.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(in crate::engine) struct Firings {
+    /// Nothing that happened up to this time makes a page due, so that an upgrade notifies no one.
+    /// `Timestamp::MAX` while the journal of a version without firings is being read.
+    pub(super) tracked_since: Timestamp,
+    /// The end of the last grace period that an earlier run completed.
+    complete_at: Timestamp,
+    /// By alert hash for the end in any routed group, and by `in_group` for the end in one group.
+    #[serde(with = "sorted")]
+    ends: HashedMap<Timestamp>,
+}
+
+fn in_group(group_key: &str, hash: u64) -> u64 {
+    xxh64(group_key.as_bytes(), hash)
+}
+
+impl Firings {
+    /// Decides as versions without firings did, until [`Self::resume`].
+    pub(in crate::engine) fn suspend(&mut self) {
+        self.tracked_since = Timestamp::MAX;
+    }
+
+    pub(in crate::engine) fn resume(&mut self, at: Timestamp) {
+        if !self.is_tracking() {
+            self.tracked_since = at;
+        }
+    }
+
+    pub(in crate::engine) fn is_tracking(&self) -> bool {
+        self.tracked_since != Timestamp::MAX
+    }
+
+    /// Notes the end of a run that began with `grace`.
+    pub(in crate::engine) fn stop(&mut self, grace: RestartGrace, stopped_at: Timestamp) {
+        if !grace.started_at.is_zero() && grace.ends_at() <= stopped_at {
+            self.complete_at = grace.ends_at();
+        }
+    }
+
+    /// When the alert with this hash last ended in this group.
+    pub(in crate::engine) fn end_in(&self, group_key: &str, hash: u64) -> Option<Timestamp> {
+        if self.ends.is_empty() { None } else { self.ends.get(&in_group(group_key, hash)).copied() }
+    }
+
+    /// When it last ended in any of its routed groups.
+    pub(super) fn last_end(&self, hash: u64) -> Option<Timestamp> {
+        self.ends.get(&hash).copied()
+    }
+
+    /// Ends a firing in a group.
+    pub(in crate::engine) fn end(
+        &mut self,
+        group_key: &str,
+        hash: u64,
+        at: Timestamp,
+        nflog: &Nflog,
+    ) {
+        if !self.is_tracking() {
+            return;
+        }
+        let of_alert = (!is_derived(group_key)).then_some(hash);
+        for key in of_alert.into_iter().chain([in_group(group_key, hash)]) {
+            if !self.ends.contains_key(&key) && self.ends.len() % MAX_UNLISTED == MAX_UNLISTED - 1 {
+                self.retain(Timestamp::MAX, nflog);
+            }
+            let end = self.ends.entry(key).or_insert(at);
+            *end = at.max(*end);
+        }
+    }
+
+    /// Begins a firing, unless the one in the group goes on. `previous` is the state that the group
+    /// had before this one, which is new to it or a change to firing.
+    pub(in crate::engine) fn begin(
+        &self,
+        group: &mut AggregationGroup,
+        (id, previous): (AlertId, Option<&Alert>),
+        change: Option<Change>,
+        grace: RestartGrace,
+        now: Timestamp,
+    ) {
+        let Some(member) = group.member(id) else { return };
+        let (alert, ended_at) = (&member.alert, self.end_in(&group.key, member.hash));
+        let ongoing = Firing::ongoing(alert);
+        let due_since = |at| Firing { began_at: now, due_since: at, ..Firing::default() };
+        let firing = match previous {
+            _ if !self.is_tracking() => Firing { began_at: ongoing.began_at, ..member.firing },
+            None if alert.is_resolved_at(now) => due_since(Timestamp::ZERO),
+            // A reload has moved it.
+            None if change.is_none() => {
+                Firing { due_since: ended_at.unwrap_or_default(), ..ongoing }
+            }
+            None => {
+                // Whatever was firing at a startup arrived within its grace period.
+                let unseen =
+                    if grace.ends_at() <= now { grace.ends_at() } else { self.complete_at };
+                due_since(ended_at.map_or(unseen, |end| end.max(ongoing.began_at).max(unseen)))
+            }
+            Some(previous) => match ended_at.filter(|end| *end > member.firing.due_since) {
+                Some(end) => due_since(end.max(ongoing.began_at)),
+                None if is_new_after_downtime(previous, alert, grace) => {
+                    due_since(ongoing.began_at)
+                }
+                None => return,
+            },
+        };
+        group.set_firing(id, firing);
+    }
+
+    pub(in crate::engine) fn gc(&mut self, now: Timestamp, nflog: &Nflog) {
+        self.retain(now - RETENTION, nflog);
+    }
+
+    /// Keeps the ends after `since`, and those of alerts that the log lists as firing.
+    fn retain(&mut self, since: Timestamp, nflog: &Nflog) {
+        if self.ends.values().all(|end| *end > since) {
+            return;
+        }
+        let listed = nflog.firing().flat_map(|(group_key, hash)| [hash, in_group(group_key, hash)]);
+        let listed: HashSet<u64> = listed.filter(|key| self.ends.contains_key(key)).collect();
+        self.ends.retain(|key, end| *end > since || listed.contains(key));
+    }
+
+    pub(in crate::engine) fn set_clock_back(&mut self, now: Timestamp) {
+        self.ends.values_mut().for_each(|end| *end = now.min(*end));
+        self.complete_at = self.complete_at.min(now);
+        if self.is_tracking() {
+            self.tracked_since = self.tracked_since.min(now);
+        }
+    }
+}
+
+/// A rule engine that restarts together with tocsin gives its alerts a new `startsAt`. Only a longer
+/// gap shows that the alert had ended.
+fn is_new_after_downtime(previous: &Alert, alert: &Alert, grace: RestartGrace) -> bool {
+    previous.updated_at < grace.started_at
+        && Firing::ongoing(alert).began_at > previous.ends_at + GRACE_PERIOD
+}
+
+/// Hash order must not affect a snapshot.
+mod sorted {
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
+
+    use crate::model::{HashedMap, Timestamp};
+
+    pub(super) fn serialize<S: Serializer>(
+        map: &HashedMap<Timestamp>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        let mut all = Vec::from_iter(map);
+        all.sort_unstable();
+        all.serialize(to)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<HashedMap<Timestamp>, D::Error> {
+        Vec::<(u64, Timestamp)>::deserialize(from).map(HashedMap::from_iter)
+    }
+}
