@@ -1,5 +1,9 @@
 // The oracle for the template language: reads one JSON case a line on standard input, renders it with Go's own
 // text/template or html/template, and writes one JSON result a line.
+//
+// Outside module mode, Go would otherwise behave as 1.20 did.
+//
+//go:debug default=go1.26
 package main
 
 import (

@@ -1,28 +1,22 @@
-// Package template has the data model and the functions of Alertmanager's templates, typed as templates see them. The
-// package's name shows in types' names, as `%T` prints them.
+// Package template adapts the template library of Alertmanager 0.33, the newest that Debian packages, to what templates
+// see in 0.35. The package has the library's name because `%T` and error messages print it.
 package template
 
 import (
 	"encoding/base64"
-	"encoding/json"
-	"errors"
-	htmltemplate "html/template"
-	"net/url"
-	"regexp"
+	"maps"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
-	"golang.org/x/text/cases"
-	"golang.org/x/text/language"
+	library "github.com/prometheus/alertmanager/template"
 )
 
+// 0.35 adds Strings and RouteLabels, so every type that leads to them is declared here.
 type (
 	Strings []string
-	Pair    struct{ Name, Value string }
-	Pairs   []Pair
-	KV      map[string]string
+	Pairs   library.Pairs
+	KV      library.KV
 	Alerts  []Alert
 )
 
@@ -55,47 +49,15 @@ func (d *Data) MarkRendered() { d.routeLabelsRendered = true }
 
 func (s Strings) Join(separator string) string { return strings.Join(s, separator) }
 
-func (pairs Pairs) each(part func(Pair) string) Strings {
-	out := make(Strings, len(pairs))
-	for i, pair := range pairs {
-		out[i] = part(pair)
-	}
-	return out
-}
+func (pairs Pairs) Names() Strings  { return library.Pairs(pairs).Names() }
+func (pairs Pairs) Values() Strings { return library.Pairs(pairs).Values() }
+func (pairs Pairs) String() string  { return library.Pairs(pairs).String() }
 
-func (pairs Pairs) Names() Strings  { return pairs.each(func(p Pair) string { return p.Name }) }
-func (pairs Pairs) Values() Strings { return pairs.each(func(p Pair) string { return p.Value }) }
-func (pairs Pairs) String() string {
-	return pairs.each(func(p Pair) string { return p.Name + "=" + p.Value }).Join(", ")
-}
-
-func (kv KV) SortedPairs() Pairs {
-	pairs := make(Pairs, 0, len(kv))
-	for name, value := range kv {
-		pairs = append(pairs, Pair{name, value})
-	}
-	sort.Slice(pairs, func(i, j int) bool {
-		if first, second := pairs[i].Name == "alertname", pairs[j].Name == "alertname"; first != second {
-			return first
-		}
-		return pairs[i].Name < pairs[j].Name
-	})
-	return pairs
-}
-
-func (kv KV) Remove(names []string) KV {
-	left := KV{}
-	for name, value := range kv {
-		if !slices.Contains(names, name) {
-			left[name] = value
-		}
-	}
-	return left
-}
-
-func (kv KV) Names() Strings  { return kv.SortedPairs().Names() }
-func (kv KV) Values() Strings { return kv.SortedPairs().Values() }
-func (kv KV) String() string  { return kv.SortedPairs().String() }
+func (kv KV) SortedPairs() Pairs       { return Pairs(library.KV(kv).SortedPairs()) }
+func (kv KV) Remove(names []string) KV { return KV(library.KV(kv).Remove(names)) }
+func (kv KV) Names() Strings           { return library.KV(kv).Names() }
+func (kv KV) Values() Strings          { return library.KV(kv).Values() }
+func (kv KV) String() string           { return library.KV(kv).String() }
 
 func (alerts Alerts) withStatus(status string) []Alert {
 	found := []Alert{}
@@ -113,61 +75,32 @@ func (alerts Alerts) Resolved() []Alert { return alerts.withStatus("resolved") }
 // Now is the instant at which every case is rendered.
 var Now = time.Date(2026, time.November, 21, 10, 20, 30, 123456789, time.UTC)
 
-// Functions are those that Alertmanager adds to Go's.
+// Functions returns the library's functions with a fixed clock, and the five that 0.35 adds.
 func Functions(data *Data) map[string]any {
-	return map[string]any{
-		"toUpper":      strings.ToUpper,
-		"toLower":      strings.ToLower,
-		"title":        func(s string) string { return cases.Title(language.AmericanEnglish).String(s) },
-		"trimSpace":    strings.TrimSpace,
-		"join":         func(separator string, list []string) string { return strings.Join(list, separator) },
-		"match":        regexp.MatchString,
-		"safeHtml":     func(s string) htmltemplate.HTML { return htmltemplate.HTML(s) },
-		"safeUrl":      func(s string) htmltemplate.URL { return htmltemplate.URL(s) },
-		"urlUnescape":  url.QueryUnescape,
-		"reReplaceAll": func(re, by, s string) string { return regexp.MustCompile(re).ReplaceAllString(s, by) },
-		"stringSlice":  func(list ...string) []string { return list },
-		"routeLabels":  func(name string) (string, error) { return data.RouteLabels[name], nil },
-		"date":         func(layout string, t time.Time) string { return t.Format(layout) },
-		"tz": func(name string, t time.Time) (time.Time, error) {
-			zone, err := time.LoadLocation(name)
-			if err != nil {
-				return time.Time{}, err
-			}
-			return t.In(zone), nil
-		},
-		"now":              func() time.Time { return Now.Local() },
-		"since":            func(t time.Time) time.Duration { return Now.Sub(t) },
-		"humanizeDuration": humanizeDuration,
-		"toDate": func(layout, s string) time.Time {
-			t, _ := time.ParseInLocation(layout, s, time.UTC)
-			return t
-		},
-		"mustToDate": func(layout, s string) (time.Time, error) { return time.ParseInLocation(layout, s, time.UTC) },
-		"toJson": func(v any) (string, error) {
-			text, err := json.Marshal(v)
-			return string(text), err
-		},
-		"base64encode": func(s string) string { return base64.URLEncoding.EncodeToString([]byte(s)) },
-		"base64decode": func(s string) (string, error) {
-			text, err := base64.URLEncoding.DecodeString(s)
-			return string(text), err
-		},
-		"list":   func(values ...any) []any { return append([]any{}, values...) },
-		"append": func(list []any, values ...any) []any { return append(slices.Clip(list), values...) },
-		"dict": func(values ...any) (map[string]any, error) {
-			if len(values)%2 != 0 {
-				return nil, errors.New("dict requires an even number of arguments")
-			}
-			dict := map[string]any{}
-			for i := 0; i < len(values); i += 2 {
-				key, ok := values[i].(string)
-				if !ok {
-					return nil, errors.New("dict keys must be strings")
-				}
-				dict[key] = values[i+1]
-			}
-			return dict, nil
-		},
+	functions := maps.Clone(library.DefaultFuncs)
+	functions["now"] = Now.Local
+	functions["since"] = Now.Sub
+
+	functions["routeLabels"] = func(name string) string { return data.RouteLabels[name] }
+	functions["mustToDate"] = parseUTC
+	functions["toDate"] = zeroOnError(parseUTC)
+	functions["base64encode"] = func(s string) string { return base64.URLEncoding.EncodeToString([]byte(s)) }
+	functions["base64decode"] = func(s string) (string, error) {
+		text, err := base64.URLEncoding.DecodeString(s)
+		return string(text), err
+	}
+	return functions
+}
+
+func parseUTC(layout, value string) (time.Time, error) {
+	return time.ParseInLocation(layout, value, time.UTC)
+}
+
+func zeroOnError(parse func(string, string) (time.Time, error)) func(string, string) time.Time {
+	return func(layout, value string) time.Time {
+		if parsed, err := parse(layout, value); err == nil {
+			return parsed
+		}
+		return time.Time{}
 	}
 }
