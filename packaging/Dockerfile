@@ -6,13 +6,15 @@
 #
 # The images have no shell and no libraries. Arguments replace all of CMD.
 
-FROM rust:1.95 AS build
+FROM rust:1.95-bookworm AS build
 RUN apt-get -qq update
-RUN apt-get -qq install -y valgrind
+RUN apt-get -qq install -y python3 valgrind
 WORKDIR /src
 COPY . .
 RUN packaging/build.sh
-RUN mkdir -p target/data target/links
+RUN packaging/third_party.py
+RUN mkdir -p target/data target/links target/notices
+RUN cp LICENSE NOTICE target/packages/THIRD-PARTY-LICENSES target/packages/sbom.cdx.json target/notices
 RUN ln -sf /usr/bin/tocsin target/links/alertmanager
 RUN ln -sf /usr/bin/tocsin target/links/amtool
 
@@ -20,7 +22,9 @@ RUN ln -sf /usr/bin/tocsin target/links/amtool
 FROM scratch AS alertmanager
 COPY --from=build /src/target/packages/tocsin /usr/bin/tocsin
 COPY --from=build /src/target/links /bin
+COPY --from=build /src/target/notices /usr/share/doc/tocsin
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+COPY --from=build /usr/share/doc/ca-certificates/copyright /usr/share/doc/ca-certificates/copyright
 COPY --from=build /src/packaging/alertmanager/passwd /etc/passwd
 COPY --from=build /src/packaging/alertmanager/group /etc/group
 COPY --from=build /src/packaging/alertmanager/alertmanager.yml /etc/alertmanager/alertmanager.yml
@@ -35,7 +39,9 @@ CMD ["--config.file=/etc/alertmanager/alertmanager.yml", "--storage.path=/alertm
 # The last stage is the default target.
 FROM scratch AS sidecar
 COPY --from=build /src/target/packages/tocsin /usr/bin/tocsin
+COPY --from=build /src/target/notices /usr/share/doc/tocsin
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+COPY --from=build /usr/share/doc/ca-certificates/copyright /usr/share/doc/ca-certificates/copyright
 COPY --from=build --chown=65532:65532 /src/target/data /data
 USER 65532:65532
 EXPOSE 9095

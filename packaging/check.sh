@@ -31,6 +31,7 @@ unpack() {
     cp -r "${line[-2]/#\/src\//$PWD/}" "$root${line[-1]}"
     chown "$owner" "$root${line[-1]}"
   done < <(instructions "$1" COPY)
+  ls "$root"/usr/share/doc/tocsin/{LICENSE,NOTICE,THIRD-PARTY-LICENSES} >/dev/null
   mkdir "$root"/{dev,proc}
   mount --rbind /dev "$root/dev"
   mount -t proc proc "$root/proc"
@@ -139,6 +140,7 @@ stop() {
 installed() {
   local url=--alertmanager.url=http://$listen service
   install "$1" 1
+  ls /usr/share/doc/tocsin/{copyright,NOTICE,THIRD-PARTY-LICENSES} >/dev/null
   systemd-analyze verify --man=no /usr/lib/systemd/system/tocsin.{service,socket}
   tocsin check-config /etc/tocsin/prometheus.yml
   tocsin demo --write /tmp/demo >/dev/null

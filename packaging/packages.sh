@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Packs what build.sh has built as a deb and an rpm, in target/packages. Needs dpkg-deb and rpmbuild (Debian's `rpm`).
+# Packs what build.sh has built as a deb and an rpm, in target/packages. Needs Debian, Python and rpmbuild (Debian's `rpm`).
 #
 #   packaging/packages.sh [REVISION]
 #
@@ -8,12 +8,13 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 revision=${1:-1}
 maintainer="${DEBFULLNAME:-The tocsin authors}${DEBEMAIL:+ <$DEBEMAIL>}"
-version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
+version=$(packaging/version.sh)
 packages=$PWD/target/packages
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 cargo run -q --locked --example manual -- "$work/manual"
+packaging/third_party.py
 
 # What both hold.
 root=$work/root
@@ -26,6 +27,8 @@ put 644 packaging/prometheus.yml etc/tocsin/prometheus.yml
 put 644 "$work/manual/tocsin.bash" usr/share/bash-completion/completions/tocsin
 put 644 "$work/manual/tocsin.fish" usr/share/fish/vendor_completions.d/tocsin.fish
 put 644 LICENSE usr/share/doc/tocsin/copyright
+put 644 NOTICE usr/share/doc/tocsin/NOTICE
+put 644 "$packages/THIRD-PARTY-LICENSES" usr/share/doc/tocsin/THIRD-PARTY-LICENSES
 put 644 prometheus.yml.example usr/share/doc/tocsin/prometheus.yml.example
 for page in "$work"/manual/*.1; do
   gzip -9n "$page"
