@@ -1,0 +1,106 @@
+# Runs .ci/run. On a version tag, also builds and publishes a release. See docs/dev/releasing.md.
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v*"]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    container:
+      image: rust:1.95-bookworm
+      # The tests create mount and network namespaces.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      # The checkout belongs to the runner's user, and .ci/lint runs git as root.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - if: github.ref_type != 'tag'
+        run: .ci/run
+      - if: github.ref_type == 'tag'
+        run: .ci/run --release
+
+  packages:
+    if: github.ref_type == 'tag'
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: packaging/version.sh "$GITHUB_REF_NAME"
+      - run: apt-get -qq update && apt-get -qq install -y --no-install-recommends dnsmasq-base iproute2 python3 rpm systemd valgrind
+      - run: packaging/build.sh
+      - run: packaging/release.sh
+      - name: Install, upgrade and remove the packages
+        run: packaging/packages.sh 2 && packaging/check.sh
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-packages-${{ matrix.runner }}
+          path: target/artifacts/tocsin*
+          if-no-files-found: error
+
+  images:
+    if: github.ref_type == 'tag'
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: packaging/version.sh "$GITHUB_REF_NAME"
+      - run: packaging/images.sh
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-images-${{ matrix.runner }}
+          path: target/artifacts/tocsin*
+          if-no-files-found: error
+
+  publish:
+    needs: [test, packages, images]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          pattern: release-*
+          merge-multiple: true
+          path: target/artifacts
+      - run: docker login ghcr.io --username="$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+      - run: packaging/publish.sh "ghcr.io/$GITHUB_REPOSITORY"
