@@ -5,6 +5,11 @@
 #   yq '. *+ load("kube-prometheus-stack.values.yml")' my-values.yml >values-with-tocsin.yml
 #
 # Prometheus sends to the chart's Alertmanagers and to tocsin. Alertmanager deduplicates the two copies.
+#
+# Also install the alert rules and the dashboard. With tocsin in Prometheus's list of Alertmanagers, the chart's
+# PrometheusErrorSendingAlertsToAnyAlertmanager and PrometheusNotConnectedToAlertmanagers cannot fire.
+#
+#   ./kubernetes-monitoring.sh release=YOUR-RELEASE | kubectl apply -n YOUR-NAMESPACE -f -
 
 prometheus:
   prometheusSpec:
@@ -17,6 +22,10 @@ prometheus:
       - job_name: tocsin
         static_configs:
           - targets: ["127.0.0.1:9095"]
+            # Every replica has the same address. The operator's config reloader expands POD_NAME.
+            labels:
+              instance: $(POD_NAME)
+              pod: $(POD_NAME)
 
     containers:
       - name: tocsin

@@ -2,6 +2,10 @@
 # that it finds by DNS. Prometheus also sends to them directly, in case tocsin is down. Alertmanager deduplicates the
 # two copies.
 #
+# First create the ConfigMap with tocsin's alert rules:
+#
+#   kubectl create configmap tocsin-rules --from-file=tocsin.rules.yml
+#
 # For the Prometheus operator see prometheus-operator.yml, and for its chart kube-prometheus-stack.values.yml.
 
 apiVersion: v1
@@ -16,8 +20,14 @@ data:
       external_labels:
         cluster: example
         replica: ${POD_NAME}
+    rule_files:
+      - /etc/tocsin-rules/*.yml
     alerting:
       alert_relabel_configs:
+        # Every replica scrapes its sidecar at the same address, so alerts about tocsin need the pod's name.
+        - source_labels: [job, replica]
+          regex: tocsin;(.+)
+          target_label: pod
         - regex: replica
           action: labeldrop
       alertmanagers:
@@ -98,6 +108,8 @@ spec:
           volumeMounts:
             - name: prometheus-config
               mountPath: /etc/prometheus
+            - name: tocsin-rules
+              mountPath: /etc/tocsin-rules
             - name: prometheus-data
               mountPath: /prometheus
 
@@ -142,6 +154,9 @@ spec:
         - name: tocsin-config
           configMap:
             name: tocsin
+        - name: tocsin-rules
+          configMap:
+            name: tocsin-rules
         - name: tocsin-socket
           emptyDir: {}
   volumeClaimTemplates:

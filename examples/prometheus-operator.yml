@@ -3,6 +3,10 @@
 # to the Secret that it names instead.
 #
 # Prometheus sends to the Alertmanagers and to tocsin. Alertmanager deduplicates the two copies.
+#
+# Also install the alert rules and the dashboard, with a label that your `ruleSelector` matches:
+#
+#   ./kubernetes-monitoring.sh prometheus=main | kubectl apply -n monitoring -f -
 
 apiVersion: v1
 kind: Secret
@@ -18,6 +22,10 @@ stringData:
     - job_name: tocsin
       static_configs:
         - targets: ["127.0.0.1:9095"]
+          # Every replica has the same address. The operator's config reloader expands POD_NAME.
+          labels:
+            instance: $(POD_NAME)
+            pod: $(POD_NAME)
   # For tocsin: the same namespace, service, port and path prefix as in `alerting` below. Prometheus's service account
   # must be allowed to list and watch endpointslices, services and pods there.
   prometheus.yml: |
@@ -41,6 +49,9 @@ metadata:
 spec:
   replicas: 2
   serviceAccountName: prometheus
+  ruleSelector:
+    matchLabels:
+      prometheus: main
   securityContext:
     runAsNonRoot: true
     runAsUser: 1000
