@@ -1,11 +1,11 @@
-# The Alertmanagers of prometheus.yml.example: a list of target groups, in Prometheus's format for file discovery.
+# The Alertmanagers for prometheus.yml.example, in Prometheus's file_sd format.
 
-# Where the Alertmanager of `tocsin demo` listens. A real one is on port 9093.
+# The simulated Alertmanager of `tocsin demo`. A real one listens on port 9093.
 - targets: ["127.0.0.1:19093"]
   labels:
     zone: a
 
-# Not used at the moment: a relabelling rule of prometheus.yml.example drops what has this label.
+# A relabeling rule in prometheus.yml.example drops this target because of its maintenance label.
 - targets: ["127.0.0.1:19193"]
   labels:
     zone: b

@@ -1,22 +1,24 @@
-# Prometheus's own side: it evaluates the rules and pushes to the tocsin beside it.
+# Configuration for a Prometheus that has tocsin as its sidecar.
 
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
-  # External labels and alert_relabel_configs belong here, and not into tocsin's file: then an Alertmanager hears of the
-  # same alert from both.
+  # Set external_labels and alert_relabel_configs here, not in tocsin's file, so that both copies of an alert have the
+  # same labels.
 
 rule_files:
-  # The alerts to set on tocsin itself. Your own rule files follow.
+  # Alert rules for tocsin itself. Add your own rule files.
   - tocsin.rules.yml
-  # With an alertmanager.yml: alertmanager.rules.yml as well.
+  # If tocsin has an alertmanager.yml, add alertmanager.rules.yml too.
 
 alerting:
   alertmanagers:
     - static_configs:
-        # tocsin. So that a page arrives though tocsin is down, list all of your Alertmanagers beside it: they take an alert
-        # that they hear of twice for one.
+        # tocsin
         - targets: ["127.0.0.1:9095"]
+        # Keep every Alertmanager in the list, so that you are paged while tocsin is down. Alertmanager deduplicates the
+        # two copies.
+        - targets: ["alertmanager-0:9093", "alertmanager-1:9093"]
 
 scrape_configs:
   - job_name: prometheus

@@ -1,5 +1,5 @@
-# Where tocsin sends alerts: the `alerting` part of a prometheus.yml, as Prometheus has it. A complete, commented example is
-# in /usr/share/doc/tocsin. A change is read by itself.
+# The Alertmanagers that tocsin forwards to, in the format of prometheus.yml. tocsin reloads this file when it changes.
+# /usr/share/doc/tocsin/prometheus.yml.example is a complete, commented example.
 
 alerting:
   alertmanagers:

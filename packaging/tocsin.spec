@@ -13,9 +13,10 @@ Requires(pre): shadow-utils
 %global _build_id_links none
 
 %description
-Takes the alerts of rule engines, keeps them on disk and delivers them to every
-Alertmanager until each has acknowledged them. With an alertmanager.yml it
-notifies people itself.
+Accepts alerts from Prometheus and other rule engines, stores them on disk,
+and retries until every Alertmanager has accepted them. With an
+alertmanager.yml, it notifies receivers itself: as a fallback, or in place of
+Alertmanager.
 
 %install
 cp -a %{staged}/. %{buildroot}
