@@ -178,8 +178,8 @@ impl Peer {
         for (alert, fires) in self.alerts.iter_mut().zip(fires) {
             alert.firing.update(fires == Known::Yes, now);
         }
-        for route in 0..ROUTES.len() {
-            for &alert in ROUTES[route].alerts {
+        for (route, definition) in ROUTES.iter().enumerate() {
+            for &alert in definition.alerts {
                 let muted = self.is_muted(route, alert, &fires, now);
                 self.step_member(route, alert, (fires[alert], muted), now);
                 self.step_acknowledgements(route, alert, first_pushes[alert], now);
