@@ -1,5 +1,6 @@
 //! The engine's input, and the result of handling it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use smol_str::SmolStr;
 use super::cluster::Cluster;
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::routing::plan::Plan;
+use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::model::{
     Accepted, Alert, AlertId, DeliveryId, DeliveryOutcome, Destination, ForwardOutcome, LogEntry,
     LogKey, Silence, Timestamp,
@@ -127,4 +129,7 @@ pub enum DeliveryEvent {
     Stopping,
     /// In fallback mode: no Alertmanager has the silence with this id any more.
     SilenceGone(SmolStr),
+    /// In fallback mode: the entries of `alertmanagers` that own each of these silences. It
+    /// precedes a new silence, which would otherwise mute the alerts of all entries for a moment.
+    SilenceOwners(Vec<(SmolStr, BTreeSet<EntryKey>)>),
 }

@@ -54,7 +54,7 @@ pub use report::{
     GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, Report, ReportLevel,
     RequestStatus,
 };
-pub use routing::alertmanager_entry::EntryDefinition;
+pub use routing::alertmanager_entry::{EntryDefinition, EntryKey};
 pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, PlanDefinition};
 pub use routing::plan::Plan;
 pub use routing::route::{Route, RouteOptions, RouteTree};

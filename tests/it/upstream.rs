@@ -1,5 +1,6 @@
 //! Forwarding and silences against Alertmanagers that fail or return.
 
+mod entries;
 mod handover;
 mod polling;
 mod restarts;

@@ -43,16 +43,18 @@ impl Handle {
     }
 
     /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
-    /// An idle fallback rejects the request, because the silence would stay active at the
-    /// Alertmanagers.
+    /// An idle fallback rejects the request unless the silence was made in tocsin.
     pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceEditError> {
-        let is_active_silence = |silence: &Arc<Silence>| {
-            !silence.is_acknowledgement() && silence.state_at(clock::now()) != SilenceState::Expired
+        let now = clock::now();
+        let belongs_upstream = |silence: &Arc<Silence>| {
+            !silence.is_acknowledgement()
+                && silence.state_at(now) != SilenceState::Expired
+                && self.upstream.edits.original_id(silence, now).is_none()
         };
         if self.engine.notifying() == DeliveryRole::Inactive
             && let Some(delivery) = self.engine.delivery().await
             && delivery.plan().options().fallback_after.is_some()
-            && delivery.silences().get(&id).is_some_and(is_active_silence)
+            && delivery.silences().get(&id).is_some_and(belongs_upstream)
         {
             return Err(SilenceError::FallbackIdle.into());
         }

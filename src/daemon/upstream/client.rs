@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use url::Url;
 
 use crate::config::{Config, Coordinator};
+use crate::engine::{EntryDefinition, EntryKey};
 use crate::forward::{PeerInfo, TOCSIN_PATH};
 use crate::model::{
     ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
@@ -22,15 +23,16 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// How much of an error response is quoted.
 const MAX_ERROR_CHARS: usize = 500;
 
-/// The HTTP client and timeout of each entry of `alertmanagers`, by the entry's hash.
+/// The HTTP client, timeout and key of each entry of `alertmanagers`, by the entry's hash.
 #[derive(Debug, Default)]
-pub(super) struct Clients(HashMap<[u8; 16], (HttpClient, Duration)>);
+pub(super) struct Clients(HashMap<[u8; 16], (HttpClient, Duration, EntryKey)>);
 
 impl Clients {
     pub(super) fn get(&self, destination: &Destination, own_id: &Arc<str>) -> Option<Client> {
-        let (http, timeout) = self.0.get(&destination.set)?.clone();
+        let (http, timeout, entry) = self.0.get(&destination.set)?.clone();
         Some(Client {
             url: Arc::clone(&destination.url),
+            entry,
             http,
             timeout,
             own_id: Arc::clone(own_id),
@@ -48,7 +50,11 @@ pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
             let options = ClientOptions { sigv4: entry.sigv4.clone(), ..ClientOptions::default() };
             Ok((
                 *entry.hash().as_bytes(),
-                (HttpClient::new(&entry.http_client, options)?, entry.timeout),
+                (
+                    HttpClient::new(&entry.http_client, options)?,
+                    entry.timeout,
+                    EntryDefinition::from(entry).key(),
+                ),
             ))
         });
         let built = Arc::new(Clients(built.collect::<Result<_, NetError>>()?));
@@ -65,6 +71,7 @@ pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
 pub(super) struct Client {
     /// The push URL.
     pub(super) url: Arc<str>,
+    pub(super) entry: EntryKey,
     http: HttpClient,
     timeout: Duration,
     own_id: Arc<str>,

@@ -3,8 +3,10 @@
 //!
 //! Gossip gives every peer the same silences. This file is how a tocsin knows after a restart which
 //! edits are its own to hand over. It holds a list of `{"old": SILENCE, "new": SILENCE}`, each
-//! silence as API v2 shows it, or null.
+//! silence as API v2 shows it, or null. `"entries"`, if present, lists the keys of the entries that
+//! receive the alerts that the new silence has matched.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -16,9 +18,9 @@ use tokio::sync::Semaphore;
 
 use super::plan::{Edit, Handover, is_handover_id};
 use crate::daemon::storage::state_files::replace_file;
-use crate::engine::SilenceTable;
+use crate::engine::{EntryKey, SilenceTable};
 use crate::journal::with_disk_timeout;
-use crate::model::{Silence, Timestamp};
+use crate::model::{GettableSilence, Silence, Timestamp};
 
 const FILE_NAME: &str = "handover.json";
 /// The longest that startup or an API request waits for the disk.
@@ -79,6 +81,21 @@ impl EditLog {
             self.lock().push(edit);
             self.is_dirty.store(true, Ordering::Release);
         }
+    }
+
+    /// Notes that a silence matches alerts that these entries receive.
+    pub(super) fn add_entries(&self, id: &str, entries: BTreeSet<EntryKey>) {
+        let has_changed = self.lock().add_entries(id, entries);
+        self.is_dirty.fetch_or(has_changed, Ordering::AcqRel);
+    }
+
+    /// The ID under which a silence was made in tocsin, if it is such a silence or an unchanged
+    /// copy of one that this tocsin handed over.
+    pub(crate) fn original_id(&self, silence: &Silence, now: Timestamp) -> Option<String> {
+        if is_handover_id(&silence.id) {
+            return Some(silence.id.to_string());
+        }
+        self.lock().original_id(&GettableSilence::new(silence, now))
     }
 
     /// Drops the edits whose silences all ended before `time`.

@@ -1,12 +1,15 @@
 //! Sends the requests that [`plan`](super::plan) asks for: at each poll, and before an Alertmanager
 //! that was unreachable is sent alerts, because it notifies old alerts at once.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::Upstream;
 use super::client::{Client, CreateError, Listing};
+use super::targets::scope;
 use crate::daemon::clock;
-use crate::engine::{DeliveryView, Event};
+use crate::engine::{DeliveryView, EntryKey, Event};
 use crate::model::{Destination, GettableSilence, SilenceState, Timestamp};
 
 /// The longest that alerts wait for a handover.
@@ -47,16 +50,16 @@ impl Upstream {
             return false;
         };
         let now = clock::now();
-        let plan = self.edits.lock().plan(
-            &client.url,
-            &listing.silences,
-            |id| is_live(&view, id, now),
-            now,
-        );
+        let wanted = self.wanted_by(client, &view).await;
+        let is_wanted = |id: &str| wanted.contains(id);
+        let mut plan = self.edits.lock().plan(&client.url, &listing.silences, is_wanted, now);
+        let mut errors = Vec::new();
         for silence in &plan.create {
-            if !self.create(client, silence).await {
+            if !self.create(client, silence, &mut errors).await {
                 // The silence that it replaces stays until the replacement is certain.
-                return true;
+                plan.expire.clear();
+                plan.is_waiting = true;
+                break;
             }
         }
         for id in &plan.expire {
@@ -69,19 +72,51 @@ impl Upstream {
                         "Expired a silence at the Alertmanager"
                     )
                 }
-                Err(err) => self.warn(
-                    client,
-                    id,
-                    &err,
-                    "Cannot expire a silence at the Alertmanager; expire it there",
-                ),
+                Err(err) => {
+                    let url = &client.url;
+                    errors
+                        .push(format!("{id}: cannot be expired at {url} ({err}); expire it there"));
+                    self.warn(
+                        client,
+                        id,
+                        &err,
+                        "Cannot expire a silence at the Alertmanager; expire it there",
+                    );
+                }
             }
+        }
+        // Waiting for a copy does not show that the last failure is over.
+        if !(errors.is_empty() && plan.is_waiting) {
+            self.handover_errors().insert(Arc::clone(&client.url), errors);
         }
         plan.is_waiting
     }
 
+    /// The IDs of tocsin's live silences that an Alertmanager is to get.
+    async fn wanted_by(&self, client: &Client, view: &DeliveryView) -> BTreeSet<String> {
+        self.match_edits(view).await;
+        let (edits, now) = (self.edits.lock(), clock::now());
+        let is_wanted = |id: &str| {
+            is_live(view, id, now) && edits.targets(id, scope(view, id)).contains(&client.entry)
+        };
+        edits.created(is_wanted).into_iter().collect()
+    }
+
+    /// Notes the handovers that fail because an Alertmanager's silences cannot be listed.
+    pub(super) async fn note_unreachable(&self, client: &Client, err: &str) {
+        let Some(view) = self.engine.delivery().await else { return };
+        let wanted = self.wanted_by(client, &view).await;
+        let errors = wanted.iter().map(|id| not_handed_over(client, id, err)).collect();
+        self.handover_errors().insert(Arc::clone(&client.url), errors);
+    }
+
     /// Returns false if it is unknown whether the Alertmanager created the silence.
-    async fn create(&self, client: &Client, silence: &GettableSilence) -> bool {
+    async fn create(
+        &self,
+        client: &Client,
+        silence: &GettableSilence,
+        errors: &mut Vec<String>,
+    ) -> bool {
         let Err(error) = client.create_silence(silence).await else {
             tracing::info!(
                 component = "silences",
@@ -93,6 +128,7 @@ impl Upstream {
             return true;
         };
         let (CreateError::Rejected(err) | CreateError::Unknown(err)) = &error;
+        errors.push(not_handed_over(client, &silence.id, err));
         self.warn(
             client,
             &silence.id,
@@ -121,13 +157,19 @@ impl Upstream {
     }
 
     /// Expires tocsin's silences whose copies have taken over, so that expiring a copy unmutes its
-    /// alerts in tocsin too.
+    /// alerts in tocsin too. While other entries are still to get a silence, it applies only to them.
     pub(super) async fn finish_handovers(&self, active: &[Destination]) {
         let Some(view) = self.engine.delivery().await else { return };
-        let urls: Vec<&str> = active.iter().map(|to| &*to.url).collect();
+        self.mark_unknown_owners(&view).await;
         let now = clock::now();
-        let handed_over = self.edits.lock().handed_over(&urls, |id| is_live(&view, id, now));
-        for id in handed_over {
+        for (id, done) in self.handed_over(active, &view, now) {
+            let scope = scope(&view, &id);
+            let remaining = &scope - &done;
+            let targets = self.edits.lock().targets(&id, scope);
+            if !targets.is_subset(&done) {
+                self.set_owners(vec![(id.into(), remaining)]).await;
+                continue;
+            }
             tracing::info!(
                 component = "silences",
                 silence = id,
@@ -138,8 +180,35 @@ impl Upstream {
         self.edits.prune(now - view.plan().options().retention);
         self.edits.save().await;
     }
+
+    /// The entries that have taken over each of tocsin's live silences, if any has.
+    fn handed_over(
+        &self,
+        active: &[Destination],
+        view: &DeliveryView,
+        now: Timestamp,
+    ) -> BTreeMap<String, BTreeSet<EntryKey>> {
+        let mut urls = BTreeMap::<EntryKey, Vec<&str>>::new();
+        for to in active {
+            if let Some(client) = self.client(to) {
+                urls.entry(client.entry).or_default().push(&to.url);
+            }
+        }
+        let mut done = BTreeMap::<String, BTreeSet<EntryKey>>::new();
+        for (entry, urls) in urls {
+            let ids = self.edits.lock().handed_over(&urls, |id| is_live(view, id, now));
+            for id in ids {
+                done.entry(id).or_default().insert(entry);
+            }
+        }
+        done
+    }
 }
 
-fn is_live(view: &DeliveryView, id: &str, now: Timestamp) -> bool {
+fn not_handed_over(client: &Client, id: &str, err: &str) -> String {
+    format!("{id}: cannot be handed over to {} ({err}); it applies only in tocsin", client.url)
+}
+
+pub(super) fn is_live(view: &DeliveryView, id: &str, now: Timestamp) -> bool {
     view.silences().get(id).is_some_and(|silence| silence.state_at(now) != SilenceState::Expired)
 }

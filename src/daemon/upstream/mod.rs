@@ -8,6 +8,7 @@ mod handover;
 mod plan;
 mod poll;
 mod silenced;
+mod targets;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,13 +18,16 @@ use tokio::sync::watch;
 pub use self::alert_status::UpstreamStatus;
 use self::client::{Client, Clients};
 use self::edit_log::EditLog;
-pub(crate) use self::plan::{new_silence_id, superseded};
+pub(crate) use self::plan::{is_handover_id, new_silence_id, superseded};
 use self::silenced::SilencedCache;
 pub use self::silenced::UpstreamSilences;
 use super::Options;
 use super::actor::mailbox::EngineHandle;
 use crate::config::Coordinator;
-use crate::model::Destination;
+use crate::model::{Destination, printable_line};
+
+/// How many failed handovers readiness names.
+const MAX_HANDOVER_WARNINGS: usize = 20;
 
 /// The Alertmanagers' silence and alert APIs, shared by the daemon's tasks.
 #[derive(Debug)]
@@ -35,6 +39,8 @@ pub(crate) struct Upstream {
     pub(crate) edits: EditLog,
     /// Why the last poll of an Alertmanager failed, by push URL.
     poll_errors: Mutex<BTreeMap<Arc<str>, String>>,
+    /// What the last handover to an Alertmanager left undone, by push URL.
+    handover_errors: Mutex<BTreeMap<Arc<str>, Vec<String>>>,
     silenced: SilencedCache,
 }
 
@@ -54,6 +60,7 @@ impl Upstream {
             id,
             edits,
             poll_errors: Mutex::default(),
+            handover_errors: Mutex::default(),
             silenced: SilencedCache::default(),
         }
     }
@@ -67,10 +74,18 @@ impl Upstream {
         self.poll_errors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// One line for `/-/ready?verbose` per Alertmanager whose silences cannot be read.
+    fn handover_errors(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, Vec<String>>> {
+        self.handover_errors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The lines of `/-/ready?verbose` about silences that cannot be read or handed over.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let describe =
             |(url, error)| format!("cannot be read from {url} ({error}); the last copy applies");
-        self.poll_errors().iter().map(describe).collect()
+        let mut lines: Vec<String> = self.poll_errors().iter().map(describe).collect();
+        let errors = self.handover_errors();
+        let failed = errors.values().flatten().take(MAX_HANDOVER_WARNINGS);
+        lines.extend(failed.map(|line| printable_line(line)));
+        lines
     }
 }

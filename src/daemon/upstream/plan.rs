@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use uuid::Uuid;
 
+use crate::engine::EntryKey;
 use crate::model::{GettableSilence, Silence, SilenceState, Timestamp};
 
 /// Ten of Alertmanager's default gossip intervals.
@@ -35,7 +36,7 @@ pub(crate) fn new_silence_id() -> SmolStr {
     )
 }
 
-pub(super) fn is_handover_id(id: &str) -> bool {
+pub(crate) fn is_handover_id(id: &str) -> bool {
     Uuid::parse_str(id).is_ok_and(|id| id.get_version_num() == 8)
 }
 
@@ -59,6 +60,9 @@ pub(crate) fn superseded(old: &Silence, now: Timestamp) -> Silence {
 pub(super) struct Edit {
     old: Option<GettableSilence>,
     new: Option<GettableSilence>,
+    /// The entries that receive the alerts that `new` has matched so far.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    entries: BTreeSet<EntryKey>,
 }
 
 impl Edit {
@@ -74,7 +78,11 @@ impl Edit {
                 .filter(|it| !it.is_acknowledgement() && it.state_at(now) != SilenceState::Expired);
             silence.map(|silence| GettableSilence::new(silence, now))
         });
-        (old.is_some() || new.is_some()).then_some(Self { old, new })
+        (old.is_some() || new.is_some()).then_some(Self { old, new, entries: BTreeSet::new() })
+    }
+
+    fn creates(&self, id: &str) -> bool {
+        self.new.as_ref().is_some_and(|new| new.id == id)
     }
 
     fn ends_after(&self, time: Timestamp) -> bool {
@@ -140,6 +148,33 @@ impl Handover {
         self.failures.clear();
     }
 
+    /// The IDs of the `wanted` silences that were created here.
+    pub(super) fn created(&self, wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let created = self.edits.iter().flat_map(|edit| &edit.new);
+        created.filter(|new| wanted(&new.id)).map(|new| new.id.clone()).collect()
+    }
+
+    /// The ID of the silence that was created here and of which `theirs` is an unchanged copy.
+    pub(super) fn original_id(&self, theirs: &GettableSilence) -> Option<String> {
+        let mut created = self.edits.iter().flat_map(|edit| &edit.new);
+        created.rfind(|new| is_exact_copy(theirs, new)).map(|new| new.id.clone())
+    }
+
+    /// Returns true if any of the entries is new for this silence.
+    pub(super) fn add_entries(&mut self, id: &str, entries: BTreeSet<EntryKey>) -> bool {
+        let Some(edit) = self.edits.iter_mut().find(|edit| edit.creates(id)) else { return false };
+        let known = edit.entries.len();
+        edit.entries.extend(entries);
+        edit.entries.len() > known
+    }
+
+    /// The entries in `scope` that are to get a silence: those that receive an alert that it has
+    /// matched, or else all.
+    pub(super) fn targets(&self, id: &str, scope: BTreeSet<EntryKey>) -> BTreeSet<EntryKey> {
+        let edit = self.edits.iter().find(|edit| edit.creates(id));
+        edit.map(|edit| &edit.entries & &scope).filter(|keys| !keys.is_empty()).unwrap_or(scope)
+    }
+
     /// Whether any edit concerns a silence that has yet to end.
     pub(super) fn affect_alerts(&self, now: Timestamp) -> bool {
         self.edits.iter().any(|edit| edit.ends_after(now))
@@ -164,20 +199,20 @@ impl Handover {
         self.progress.entry(id.to_owned()).or_default().insert(url.to_owned(), Progress::Rejected);
     }
 
-    /// The requests for the Alertmanager that has just `listed` its silences. `is_live` says
-    /// whether tocsin has a silence that has not expired.
+    /// The requests for the Alertmanager that has just `listed` its silences. `is_wanted` says
+    /// whether one of tocsin's silences has not expired and is meant for that Alertmanager.
     pub(super) fn plan(
         &mut self,
         url: &str,
         listed: &[GettableSilence],
-        is_live: impl Fn(&str) -> bool,
+        is_wanted: impl Fn(&str) -> bool,
         now: Timestamp,
     ) -> Plan {
         let mut plan = Plan::default();
         for edit in &self.edits {
             let Some(new) = &edit.new else { continue };
             plan.expire.extend(duplicates(new, listed));
-            if !is_live(&new.id) {
+            if !is_wanted(&new.id) {
                 continue;
             }
             let found = self.find_copy(edit, new, listed);
@@ -215,7 +250,7 @@ impl Handover {
         let is_done = |at: &BTreeMap<String, Progress>| {
             let has_copy =
                 |url: &&str| matches!(at.get(*url), Some(Progress::Copied(id)) if is_live(id));
-            at.values().any(|progress| *progress == Progress::Expired)
+            urls.iter().any(|url| at.get(*url) == Some(&Progress::Expired))
                 || (!urls.is_empty() && urls.iter().all(has_copy))
         };
         self.progress

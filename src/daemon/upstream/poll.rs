@@ -12,11 +12,11 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Upstream;
-use super::plan::is_handover_id;
+use super::targets::is_copy;
 use crate::daemon::clock;
 use crate::engine::{DeliveryEvent, Event};
 use crate::forward::Manager;
-use crate::model::{Destination, GettableSilence, Silence, SilenceState, Timestamp};
+use crate::model::{Destination, Silence, SilenceState, Timestamp};
 
 /// Short, because a host is often silenced less than a minute before it goes down.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -33,8 +33,9 @@ impl Upstream {
         loop {
             let active = discovered.borrow_and_update().clone();
             pollers.retain(|destination, _| active.contains(destination));
-            self.poll_errors()
-                .retain(|url, _| active.iter().any(|destination| destination.url == *url));
+            let is_active = |url: &Arc<str>| active.iter().any(|to| to.url == *url);
+            self.poll_errors().retain(|url, _| is_active(url));
+            self.handover_errors().retain(|url, _| is_active(url));
             for destination in &active {
                 pollers.entry(destination.clone()).or_insert_with(|| {
                     let poller = Poller {
@@ -136,9 +137,17 @@ impl Poller {
         let Some(client) = self.upstream.client(&self.destination).filter(|_| has_plan) else {
             return Ok(Lost::default());
         };
-        let listing = client.silences().await?;
+        let listing = match client.silences().await {
+            Ok(listing) => listing,
+            Err(error) => {
+                self.upstream.note_unreachable(&client, &error).await;
+                return Err(error);
+            }
+        };
         self.upstream.hand_over(&client, &listing).await;
-        self.copy_changed(listing.silences).await;
+        let listed: Vec<Silence> = listing.silences.into_iter().map(Silence::from).collect();
+        self.upstream.add_owner(client.entry, &listed).await;
+        self.copy_changed(listed).await;
         self.missing = self.find_missing().await;
         // Behind a proxy the connection survives a restart, so the forwarder would not notice one.
         if let Ok(started_at) = client.started_at().await {
@@ -147,9 +156,9 @@ impl Poller {
         Ok(&self.missing & &was_missing)
     }
 
-    async fn copy_changed(&mut self, listed: Vec<GettableSilence>) {
+    async fn copy_changed(&mut self, listed: Vec<Silence>) {
         let known = std::mem::take(&mut self.versions);
-        for silence in listed.into_iter().map(Silence::from) {
+        for silence in listed {
             self.versions.insert(silence.id.clone(), silence.updated_at);
             if known.get(&silence.id) != Some(&silence.updated_at) {
                 let expires_at = silence.ends_at + self.retention;
@@ -168,8 +177,7 @@ impl Poller {
         let now = clock::now();
         let is_missing = |silence: &Silence| {
             silence.state_at(now) != SilenceState::Expired
-                && !silence.is_acknowledgement()
-                && !is_handover_id(&silence.id)
+                && is_copy(silence)
                 && !self.versions.contains_key(&silence.id)
         };
         let local = view.iter().flat_map(|view| view.silences().iter());

@@ -17,6 +17,7 @@ impl LocalDelivery {
                 self.merge_silence(*silence, expires_at, now)
             }
             DeliveryEvent::SilenceGone(id) => self.forget_silence(&id, now),
+            DeliveryEvent::SilenceOwners(owners) => self.silences.set_owners(owners),
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
             DeliveryEvent::ReceiversReloaded => self.restart_retries(now),

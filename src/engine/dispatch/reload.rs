@@ -48,6 +48,7 @@ impl LocalDelivery {
         if self.maintenance_at.is_none() {
             self.maintenance_at = Some(now + plan.options().maintenance_interval);
         }
+        self.silences.set_entries(&plan);
         self.inhibitor = Inhibitor::new(&plan, self.grace);
         for (id, alert) in alerts {
             self.inhibitor.update(&plan, *id, alert);

@@ -1,5 +1,6 @@
 //! The fallback's settings, compiled from the flags and `prometheus.yml`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
@@ -14,7 +15,7 @@ pub(crate) struct FallbackPolicy {
     pub(crate) after: Duration,
     /// `--delivery.fallback-on`: one list of matchers per flag.
     triggers: Vec<Vec<Matcher>>,
-    entries: Vec<AlertmanagerEntry>,
+    pub(crate) entries: Arc<[AlertmanagerEntry]>,
 }
 
 impl FallbackPolicy {

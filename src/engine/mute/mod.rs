@@ -2,6 +2,7 @@
 
 pub(super) mod budget;
 pub(super) mod inhibit;
+pub(super) mod owners;
 pub(super) mod silence;
 pub(super) mod silence_matches;
 pub(super) mod silence_table;

@@ -7,6 +7,7 @@
 //! Silences are written to disk in the journal's records and snapshots. See `delivery_record.rs`
 //! and `delivery_snapshot.rs` in `src/engine/persist/`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +16,9 @@ use smol_str::SmolStr;
 use super::budget::{WorkBudget, WorkSlice};
 use super::silence_matches::SilenceMatches;
 use super::silence_table::{SilenceCounts, SilenceTable, bytes_of};
+use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::engine::routing::definition::Options;
+use crate::engine::routing::plan::Plan;
 use crate::engine::stopwatch::Stopwatch;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp, statepb};
@@ -225,6 +228,51 @@ impl Silences {
         true
     }
 
+    /// Replaces the owners of these silences, which need not exist yet. Returns true if any changed.
+    pub(in crate::engine) fn set_owners(
+        &mut self,
+        mut owners: Vec<(SmolStr, BTreeSet<EntryKey>)>,
+    ) -> bool {
+        // A poll may have found the owner since another task reported it as unknown.
+        owners.retain(|(id, keys)| {
+            self.table.owners.by_id.get(id).is_none_or(|old| old != keys && !keys.is_empty())
+        });
+        if self.table.owners.may_drop() {
+            self.compare_again(owners.iter().map(|(id, _)| id));
+        }
+        let has_changed = !owners.is_empty();
+        Arc::make_mut(&mut self.table).owners.by_id.extend(owners);
+        has_changed
+    }
+
+    /// Sets the owners from a snapshot, before anything has been compared.
+    pub(in crate::engine) fn restore_owners(
+        &mut self,
+        owners: BTreeMap<SmolStr, BTreeSet<EntryKey>>,
+    ) {
+        Arc::make_mut(&mut self.table).owners.by_id = owners;
+    }
+
+    /// Follows the entries of a new plan.
+    pub(in crate::engine) fn set_entries(&mut self, plan: &Plan) {
+        let entries = plan.fallback.as_ref().map(|policy| Arc::clone(&policy.entries));
+        let owners = &mut Arc::make_mut(&mut self.table).owners;
+        let old = owners.entries();
+        owners.entries = entries.unwrap_or_default();
+        if owners.entries() != old {
+            let owned: Vec<SmolStr> = owners.by_id.keys().cloned().collect();
+            self.compare_again(owned.iter());
+        }
+    }
+
+    fn compare_again<'a>(&mut self, ids: impl Iterator<Item = &'a SmolStr>) {
+        let next = self.table.next();
+        ids.for_each(|id| Arc::make_mut(&mut self.table).renumber(id));
+        if self.table.next() > next {
+            self.matches.compare_from(0);
+        }
+    }
+
     /// Removes a silence without leaving an expired version.
     pub(in crate::engine) fn forget(&mut self, id: &str) -> Option<Arc<Silence>> {
         let silence = Arc::clone(self.get(id)?);
@@ -244,7 +292,9 @@ impl Silences {
 
     /// Removes the silences past their retention and returns their number.
     pub fn gc(&mut self, now: Timestamp) -> usize {
-        if self.table.iter().all(|(_, expires_at)| expires_at > now) {
+        if self.table.iter().all(|(_, expires_at)| expires_at > now)
+            && self.table.owners.by_id.keys().all(|id| self.get(id).is_some())
+        {
             return 0;
         }
         Arc::make_mut(&mut self.table).gc(now)

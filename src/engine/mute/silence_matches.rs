@@ -161,7 +161,7 @@ impl MatchedSilences {
             }
             slice.comparisons += 1;
             slice.spend(work);
-            if stored.matches(labels) {
+            if table.applies(stored, labels) {
                 Arc::make_mut(self.numbers.get_or_insert_default()).push(*number);
                 if stored.silences_at(now) && self.has_enough(table, now) {
                     self.next = number + 1;

@@ -1,11 +1,13 @@
 //! The table of silences, indexed by id and by their matchers. Views share it with the engine.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
 
+use super::owners::SilenceOwners;
+use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::engine::routing::matcher_index::MatcherIndex;
 use crate::model::{LabelSet, Silence, SilenceMatcher, SilenceState, Timestamp, statepb};
 
@@ -58,6 +60,7 @@ pub struct SilenceTable {
     index: MatcherIndex,
     next: u32,
     bytes: usize,
+    pub(super) owners: SilenceOwners,
 }
 
 impl SilenceTable {
@@ -65,6 +68,35 @@ impl SilenceTable {
     #[must_use]
     pub fn get(&self, id: &str) -> Option<&Arc<Silence>> {
         self.by_id.get(id).and_then(|number| self.stored.get(number)).map(|stored| &stored.silence)
+    }
+
+    pub(crate) fn owners(&self) -> &SilenceOwners {
+        &self.owners
+    }
+
+    /// Returns true if a silence matches an alert that its owner receives, active or not.
+    pub(super) fn applies(&self, stored: &StoredSilence, labels: &LabelSet) -> bool {
+        stored.matches(labels) && self.owners.allows(&stored.silence.id, labels)
+    }
+
+    /// The entries that receive any of the `alerts` that a silence matches.
+    pub(crate) fn receiving_entries<'a>(
+        &self,
+        id: &str,
+        alerts: impl Iterator<Item = &'a LabelSet>,
+    ) -> BTreeSet<EntryKey> {
+        let stored = self.by_id.get(id).and_then(|number| self.stored.get(number));
+        let matched = alerts.filter(|labels| stored.is_some_and(|stored| stored.matches(labels)));
+        matched.flat_map(|labels| self.owners.receivers(labels)).collect()
+    }
+
+    /// Gives a silence a new number, so that it is compared with every alert again.
+    pub(super) fn renumber(&mut self, id: &str) {
+        let stored = self.by_id.get(id).and_then(|number| self.stored.get(number));
+        if let Some(stored) = stored.cloned() {
+            self.forget(id);
+            self.put(Arc::unwrap_or_clone(stored.silence), stored.expires_at);
+        }
     }
 
     /// The ids of the active silences that match `labels`, in table order.
@@ -91,7 +123,7 @@ impl SilenceTable {
             let mut candidates = Vec::new();
             self.candidates(labels, known.next, &mut candidates);
             let stored = candidates.iter().filter_map(|number| self.stored.get(number));
-            found.extend(stored.filter(|stored| wanted(stored) && stored.matches(labels)));
+            found.extend(stored.filter(|stored| wanted(stored) && self.applies(stored, labels)));
         }
         found
     }
@@ -111,7 +143,7 @@ impl SilenceTable {
                 if silence.is_acknowledgement() { silence.starts_at } else { silence.ends_at };
             since <= reach
                 && silence.starts_at <= until.min(silence.ends_at)
-                && stored.matches(labels)
+                && self.applies(stored, labels)
         };
         self.stored.values().filter(is_wanted).map(|stored| Arc::clone(&stored.silence)).collect()
     }
@@ -239,6 +271,7 @@ impl SilenceTable {
         let gone = self.stored.iter().filter(|(_, stored)| stored.expires_at <= now);
         let gone: Vec<u32> = gone.map(|(number, _)| *number).collect();
         gone.iter().for_each(|number| self.remove(*number));
+        self.owners.by_id.retain(|id, _| self.by_id.contains_key(id));
         gone.len()
     }
 
@@ -305,7 +338,7 @@ impl StoredSilence {
     }
 
     /// Returns true if it matches, whether or not it is active.
-    pub(crate) fn matches(&self, labels: &LabelSet) -> bool {
+    fn matches(&self, labels: &LabelSet) -> bool {
         self.silence.matcher_sets.compiled().matches(labels, self.work(labels) <= MAX_MATCH_STEPS)
     }
 

@@ -32,6 +32,7 @@ pub(super) const LOG: u8 = 7;
 pub(super) const GROUPS: u8 = 8;
 const COVERAGE: u8 = 10;
 pub(super) const FIRINGS: u8 = 11;
+pub(super) const SILENCE_OWNERS: u8 = 16;
 
 /// Returns each section's number and content. They are encoded at once, because an encoded group is
 /// smaller than a clone of it.
@@ -72,6 +73,12 @@ pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
     let mut firings = Writer::default();
     firings.value(&(&delivery.firings, delivery.filled_at));
     sections.push((FIRINGS, firings.bytes));
+    let owners = &delivery.silences.table().owners().by_id;
+    if !owners.is_empty() {
+        let mut writer = Writer::default();
+        writer.value(owners);
+        sections.push((SILENCE_OWNERS, writer.bytes));
+    }
     sections
 }
 
@@ -105,6 +112,7 @@ pub(crate) fn restore(
             GROUPS => read_groups(version, &mut delivery, &mut reader, alerts)?,
             COVERAGE => delivery.coverage = Some(reader.value("coverage")?),
             FIRINGS => (delivery.firings, delivery.filled_at) = reader.value("firings")?,
+            SILENCE_OWNERS => delivery.silences.restore_owners(reader.value("silence owners")?),
             _ => {}
         }
     }
@@ -144,6 +152,7 @@ fn read_state<C: DeserializeOwned + Into<Cluster>>(
 fn read_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
     let Ok(definition) = Plan::decode(definition) else { return };
     let Ok(plan) = Plan::new(definition) else { return };
+    delivery.silences.set_entries(&plan);
     delivery.inhibitor = Inhibitor::new(&plan, delivery.grace);
     for stored in alerts.iter() {
         delivery.inhibitor.update(&plan, stored.id, &stored.alert);

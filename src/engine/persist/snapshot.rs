@@ -25,7 +25,7 @@ use super::codec::{
     write_destination,
 };
 use super::delivery_snapshot;
-use super::delivery_snapshot::FIRINGS;
+use super::delivery_snapshot::SILENCE_OWNERS;
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
@@ -193,7 +193,7 @@ impl Snapshot {
                 // error.
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
-                DELIVERY..=FIRINGS => snapshot.delivery.push((section, bytes)),
+                DELIVERY..=SILENCE_OWNERS => snapshot.delivery.push((section, bytes)),
                 _ => {}
             }
         }

@@ -20,6 +20,11 @@ pub struct EntryDefinition {
     alert_relabel_configs: Vec<RuleDefinition>,
 }
 
+/// Identifies the entries that receive the same alerts: a hash of their `alert_relabel_configs`.
+/// Unlike a `ConfigHash`, it survives a change of targets or credentials. It is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct EntryKey([u8; 16]);
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct RuleDefinition {
     source_labels: Option<Vec<SmolStr>>,
@@ -51,6 +56,11 @@ impl EntryDefinition {
         }
     }
 
+    pub(crate) fn key(&self) -> EntryKey {
+        let rules = serde_json::to_vec(&self.alert_relabel_configs).unwrap_or_default();
+        EntryKey(md5::compute(rules).0)
+    }
+
     pub(in crate::engine) fn compile(&self) -> Result<AlertmanagerEntry, RelabelError> {
         let names = if self.legacy_names { NameValidation::Legacy } else { NameValidation::Utf8 };
         let rules = self.alert_relabel_configs.iter().cloned().map(|rule| {
@@ -65,7 +75,11 @@ impl EntryDefinition {
             };
             config.compile(names)
         });
-        Ok(AlertmanagerEntry { set: self.set, rules: rules.collect::<Result<_, _>>()? })
+        Ok(AlertmanagerEntry {
+            set: self.set,
+            key: self.key(),
+            rules: rules.collect::<Result<_, _>>()?,
+        })
     }
 }
 
@@ -79,12 +93,17 @@ impl From<&AlertmanagerConfig> for EntryDefinition {
 #[derive(Debug)]
 pub(crate) struct AlertmanagerEntry {
     pub(crate) set: [u8; 16],
+    pub(crate) key: EntryKey,
     rules: Vec<RelabelRule>,
 }
 
 impl AlertmanagerEntry {
-    pub(crate) fn drops(&self, labels: &LabelSet) -> bool {
+    pub(crate) fn has_rules(&self) -> bool {
         !self.rules.is_empty()
+    }
+
+    pub(crate) fn drops(&self, labels: &LabelSet) -> bool {
+        self.has_rules()
             && !matches!(relabel(&self.rules, labels), Relabelled::Kept(labels) if !labels.is_empty())
     }
 }

@@ -36,6 +36,9 @@ impl EngineTask {
         let mut result = self.change_silence(now, Event::SilenceSet { silence, new_id }, message);
         let Ok(id) = &result.id else { return result };
         self.deps.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
+        if let Some(event) = old.as_ref().and_then(|old| self.inherited_owners(old, id)) {
+            result.position = self.change_silence(now, event, message).position.or(result.position);
+        }
         if let Some(old) = old.filter(|old| old.state_at(now) != SilenceState::Expired) {
             let silence = Box::new(upstream::superseded(&old, now));
             let expires_at = now
@@ -51,7 +54,39 @@ impl EngineTask {
         result
     }
 
+    /// An edit that keeps the matchers keeps the silence with its entries.
+    fn inherited_owners(&self, old: &Silence, new_id: &SmolStr) -> Option<Event> {
+        let silences = self.deps.engine.delivery().silences().table();
+        silences.get(new_id).filter(|new| new.matcher_sets == old.matcher_sets)?;
+        let owners = vec![(new_id.clone(), silences.owners().of(&old.id)?)];
+        Some(Event::Delivery(DeliveryEvent::SilenceOwners(owners)))
+    }
+
+    /// Expires a silence, and the copies that the Alertmanagers have made of it.
     pub(super) fn expire_silence(&mut self, now: Timestamp, id: SmolStr) -> SilenceResult {
+        let copies = self.copies(&id, now);
+        let mut result = self.expire_one(now, id);
+        for copy in copies {
+            result.position = self.expire_one(now, copy).position.or(result.position);
+        }
+        result
+    }
+
+    /// The IDs of the unexpired copies of a silence that this tocsin has handed over.
+    fn copies(&self, id: &str, now: Timestamp) -> Vec<SmolStr> {
+        if !upstream::is_handover_id(id) {
+            return Vec::new();
+        }
+        let is_copy = |silence: &Silence| {
+            silence.id != id
+                && silence.state_at(now) != SilenceState::Expired
+                && self.deps.upstream.edits.original_id(silence, now).as_deref() == Some(id)
+        };
+        let silences = self.deps.engine.delivery().silences().iter();
+        silences.filter(|(silence, _)| is_copy(silence)).map(|(copy, _)| copy.id.clone()).collect()
+    }
+
+    fn expire_one(&mut self, now: Timestamp, id: SmolStr) -> SilenceResult {
         if self.hands_over_silences() {
             self.deps.upstream.edits.record(self.silence(&id).as_deref(), None, now);
         }

@@ -162,5 +162,6 @@ fn events() -> Named<DeliveryEvent> {
         ReceiversReloaded,
         Stopping,
         SilenceGone(silence().id),
+        SilenceOwners(super::snapshot::silence_owners()),
     )
 }

@@ -1,7 +1,10 @@
 //! An engine whose snapshot contains every section, and every enum variant that a snapshot can
 //! contain.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use smol_str::SmolStr;
 
 use serde_json::json;
 
@@ -19,10 +22,12 @@ use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::{
-    AlertState, Engine, Event, GroupMarker, Plan, StoreLimits, StoredAlert, alert_hash, group_key,
+    AlertState, Engine, EntryDefinition, EntryKey, Event, GroupMarker, Plan, StoreLimits,
+    StoredAlert, alert_hash, group_key,
 };
 use crate::model::{
-    Alert, Balance, DeliveryId, ForwardOutcome, NotificationReason, Outcome, Timestamp,
+    Alert, Balance, DeliveryId, ForwardOutcome, NameValidation, NotificationReason, Outcome,
+    RelabelConfig, Timestamp,
 };
 
 /// The length of `tocsin` and the version.
@@ -79,6 +84,13 @@ pub(super) fn contents(engine: &Engine) -> Vec<String> {
     lines
 }
 
+/// This also pins how an entry's key is computed.
+pub(super) fn silence_owners() -> Vec<(SmolStr, BTreeSet<EntryKey>)> {
+    let rule = RelabelConfig { target_label: "env".to_owned(), ..RelabelConfig::default() };
+    let entry = EntryDefinition::new([1; 16], &[rule], NameValidation::Utf8);
+    vec![(values::silence().id, [entry.key()].into())]
+}
+
 pub(super) fn engine() -> Engine {
     let mut engine = forwarding();
     (engine.swept_at, engine.polled_at) = (at(20), at(21));
@@ -103,6 +115,7 @@ pub(super) fn engine() -> Engine {
     for (_, (key, entry)) in values::log_entries() {
         delivery.nflog.merge(key, entry, Timestamp::ZERO);
     }
+    delivery.silences.restore_owners(silence_owners().into_iter().collect());
     delivery.coverage = Some(coverage());
     delivery.firings.suspend();
     delivery.firings.resume(at(55));
