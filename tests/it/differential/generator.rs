@@ -89,6 +89,9 @@ const UNKNOWN: &[&str] = &[
 
 pub(super) struct Generator(Rng);
 
+/// A field's name, and what generates its value.
+type Field<'a> = (&'a str, &'a dyn Fn(&mut Generator) -> String);
+
 impl Generator {
     pub(super) fn new(seed: u64) -> Self {
         Self(Rng::with_seed(seed))
@@ -119,7 +122,7 @@ impl Generator {
     }
 
     /// An object in which each field is usually present once, but may be missing, null or repeated.
-    fn object(&mut self, fields: &[(&str, &dyn Fn(&mut Self) -> String)]) -> String {
+    fn object(&mut self, fields: &[Field<'_>]) -> String {
         let mut written = Vec::new();
         for (name, value) in fields {
             let count = if self.one_in(40) { 0 } else { 1 + usize::from(self.one_in(8)) };

@@ -7,6 +7,7 @@ mod flags;
 mod interruptions;
 mod link;
 mod long_partition;
+mod long_soak;
 mod outages;
 mod pager;
 mod silences;
