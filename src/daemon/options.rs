@@ -236,6 +236,19 @@ pub struct Options {
         value_parser = parse_positive)]
     pub alerts_gc_interval: Option<Duration>,
 
+    /// Keep a firing alert firing for this long after its endsAt, in tocsin and in the
+    /// Alertmanagers, so that a restart of Prometheus does not resolve it. 15m suits Prometheus's
+    /// defaults. An explicit resolve applies at once. Inhibition sources are not extended.
+    #[arg(long = "alerts.timeout-grace", help_heading = ALERTS, value_name = "DURATION",
+        default_value = "0s", value_parser = parse_grace)]
+    pub timeout_grace: Duration,
+
+    /// Alerts that --alerts.timeout-grace does not extend, such as a dead man's switch: AlertName
+    /// or 'Name{label="value"}'. Repeatable. It replaces the default.
+    #[arg(long = "alerts.timeout-grace-except", help_heading = ALERTS, value_name = "SELECTOR",
+        default_value = "Watchdog", value_parser = parse_exception)]
+    pub timeout_grace_except: Vec<Matchers>,
+
     /// Queue capacity per Alertmanager, in alerts. Alerts that overflow stay in the store and are
     /// sent later.
     #[arg(
@@ -407,6 +420,7 @@ impl Options {
 
     /// The limits of the alert store.
     pub fn store(&self) -> StoreLimits {
+        let except = self.timeout_grace_except.iter().filter(|matchers| !matchers.is_empty());
         StoreLimits {
             max_alerts: self.alerts_max,
             max_bytes: self.alerts_max_bytes.unwrap_or_else(|| memory::available() / 2),
@@ -415,6 +429,8 @@ impl Options {
             resolved_retention: self
                 .alerts_gc_interval
                 .unwrap_or_else(|| StoreLimits::default().resolved_retention),
+            timeout_grace: self.timeout_grace,
+            timeout_grace_except: except.cloned().collect(),
         }
     }
 
@@ -508,20 +524,41 @@ fn negative_is_zero<T: Default, E>(
     }
 }
 
-fn parse_trigger(text: &str) -> Result<Matchers, String> {
-    let example = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
-    let matchers = parse_selector(text.trim(), true, MatcherMode::default())
-        .map_err(|error| format!("{error}; {example}"))?;
-    if text.contains(',') && !text.contains('{') {
-        return Err(format!("a comma does not separate selectors; repeat the flag, or {example}"));
+fn parse_grace(text: &str) -> Result<Duration, String> {
+    let grace = parse_duration(text).map_err(|error| error.to_string())?;
+    if grace > Duration::from_hours(24) {
+        return Err("the maximum is 1d; 15m suits Prometheus's defaults".to_owned());
     }
-    if matchers.iter().all(|matcher| matcher.matches_value("")) {
+    Ok(grace)
+}
+
+const SELECTOR_HINT: &str = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
+
+fn parse_one_selector(text: &str) -> Result<Matchers, String> {
+    let matchers = parse_selector(text.trim(), true, MatcherMode::default())
+        .map_err(|error| format!("{error}; {SELECTOR_HINT}"))?;
+    if text.contains(',') && !text.contains('{') {
         return Err(format!(
-            "it matches alerts without any of its labels, so the fallback might never end; \
-             {example}"
+            "a comma does not separate selectors; repeat the flag, or {SELECTOR_HINT}"
         ));
     }
     Ok(Matchers::from(matchers))
+}
+
+/// An empty value only removes the default.
+fn parse_exception(text: &str) -> Result<Matchers, String> {
+    if text.is_empty() { Ok(Matchers::default()) } else { parse_one_selector(text) }
+}
+
+fn parse_trigger(text: &str) -> Result<Matchers, String> {
+    let matchers = parse_one_selector(text)?;
+    if matchers.iter().all(|matcher| matcher.matches_value("")) {
+        return Err(format!(
+            "it matches alerts without any of its labels, so the fallback might never end; \
+             {SELECTOR_HINT}"
+        ));
+    }
+    Ok(matchers)
 }
 
 fn parse_mode(text: &str) -> Result<u32, String> {

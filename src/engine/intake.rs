@@ -28,7 +28,8 @@ impl Engine {
         let capacity = self.limits.capacity();
         let mut exhausted = Exhausted::default();
         let hashed = |alert| self.alerts.hashed(Alert { updated_at: now, ..alert });
-        let alerts: Vec<HashedAlert> = alerts.into_iter().map(hashed).collect();
+        let mut alerts: Vec<HashedAlert> = alerts.into_iter().map(hashed).collect();
+        self.extend_by_grace(&mut alerts);
         self.alerts.prefetch(&alerts);
         for hashed in alerts {
             if !self.is_within_alertname_limit(&hashed.alert, now) {
@@ -39,6 +40,7 @@ impl Engine {
                 continue;
             }
             self.evict_to_fit(now, &hashed, &mut exhausted, &mut record);
+            let extension = hashed.extension;
             match self.accept(hashed, path.clone(), None, capacity) {
                 Some((accepted, previous)) => {
                     if let Some(previous) = &previous
@@ -54,6 +56,7 @@ impl Engine {
                         handled.late_resend =
                             Some(LateResend { previous: Arc::clone(previous), received_at: now });
                     }
+                    record.set_extension(extension);
                     record.push(accepted.id, &accepted.alert, previous.as_deref());
                     handled.accepted.push(accepted);
                 }
@@ -62,6 +65,24 @@ impl Engine {
         }
         handled.record = record.finish(&mut self.compressor);
         handled
+    }
+
+    /// Applies `--alerts.timeout-grace`. An extended inhibition source would delay the pages of its
+    /// targets, so it keeps its `endsAt`.
+    fn extend_by_grace(&self, alerts: &mut [HashedAlert]) {
+        let (limits, delivery) = (&self.limits, &self.delivery);
+        if limits.timeout_grace.is_zero() {
+            return;
+        }
+        let mut scratch = Vec::new();
+        for HashedAlert { alert, extension, .. } in alerts {
+            let plan = delivery.plan.as_deref();
+            if !plan
+                .is_some_and(|plan| delivery.inhibitor.is_source(plan, &alert.labels, &mut scratch))
+            {
+                *extension = limits.extend(alert);
+            }
+        }
     }
 
     /// Returns true if `previous` timed out although `firing` says that it never stopped. A timeout

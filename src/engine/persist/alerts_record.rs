@@ -14,6 +14,9 @@
 //! - 128: the alert left the store, and nothing follows. With bit 1 its retention ended; without,
 //!   it was evicted.
 //!
+//! The tag 192 is not an entry. A number follows it: the milliseconds that `--alerts.timeout-grace`
+//! has added to the endsAt of the entries after it. That is 0 at the start of a record.
+//!
 //! A resend that only moves `endsAt` thus costs a tag, an id and three bytes. An entry depends on
 //! earlier records only for the fields that it omits. A damaged record therefore loses only itself
 //! and the alerts that it introduced, until they are pushed again.
@@ -24,6 +27,7 @@ use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, VERSION, Writer, read_id, write_id};
 use super::record_kind::{ALERTS, COMPRESSED, begin_record};
+use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
 use crate::model::{Alert, AlertId, Expiry, Outcome, Timestamp};
 
@@ -39,6 +43,7 @@ const ANNOTATIONS: u8 = 16;
 const GENERATOR: u8 = 32;
 const TIMEOUT: u8 = 64;
 const REMOVED: u8 = 128;
+const EXTENSION: u8 = 192;
 
 /// The outcome of pending changes when their alert is evicted from a full store.
 pub(crate) const EVICTED: Outcome = Outcome::Expired(Expiry::StoreFull);
@@ -48,12 +53,14 @@ pub(crate) enum AlertEntry {
     New {
         id: AlertId,
         alert: Alert,
+        extension: Extension,
     },
     Update {
         id: AlertId,
         ends_at: Timestamp,
         timeout: bool,
         changes: AlertDiff,
+        extension: Extension,
     },
     /// The alert left the store, and its pending changes ended with this outcome.
     Removed(AlertId, Outcome),
@@ -106,13 +113,24 @@ pub(crate) struct AlertsRecord {
     now: Timestamp,
     last_id: u64,
     entries: usize,
+    extension: Extension,
 }
 
 impl AlertsRecord {
     pub(crate) fn new(now: Timestamp, path: Option<&str>) -> Self {
         let mut writer = begin_record(ALERTS, now);
         writer.text(path.unwrap_or_default());
-        Self { writer, now, last_id: 0, entries: 0 }
+        Self { writer, now, last_id: 0, entries: 0, extension: Extension::NONE }
+    }
+
+    /// Sets the extension of the states that follow.
+    #[inline]
+    pub(crate) fn set_extension(&mut self, extension: Extension) {
+        if extension != self.extension {
+            self.extension = extension;
+            self.writer.byte(EXTENSION);
+            self.writer.number(extension.millis.into());
+        }
     }
 
     /// Adds a state. `stored` is the alert's previous state.
@@ -240,6 +258,11 @@ fn read_changes(reader: &mut Reader<'_>, tag: u8) -> Result<AlertDiff, DecodeErr
     Ok(changes)
 }
 
+pub(super) fn read_extension(reader: &mut Reader<'_>) -> Result<Extension, DecodeError> {
+    let millis = u32::try_from(reader.number("extension")?).ok();
+    millis.map(|millis| Extension { millis }).ok_or(DecodeError::Invalid("extension"))
+}
+
 pub(super) fn read_entries(
     reader: &mut Reader<'_>,
     now: Timestamp,
@@ -247,8 +270,13 @@ pub(super) fn read_entries(
     let mut entries = Vec::new();
     let mut last_url = Arc::default();
     let mut last_id = 0;
+    let mut extension = Extension::NONE;
     while !reader.is_empty() {
         let tag = reader.byte("tag")?;
+        if tag == EXTENSION {
+            extension = read_extension(reader)?;
+            continue;
+        }
         let id = read_id(reader, &mut last_id)?;
         if tag & REMOVED != 0 {
             let outcome = if tag == REMOVED { EVICTED } else { Outcome::Unnoticed };
@@ -259,7 +287,7 @@ pub(super) fn read_entries(
         if tag & NEW == 0 {
             let ends_at = read_ends(reader, tag, now)?;
             let changes = read_changes(reader, tag)?;
-            entries.push(AlertEntry::Update { id, ends_at, timeout, changes });
+            entries.push(AlertEntry::Update { id, ends_at, timeout, changes, extension });
             continue;
         }
         let labels = reader.labels("label set")?;
@@ -276,7 +304,7 @@ pub(super) fn read_entries(
             generator_url,
             timeout,
         };
-        entries.push(AlertEntry::New { id, alert });
+        entries.push(AlertEntry::New { id, alert, extension });
     }
     Ok(entries)
 }

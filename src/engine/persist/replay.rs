@@ -12,7 +12,7 @@ use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::engine::Engine;
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
-use crate::engine::store::alerts::Capacity;
+use crate::engine::store::alerts::{Capacity, HashedAlert};
 use crate::model::{AlertId, DeliveryOutcome, LabelSet, Outcome, Timestamp};
 
 /// The result of replaying a record.
@@ -125,15 +125,16 @@ impl Engine {
         now: Timestamp,
     ) -> bool {
         match entry {
-            AlertEntry::New { id, alert } => {
+            AlertEntry::New { id, alert, extension } => {
                 self.remove_conflicts(now, id, &alert.labels);
-                self.accept(self.alerts.hashed(alert), path, Some(id), Capacity::UNLIMITED)
-                    .is_some()
+                let hashed = HashedAlert { extension, ..self.alerts.hashed(alert) };
+                self.accept(hashed, path, Some(id), Capacity::UNLIMITED).is_some()
             }
-            AlertEntry::Update { id, ends_at, timeout, changes } => {
+            AlertEntry::Update { id, ends_at, timeout, changes, extension } => {
                 let Some(stored) = self.alerts.get_by_id(id) else { return false };
                 let alert = changes.apply(&stored.alert, ends_at, timeout, now);
-                self.accept(self.alerts.hashed(alert), path, None, Capacity::UNLIMITED).is_some()
+                let hashed = HashedAlert { extension, ..self.alerts.hashed(alert) };
+                self.accept(hashed, path, None, Capacity::UNLIMITED).is_some()
             }
             AlertEntry::Removed(id, outcome) => self.evict(now, id, outcome),
         }

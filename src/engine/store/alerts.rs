@@ -9,6 +9,7 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::timeout_grace::Extension;
 use crate::model::{
     Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, prefetch,
 };
@@ -29,6 +30,8 @@ pub struct StoredAlert {
     pub newest: Sequence,
     /// The tocsin instances that the latest state passed through.
     pub path: Option<Arc<str>>,
+    /// The part of `endsAt` that `--alerts.timeout-grace` has added.
+    pub extension: Extension,
 }
 
 impl StoredAlert {
@@ -36,6 +39,15 @@ impl StoredAlert {
     #[must_use]
     pub fn is_firing_at(&self, now: Timestamp) -> bool {
         self.phase == Change::Firing && !self.alert.is_resolved_at(now)
+    }
+
+    /// The `endsAt` that the rule engine sent.
+    #[must_use]
+    pub fn valid_until(&self) -> Timestamp {
+        match self.extension {
+            Extension::NONE => self.alert.ends_at,
+            extension => self.alert.ends_at - extension.length(),
+        }
     }
 }
 
@@ -68,6 +80,7 @@ fn bytes_of(alert: &Alert) -> usize {
 pub(crate) struct HashedAlert {
     pub(crate) alert: Alert,
     pub(crate) hash: u64,
+    pub(crate) extension: Extension,
 }
 
 #[derive(Debug)]
@@ -132,7 +145,7 @@ impl Alerts {
     /// Returns true if the alert is known or fits within `capacity`.
     pub(in crate::engine) fn has_capacity(
         &self,
-        HashedAlert { alert, hash }: &HashedAlert,
+        HashedAlert { alert, hash, .. }: &HashedAlert,
         capacity: Capacity,
     ) -> bool {
         self.has_capacity_for_new(alert, capacity) || self.slot_with(&alert.labels, *hash).is_some()
@@ -203,7 +216,7 @@ impl Alerts {
     }
 
     pub(in crate::engine) fn hashed(&self, alert: Alert) -> HashedAlert {
-        HashedAlert { hash: (self.hash)(&alert.labels), alert }
+        HashedAlert { hash: (self.hash)(&alert.labels), alert, extension: Extension::NONE }
     }
 
     /// Prefetches the stored states of alerts that are about to be put. With a million alerts, this
@@ -232,7 +245,7 @@ impl Alerts {
     /// ones do not fit.
     pub(in crate::engine) fn put(
         &mut self,
-        HashedAlert { alert: mut received, hash }: HashedAlert,
+        HashedAlert { alert: mut received, hash, extension }: HashedAlert,
         sequence: Sequence,
         path: Option<Arc<str>>,
         id: Option<AlertId>,
@@ -248,8 +261,15 @@ impl Alerts {
             let received = Arc::new(received);
             let id = id.unwrap_or(AlertId(self.next_id));
             let alert = Arc::clone(&received);
-            let stored =
-                StoredAlert { id, alert, phase, changed: sequence, newest: sequence, path };
+            let stored = StoredAlert {
+                id,
+                alert,
+                phase,
+                changed: sequence,
+                newest: sequence,
+                path,
+                extension,
+            };
             let slot = self.insert_unknown(stored, hash);
             return Ok(PutResult { slot, received, change: Some(phase), previous: None });
         };
@@ -271,6 +291,11 @@ impl Alerts {
         let change =
             (phase != stored.phase || (phase == Change::Firing && timed_out)).then_some(phase);
         self.bytes = self.bytes - bytes_of(&old) + bytes_of(&merged);
+        if stored.extension != extension {
+            // The merge may have kept an end from before the grace changed.
+            let valid_until = received.ends_at - extension.length();
+            stored.extension = Extension::of(merged.ends_at.since(valid_until));
+        }
         stored.alert = merged;
         stored.newest = sequence;
         stored.path = path;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::alertname_limit::AlertnameLimit;
 use super::alerts::{Alerts, Capacity};
+use crate::model::Matchers;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreLimits {
@@ -19,6 +20,10 @@ pub struct StoreLimits {
     /// resend a resolve for 15 minutes, and the resend of a removed alert would count as a new
     /// change.
     pub resolved_retention: Duration,
+    /// `--alerts.timeout-grace`
+    pub timeout_grace: Duration,
+    /// `--alerts.timeout-grace-except`
+    pub timeout_grace_except: Vec<Matchers>,
 }
 
 impl Default for StoreLimits {
@@ -29,6 +34,8 @@ impl Default for StoreLimits {
             per_alertname: 0,
             end_expiry: Duration::from_secs(24 * 3600),
             resolved_retention: Duration::from_secs(20 * 60),
+            timeout_grace: Duration::ZERO,
+            timeout_grace_except: Vec::new(),
         }
     }
 }

@@ -8,3 +8,4 @@ pub(super) mod ledger;
 pub(super) mod limits;
 pub(super) mod restart_grace;
 pub(super) mod rule_engines;
+pub(super) mod timeout_grace;

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::alerts::{Alerts, StoredAlert};
+use super::alerts::Alerts;
 use crate::model::{Alert, Change, LabelSet, Timestamp};
 
 pub(super) const ALERT_NAME: &str = "RuleEngineSilent";
@@ -147,17 +147,14 @@ impl RuleEngines {
                 && stored.alert.updated_at >= started_at
                 && is_resent(&stored.alert)
         });
-        for StoredAlert { alert, .. } in firing {
-            let Some(name) = name(alert) else { continue };
-            if self
-                .0
-                .get(name)
-                .filter(is_due)
-                .is_some_and(|known| alert.ends_at > known.last_push_at)
+        for stored in firing {
+            let Some(name) = name(&stored.alert) else { continue };
+            let valid_until = stored.valid_until();
+            if self.0.get(name).filter(is_due).is_some_and(|known| valid_until > known.last_push_at)
             {
                 let (count, last) = fired.entry(name).or_insert((0, Timestamp::ZERO));
                 *count += 1;
-                *last = alert.ends_at.max(*last);
+                *last = valid_until.max(*last);
             }
         }
         let mut silent = Vec::new();
@@ -207,8 +204,8 @@ pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
     let SilentRuleEngine { name, last_push_at, alerts } = silent;
     let summary = format!("Rule engine {name} has stopped sending alerts");
     let description = format!(
-        "Its last push was at {}, with {alerts} firing alerts. They have timed out without \
-         being resolved, and new problems would go unnoticed. Check that the rule engine is \
+        "Its last push was at {}, with {alerts} firing alerts. They were neither resent \
+         nor resolved, and new problems would go unnoticed. Check that the rule engine is \
          running and can reach tocsin, or whether these rules were removed.",
         last_push_at.to_rfc3339_millis()
     );

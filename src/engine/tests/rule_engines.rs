@@ -85,6 +85,26 @@ fn a_silent_rule_engine_is_notified_and_resolved_when_it_returns() {
     assert_eq!(notified(&mut sim), [(1590, "http://one:9090".to_owned(), true)]);
 }
 
+/// The store remembers the extension, so this also holds for a snapshot and the journal.
+#[test]
+fn the_timeout_grace_does_not_delay_the_silent_alert() {
+    let mut sim = sim();
+    sim.engine.limits.timeout_grace = secs(900);
+    repeat(&mut sim, ONE, &["a", "b", "-c"], 5);
+    sim.checkpoint();
+    repeat(&mut sim, ONE, &["a", "-c", "d"], 5);
+    let recovered = sim.recovered();
+    for (name, valid_until, ends_at) in [("b", 480, 1380), ("c", 540, 540), ("d", 780, 1680)] {
+        let stored = recovered.alerts().get(&labels(&[("name", name)])).unwrap();
+        let expected = (START + secs(valid_until), START + secs(ends_at));
+        assert_eq!((stored.valid_until(), stored.alert.ends_at), expected, "{name}");
+    }
+    sim.advance(secs(659));
+    assert_eq!(silent(&sim), []);
+    sim.advance(secs(1));
+    assert_eq!(silent(&sim), [("http://one:9090".to_owned(), 2)]);
+}
+
 #[test]
 fn a_rule_engine_that_resolves_or_drops_an_alert_is_not_silent() {
     let mut sim = sim();

@@ -22,9 +22,10 @@ impl Engine {
     pub fn state_version(&self, now: Timestamp, configuration: u64) -> StateVersion {
         let delivery = &self.delivery;
         let grace = self.delivery.grace;
-        let alerts = self.alerts.iter().map(|stored| &stored.alert);
-        let ends = alerts
-            .flat_map(|alert| [alert.ends_at, grace.end_of(alert), grace.inhibits_until(alert)]);
+        let ends = self.alerts.iter().flat_map(|stored| {
+            let alert = &stored.alert;
+            [stored.valid_until(), alert.ends_at, grace.end_of(alert), grace.inhibits_until(alert)]
+        });
         let silences = delivery.silences().table().iter();
         let silences = silences.flat_map(|(silence, _)| [silence.starts_at, silence.ends_at]);
         // Route labels are templates, which may read the clock.

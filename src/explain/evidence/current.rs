@@ -29,6 +29,8 @@ pub(crate) struct CurrentState {
     pub(crate) escalations: Vec<NextEscalation>,
     /// For a restored alert whose `endsAt` has passed: when it resolves unless it is resent.
     pub(crate) restored_until: Option<Timestamp>,
+    /// True if the alert is firing only through `--alerts.timeout-grace`.
+    pub(crate) is_in_grace: bool,
     /// The push URLs of the Alertmanagers that accepted the alert.
     pub(crate) accepted_by: Vec<Arc<str>>,
     /// The push URLs of the Alertmanagers for which the alert is pending.
@@ -158,6 +160,7 @@ impl CurrentState {
             statuses,
             escalations: escalations.cloned().collect(),
             restored_until: alert.restored_until,
+            is_in_grace: alert.is_in_grace,
             accepted_by: urls(ForwardStatus::Accepted),
             pending_at: urls(ForwardStatus::Pending),
             rejection: live.at_alertmanagers(alert).find_map(|(url, status)| match status {

@@ -23,6 +23,11 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
     // During downtime, the rule engine may well have resent it.
     let timed_out = timed_out.filter(|_| !matches!(cause, Cause::ExpiredDuringDowntime(_)));
     let mut caveats = Vec::from_iter(timed_out.map(Caveat::TimedOut));
+    let in_grace = evidence.current.as_ref().filter(|current| current.is_in_grace);
+    caveats.extend(in_grace.map(|current| Caveat::InGrace {
+        pushed_at: current.alert.updated_at,
+        until: current.alert.ends_at,
+    }));
     match cause {
         Cause::Delivered(delivery) | Cause::Withheld(delivery) => {
             caveats.extend(after_delivery(evidence, delivery));

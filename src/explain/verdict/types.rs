@@ -231,6 +231,11 @@ pub(crate) enum Caveat<'a> {
     TimedOut(Timestamp),
     /// The alert expired during downtime, and counts as firing until this time.
     Restored(Timestamp),
+    /// This state of the alert is firing only through `--alerts.timeout-grace`.
+    InGrace {
+        pushed_at: Timestamp,
+        until: Timestamp,
+    },
     /// These receivers were notified, but have not been sent the resolve.
     UnsentResolve(Vec<&'a str>, UnsentResolve),
     /// These Alertmanagers have not accepted the alert's latest state.

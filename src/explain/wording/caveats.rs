@@ -45,6 +45,12 @@ impl Sentences<'_> {
                  firing until {}.",
                 self.zone.time(*until)
             ),
+            Caveat::InGrace { pushed_at, until } => format!(
+                "The rule engine has not resent the alert since {}. It is firing only through \
+                 --alerts.timeout-grace, until {}.",
+                self.zone.time(*pushed_at),
+                self.zone.time(*until)
+            ),
             Caveat::ReceivedLate(late) => {
                 format!("tocsin received the alert {} after it started.", seconds(*late))
             }

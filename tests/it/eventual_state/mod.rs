@@ -17,6 +17,7 @@ mod retry_after;
 mod server;
 mod sidecars;
 mod storms;
+mod timeout_grace;
 mod truncated_config;
 mod with_prometheus;
 

@@ -1,0 +1,43 @@
+//! `--alerts.timeout-grace`: keeps alerts firing while their rule engine pauses.
+//!
+//! Intake moves `endsAt`, so the groups and the Alertmanagers all see the later time. The store keeps
+//! each alert's [`Extension`], because the flag may differ after a restart.
+
+use std::time::Duration;
+
+use super::limits::StoreLimits;
+use crate::model::Alert;
+
+impl StoreLimits {
+    /// Extends a pushed alert that is firing. One without `endsAt` is left alone, because each
+    /// Alertmanager applies its own `resolve_timeout` to it.
+    pub(in crate::engine) fn extend(&self, alert: &mut Alert) -> Extension {
+        if alert.timeout
+            || alert.ends_at <= alert.updated_at
+            || self.timeout_grace_except.iter().any(|matchers| matchers.matches(&alert.labels))
+        {
+            return Extension::NONE;
+        }
+        let extension = Extension::of(self.timeout_grace);
+        alert.ends_at = alert.ends_at + extension.length();
+        extension
+    }
+}
+
+/// How much the grace has added to an alert's `endsAt`. It fits into the padding of a stored alert.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Extension {
+    pub(in crate::engine) millis: u32,
+}
+
+impl Extension {
+    pub(in crate::engine) const NONE: Self = Self { millis: 0 };
+
+    pub(super) fn of(length: Duration) -> Self {
+        Self { millis: u32::try_from(length.as_millis()).unwrap_or(u32::MAX) }
+    }
+
+    pub(in crate::engine) fn length(self) -> Duration {
+        Duration::from_millis(self.millis.into())
+    }
+}
