@@ -139,6 +139,9 @@ impl Engine {
         self.sequence = sequence;
         self.ledger.accept(put.slot, put.change);
         let stored = self.alerts.at(put.slot)?;
+        if let Some(coverage) = &mut self.delivery.coverage {
+            coverage.timeouts.record_push(now, stored, put.change, &self.alerts);
+        }
         let id = stored.id;
         let stored = Arc::clone(&stored.alert);
         if self.limits.per_alertname > 0

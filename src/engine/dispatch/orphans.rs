@@ -92,12 +92,16 @@ impl LocalDelivery {
             let is_shared = !group.has_fallback_key();
             groups
                 .filter(|other| is_shared || other.key == group.key)
-                .flat_map(|other| &other.members)
-                .any(|member| {
-                    self.grace.is_firing(&member.alert, at) && (is_shared || is_notified(member))
+                .flat_map(|other| other.members.iter().map(move |member| (other, member)))
+                .any(|(other, member)| {
+                    self.keeps_open(other, member, at) && (is_shared || is_notified(member))
                 })
         };
         group.orphans_due(self.grace).is_some_and(|due| due <= at)
+            && !group
+                .members
+                .iter()
+                .any(|member| member.orphaned && self.keeps_open(group, member, at))
             && !(group.has_only_orphans() && is_incident_open())
     }
 

@@ -28,7 +28,8 @@ impl LocalDelivery {
         let batch = self.collect(slot, at);
         let next = self.dispatcher.group(slot).map(|group| group.tick_after(at, self.grace));
         self.dispatcher.schedule(slot, next);
-        if let Some(batch) = batch {
+        if let Some(mut batch) = batch {
+            self.hold_timeouts(slot, &mut batch);
             self.advance_flush(slot, Box::new(Flush::new(batch)), FlushEvent::Start, at);
         }
     }

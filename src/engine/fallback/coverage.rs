@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::policy::{FallbackPolicy, probe_interval};
+use super::timeouts::Timeouts;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{AlertId, Destination, Timestamp};
 
@@ -34,6 +35,9 @@ pub(crate) struct Coverage {
     pub(crate) forced_until: Option<Timestamp>,
     /// Until when notifications wait for the first request to each Alertmanager.
     held_until: Option<Timestamp>,
+    /// Stored in a snapshot section of its own.
+    #[serde(skip)]
+    pub(crate) timeouts: Timeouts,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -234,6 +238,7 @@ impl Coverage {
 
     pub(crate) fn set_clock_back(&mut self, by: Duration) {
         self.move_timers(|at| at - by);
+        self.timeouts.restart();
         self.stranded.values_mut().for_each(|at| *at = *at - by);
     }
 

@@ -8,3 +8,4 @@
 pub(super) mod coverage;
 pub(super) mod events;
 pub(super) mod policy;
+pub(super) mod timeouts;

@@ -13,3 +13,4 @@ pub(super) mod record;
 pub(super) mod record_kind;
 pub(super) mod replay;
 pub(super) mod snapshot;
+mod timeouts_snapshot;

@@ -23,17 +23,17 @@ use crate::model::{Alert, Change, LabelSet, Timestamp};
 
 pub(super) const ALERT_NAME: &str = "RuleEngineSilent";
 /// A push can name any number of rule engines, so the number watched is limited.
-const MAX_RULE_ENGINES: usize = 100;
+pub(in crate::engine) const MAX_RULE_ENGINES: usize = 100;
 const MAX_NAME_BYTES: usize = 256;
 /// The characters that end the host of a URL.
 const AFTER_NAME: [char; 3] = ['/', '?', '#'];
 /// After this long, a silent rule engine is assumed to have been removed.
-const MAX_SILENT_DURATION: Duration = Duration::from_hours(24);
+pub(in crate::engine) const MAX_SILENT_DURATION: Duration = Duration::from_hours(24);
 
 /// A rule engine is silent after this many validity periods without a push. For Prometheus that is
 /// 12m. After a restart, it resends alerts with a `for` of 10m or more at once, and lets the others
 /// start over.
-const SILENT_AFTER_PERIODS: u32 = 3;
+pub(in crate::engine) const SILENT_AFTER_PERIODS: u32 = 3;
 
 /// A rule engine that has stopped pushing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -245,17 +245,24 @@ fn labels_of(rule_engine: &str) -> LabelSet {
 }
 
 /// Returns true if the sender set `endsAt`, and so must resend the alert while it fires.
-fn is_resent(alert: &Alert) -> bool {
+pub(in crate::engine) fn is_resent(alert: &Alert) -> bool {
     !alert.timeout && !alert.ends_at.is_zero()
 }
 
 /// The scheme and host of the generator URL. `None` if it contains credentials.
-fn name(alert: &Alert) -> Option<&str> {
+pub(in crate::engine) fn name(alert: &Alert) -> Option<&str> {
     let url = &*alert.generator_url;
     let host = url.find("://")? + 3;
     let end = url[host..].find(AFTER_NAME).map_or(url.len(), |end| host + end);
     let name = &url[..end];
     (end > host && end <= MAX_NAME_BYTES && !name.contains('@')).then_some(name)
+}
+
+/// Returns true if the generator URL has this scheme and host. Cheaper than [`name`].
+#[inline]
+pub(in crate::engine) fn has_name(alert: &Alert, name: &str) -> bool {
+    let rest = alert.generator_url.strip_prefix(name);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(AFTER_NAME))
 }
 
 /// Yields each run of consecutive alerts from one rule engine, with its name. Only the first URL of
@@ -264,11 +271,7 @@ fn runs_by_name(mut alerts: &[Alert]) -> impl Iterator<Item = (&str, &[Alert])> 
     std::iter::from_fn(move || {
         let (start, name) =
             alerts.iter().enumerate().find_map(|(index, alert)| Some((index, name(alert)?)))?;
-        let has_name = |alert: &&Alert| {
-            let rest = alert.generator_url.strip_prefix(name);
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(AFTER_NAME))
-        };
-        let length = alerts[start..].iter().take_while(has_name).count();
+        let length = alerts[start..].iter().take_while(|alert| has_name(alert, name)).count();
         let run;
         (run, alerts) = alerts[start..].split_at(length);
         Some((name, run))

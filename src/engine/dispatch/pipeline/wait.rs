@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::context::FlushContext;
 use crate::engine::cluster::Cluster;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::fallback::held::is_held;
 use crate::engine::dispatch::flush::{Flush, Phase, flush_timeout};
 use crate::model::Timestamp;
 
@@ -42,12 +43,17 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, context: &mut FlushContext<'
     let all = context.group.receiver.all();
     let failing = context.group.failing;
     for alert in batch.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
-        let Some(member) = context.group.member_mut(alert.id) else { continue };
+        let Some(member) = context.group.member(alert.id) else { continue };
         let resolved = !grace.is_firing(&member.alert, now);
         let is_confirmed = alert.restored && !grace.is_restored(&member.alert, now);
         if resolved == alert.resolved && !is_confirmed {
             continue;
         }
+        let evidence = (context.coverage, &*context.firings, &*context.nflog);
+        if resolved && is_held(context.group, member, evidence, now) {
+            continue;
+        }
+        let Some(member) = context.group.member_mut(alert.id) else { continue };
         let pending = alert.pending;
         member.supersede(pending & member.pending, !alert.resolved, failing, context.balance);
         *alert = FlushAlert {

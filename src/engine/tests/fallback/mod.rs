@@ -112,7 +112,7 @@ impl Site {
                 self.sim.engine.backlog(now, destination, Timestamp::ZERO, false, usize::MAX).ids;
             let mut outcomes = Vec::new();
             for state in self.sim.engine.batch(now, destination, &ids, Timestamp::ZERO) {
-                let name = state.alert.labels.get("name").unwrap();
+                let name = state.alert.labels.get("name").unwrap_or_default();
                 let outcome = if link.drops.contains(&name) {
                     Outcome::Suppressed(Suppression::Relabel)
                 } else if !link.is_up {

@@ -5,12 +5,14 @@
 //!   alert's first push after a startup.
 //! - tocsin notifies an alert as firing only if it was stranded.
 //! - No two senders share an incident, so none can resolve another's.
+//! - tocsin resolves an alert only with a [`Reason`], so never because its rule engine is silent.
 //! - tocsin resolves all of its incidents.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::coverage::Coverage;
+use super::resolves::{Pushes, Reason};
 use super::{
     ALERTS, Deployment, GROUP_INTERVAL, GROUP_WAIT, Message, NAMES, Observation, PEER_TIMEOUT,
     Sidecars, index_of,
@@ -71,6 +73,10 @@ pub(super) struct Exercised {
     pub(super) stranded: usize,
     /// How often an Alertmanager notified a stranded alert as resolved.
     pub(super) timed_out: usize,
+    /// How often tocsin resolved a timeout because the rule engine kept pushing.
+    pub(super) confirmed: usize,
+    /// How often it did so after a day.
+    pub(super) abandoned: usize,
     /// The longest time without an incident, less the peer wait.
     longest_gap: Duration,
 }
@@ -79,12 +85,15 @@ impl Exercised {
     pub(super) fn add(&mut self, other: &Self) {
         self.stranded += other.stranded;
         self.timed_out += other.timed_out;
+        self.confirmed += other.confirmed;
+        self.abandoned += other.abandoned;
         self.longest_gap = self.longest_gap.max(other.longest_gap);
     }
 }
 
 struct Sidecar<'a> {
     coverage: Coverage,
+    pushes: Pushes,
     last_stranded: [Option<Timestamp>; ALERTS],
     /// Since when each alert has needed an incident and had none.
     waiting_since: [Option<Timestamp>; ALERTS],
@@ -109,6 +118,7 @@ pub(super) fn check(
 ) -> Result<Exercised, String> {
     let sidecar = |_| Sidecar {
         coverage: Coverage::new(deployment),
+        pushes: Pushes::default(),
         last_stranded: [None; ALERTS],
         waiting_since: [None; ALERTS],
         has_notified: [false; ALERTS],
@@ -126,7 +136,9 @@ pub(super) fn check(
     for (at, observation) in observations {
         while second < *at {
             checker.observe(second)?;
-            second = second + secs(1);
+            // Nothing is required of sidecars that are down, which may last a day.
+            let is_running = checker.sidecars.iter().any(|sidecar| sidecar.coverage.is_running());
+            second = second + secs(if is_running { 1 } else { at.since(second).as_secs().max(1) });
         }
         checker.observe(*at)?;
         checker
@@ -146,7 +158,10 @@ impl<'a> Checker<'a> {
             Observation::Started(sidecar) => self.sidecars[*sidecar].coverage.start(now),
             Observation::Stopped(sidecar) => self.sidecars[*sidecar].coverage.stop(now),
             Observation::Pushed { sidecar, pushes } => {
-                pushes.iter().for_each(|push| self.sidecars[*sidecar].coverage.push(*push, now));
+                for push in pushes {
+                    self.sidecars[*sidecar].coverage.push(*push, now);
+                    self.sidecars[*sidecar].pushes.record(now, *push);
+                }
             }
             Observation::Accepted { sidecar, alertmanager, pushes } => {
                 self.sidecars[*sidecar].coverage.accept(*alertmanager, pushes, now);
@@ -185,6 +200,9 @@ impl<'a> Checker<'a> {
                 self.exercised.timed_out += usize::from(is_stranded && !is_firing);
                 continue;
             };
+            if !is_firing {
+                self.check_resolve(index, alert, message)?;
+            }
             let is_from_peer = self.deployment.sidecars == Sidecars::Cluster
                 && self.sidecars[1 - index].has_notified[alert];
             let sidecar = &mut self.sidecars[index];
@@ -197,6 +215,29 @@ impl<'a> Checker<'a> {
             } else if message.is_confirmed {
                 sidecar.resolved_at.insert((key, alert), message.as_of);
             }
+        }
+        Ok(())
+    }
+
+    fn check_resolve(
+        &mut self,
+        index: usize,
+        alert: usize,
+        message: &Message,
+    ) -> Result<(), String> {
+        let is_from_peer = self.deployment.sidecars == Sidecars::Cluster
+            && self.sidecars[1 - index].resolved_at.contains_key(&(key_of(message), alert))
+            && self.sidecars[1 - index].pushes.reason(alert, message.as_of).is_some();
+        match self.sidecars[index].pushes.reason(alert, message.as_of) {
+            Some(Reason::Confirmed) => self.exercised.confirmed += 1,
+            Some(Reason::Abandoned) => self.exercised.abandoned += 1,
+            None if !is_from_peer => {
+                return Err(format!(
+                    "sidecar {index} resolves {}, which may be firing",
+                    NAMES[alert]
+                ));
+            }
+            Some(Reason::Explicit) | None => {}
         }
         Ok(())
     }
@@ -244,7 +285,7 @@ mod tests {
     use super::*;
 
     /// Checks these notifications of `a`, which is pushed at startup and never accepted: it is
-    /// stranded at 20s.
+    /// stranded at 20s. A notification at 100s follows its resolve.
     fn violation(notifications: &[(u64, Option<usize>, bool)]) -> Option<String> {
         let push = Push { alert: 0, is_firing: true, ends_at: START + secs(100) };
         let mut observations = vec![
@@ -263,6 +304,10 @@ mod tests {
                 is_fallback: sidecar.is_some(),
                 is_reminder: false,
             };
+            if *seconds == 100 {
+                let pushes = vec![Push { alert: 0, is_firing: false, ends_at: at }];
+                observations.push((at, Observation::Pushed { sidecar: 0, pushes }));
+            }
             observations.push((at, Observation::Notified { sidecar: *sidecar, message }));
         }
         check(SINGLE, &observations).err()
@@ -275,10 +320,8 @@ mod tests {
         assert_eq!(violation(&[(38, Some(0), true), resolve]), None);
         for (notifications, expected) in [
             (&[(39, Some(0), true), resolve][..], "without an incident from 20s to 39s"),
-            (
-                &[(20, Some(0), true), (30, Some(0), false), resolve][..],
-                "without an incident from 30s to 49s",
-            ),
+            (&[(20, Some(0), true), (30, Some(0), false), resolve][..], "may be firing"),
+            (&[(20, Some(0), true), (200, Some(0), false)][..], "may be firing"),
             (&[(19, Some(0), true), resolve][..], "was not stranded"),
             (&[(6, None, true), (20, Some(0), false)][..], "another sender's incident"),
             (&[(20, Some(0), true)][..], "never resolved"),

@@ -91,6 +91,10 @@ impl Coverage {
         }
     }
 
+    pub(super) fn is_running(&self) -> bool {
+        self.running_since.is_some()
+    }
+
     pub(super) fn is_pushed_since_startup(&self, alert: usize) -> bool {
         self.alerts[alert].is_pushed_since_startup
     }

@@ -8,13 +8,15 @@
 mod checker;
 mod coverage;
 mod network;
+mod resolves;
 mod world;
 
 use std::cell::RefCell;
+use std::ops::Range;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use proptest::test_runner::{TestCaseError, TestRunner};
+use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 
 use self::checker::{Exercised, check};
 use self::network::Condition;
@@ -28,6 +30,9 @@ const FALLBACK_AFTER: Duration = Duration::from_secs(20);
 const GROUP_WAIT: Duration = Duration::from_secs(6);
 const GROUP_INTERVAL: Duration = Duration::from_secs(12);
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a pushed alert is valid.
+const VALIDITY: Duration = Duration::from_secs(40);
+const DAY: Duration = Duration::from_hours(24);
 /// The alert that matches `--delivery.fallback-on`, in deployments that set it.
 const TRIGGER: usize = 5;
 
@@ -55,10 +60,16 @@ struct Deployment {
     sidecars: Sidecars,
     alertmanagers: Alertmanagers,
     has_trigger: bool,
+    /// Whether the rule engines die at the end, instead of resolving their alerts.
+    dies: bool,
 }
 
-const SINGLE: Deployment =
-    Deployment { sidecars: Sidecars::One, alertmanagers: Alertmanagers::One, has_trigger: false };
+const SINGLE: Deployment = Deployment {
+    sidecars: Sidecars::One,
+    alertmanagers: Alertmanagers::One,
+    has_trigger: false,
+    dies: false,
+};
 
 impl Deployment {
     fn sidecar_count(self) -> usize {
@@ -181,27 +192,29 @@ fn deployment() -> impl Strategy<Value = Deployment> {
     use Alertmanagers::{One, Pair, TwoEntries};
     let sidecars = prop::sample::select(vec![Sidecars::One, Sidecars::TwoSites, Sidecars::Cluster]);
     let alertmanagers = prop::sample::select(vec![One, One, One, Pair, TwoEntries]);
-    (sidecars, alertmanagers, prop::bool::weighted(0.2)).prop_map(
-        |(sidecars, alertmanagers, has_trigger)| Deployment {
+    (sidecars, alertmanagers, prop::bool::weighted(0.2), prop::bool::weighted(0.2)).prop_map(
+        |(sidecars, alertmanagers, has_trigger, dies)| Deployment {
             sidecars,
             alertmanagers,
             has_trigger,
+            dies,
         },
     )
 }
 
 fn scenario() -> impl Strategy<Value = Scenario> {
-    use Condition::{Cut, LosesResponses, Slow, Unavailable};
+    use Condition::{Cut, LoginPage, LosesResponses, Slow, Unavailable};
     let some = || prop::option::weighted(0.4, 0..2_usize);
     let outage = || 1_u64..100;
     let downtime = prop::sample::select(vec![Downtime::Stop, Downtime::Kill, Downtime::Frozen]);
-    let condition = prop::sample::select(vec![Cut, Cut, Unavailable, LosesResponses, Slow]);
+    let condition =
+        prop::sample::select(vec![Cut, Cut, Unavailable, LoginPage, LosesResponses, Slow]);
     let answer =
         prop::sample::select(vec![Answer::Retry, Answer::Refuse, Answer::Lost, Answer::Never]);
     let step = prop_oneof![
         8 => (0..ALERTS).prop_map(Step::Fire),
         4 => (0..ALERTS).prop_map(Step::Resolve),
-        1 => (0..2_usize, 1_u64..60).prop_map(|(group, seconds)| Step::RuleEngineDown { group, seconds }),
+        3 => (0..2_usize, 1_u64..200).prop_map(|(group, seconds)| Step::RuleEngineDown { group, seconds }),
         3 => (0..2_usize, downtime, prop_oneof![1_u64..5, 5_u64..60])
             .prop_map(|(sidecar, how, seconds)| Step::SidecarDown { sidecar, how, seconds }),
         2 => (some(), outage())
@@ -261,20 +274,23 @@ fn describe(observation: &Observation) -> String {
     }
 }
 
-fn simulate(runs: u32) {
+fn simulate(seeds: Range<u64>) -> Exercised {
     let total = RefCell::new(Exercised::default());
-    let config = ProptestConfig { max_shrink_iters: 1000, ..fixed_seed(runs) };
-    let result =
-        TestRunner::new(config).run(&(deployment(), scenario()), |(deployment, scenario)| {
-            total.borrow_mut().add(&run(deployment, &scenario).map_err(TestCaseError::fail)?);
-            Ok(())
-        });
-    if let Err(error) = result {
-        panic!("{error}");
+    for seed in seeds.clone() {
+        let rng_seed = RngSeed::Fixed(seed);
+        let config = ProptestConfig { max_shrink_iters: 1000, rng_seed, ..fixed_seed(1) };
+        let result =
+            TestRunner::new(config).run(&(deployment(), scenario()), |(deployment, scenario)| {
+                total.borrow_mut().add(&run(deployment, &scenario).map_err(TestCaseError::fail)?);
+                Ok(())
+            });
+        if let Err(error) = result {
+            panic!("seed {seed}: {error}");
+        }
     }
     let total = total.into_inner();
-    println!("{runs} runs: {total:?}");
-    assert!(total.stranded > 0 && total.timed_out > 0, "the scenarios test nothing: {total:?}");
+    println!("seeds {seeds:?}: {total:?}");
+    total
 }
 
 /// After a failed request, the forwarder sends an empty list to find out whether the alerts are at
@@ -314,11 +330,16 @@ fn only_a_push_can_be_unaccepted() {
 
 #[test]
 fn stranded_alerts_have_an_open_incident() {
-    simulate(48);
+    let total = simulate(0..48);
+    let counts = [total.stranded, total.timed_out, total.confirmed, total.abandoned];
+    assert!(!counts.contains(&0), "the scenarios test nothing: {total:?}");
 }
 
+/// `TOCSIN_SEEDS=17..18` selects other runs.
 #[test]
 #[ignore = "long"]
 fn long_stranded_alerts_have_an_open_incident() {
-    simulate(10_000);
+    let seeds = std::env::var("TOCSIN_SEEDS").unwrap_or_else(|_| "0..10000".to_owned());
+    let (start, end) = seeds.split_once("..").unwrap();
+    simulate(start.parse().unwrap()..end.parse().unwrap());
 }

@@ -21,6 +21,8 @@ pub(super) enum Condition {
     Cut,
     /// A proxy responds with 503.
     Unavailable,
+    /// A proxy responds with 200 and its login page.
+    LoginPage,
     /// Requests arrive, and then time out.
     LosesResponses,
     /// Responses take two seconds.
@@ -118,7 +120,7 @@ impl Client {
         self.process.runs().await;
     }
 
-    async fn send(self, request: PostRequest) -> Result<u16, PostError> {
+    async fn send(self, request: PostRequest) -> Result<PostResponse, PostError> {
         self.process.runs().await;
         let (index, now) = (index_of(&request.url), self.process.now());
         let (condition, started_at) = self.look_up(index);
@@ -129,11 +131,16 @@ impl Client {
         let alerts = decode_alerts(&request.body).unwrap().into_iter();
         let alerts: Vec<Alert> = alerts
             .map(|alert| alert.validate(now, secs(300), MatcherMode::Utf8Strict).unwrap())
+            .filter(|alert| alert.name() != "RuleEngineSilent")
             .collect();
         let pushes = alerts.iter().map(Push::of).collect();
         let status = match (condition, started_at) {
             (Some(Condition::Cut), _) => None,
             (Some(Condition::Unavailable), _) => Some(503),
+            (Some(Condition::LoginPage), _) => {
+                let body = "<!DOCTYPE html><title>Sign in</title>".to_owned();
+                return Ok(PostResponse { status: 200, body, ..PostResponse::default() });
+            }
             (_, None) => return Err(PostError::Failed("connection refused".to_owned())),
             _ => Some(self.network.lock().unwrap().receive(index, alerts, now)),
         };
@@ -150,16 +157,13 @@ impl Client {
                 Observation::Accepted { sidecar: self.sidecar, alertmanager: index, pushes };
             self.network.lock().unwrap().observations.push((self.process.now(), observation));
         }
-        Ok(status)
+        Ok(PostResponse { status, ..PostResponse::default() })
     }
 }
 
 impl Post for Client {
     fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>> {
-        let status = self.clone().send(request);
-        Box::pin(async move {
-            status.await.map(|status| PostResponse { status, ..PostResponse::default() })
-        })
+        Box::pin(self.clone().send(request))
     }
 
     fn started_at(
@@ -175,7 +179,7 @@ impl Post for Client {
                     this.wait(timeout).await;
                     Ok(None)
                 }
-                (Some(Condition::Unavailable), _) => Ok(None),
+                (Some(Condition::Unavailable | Condition::LoginPage), _) => Ok(None),
                 (_, None) => Err("connection refused".to_owned()),
                 (_, started_at) => Ok(started_at),
             }

@@ -10,8 +10,8 @@ use super::super::world::merge_entries;
 use super::checker::Pager;
 use super::network::{Client, Network, Upstream, address};
 use super::{
-    ALERTS, Alertmanagers, Deployment, FALLBACK_AFTER, GROUP_INTERVAL, GROUP_WAIT, NAMES,
-    Observation, PEER_TIMEOUT, Push, Sidecars, Step, TRIGGER,
+    ALERTS, Alertmanagers, DAY, Deployment, FALLBACK_AFTER, GROUP_INTERVAL, GROUP_WAIT, NAMES,
+    Observation, PEER_TIMEOUT, Push, Sidecars, Step, TRIGGER, VALIDITY,
 };
 use crate::engine::tests::sim::{Answer, START, Sim, matcher, plan, receiver, root, secs};
 use crate::engine::tests::stages::silence;
@@ -21,7 +21,7 @@ use crate::engine::{
 use crate::forward::{Post, SetConfig};
 use crate::model::{NameValidation, Regex, RelabelAction, RelabelConfig, Silence, Timestamp};
 
-/// How often a group of rules is evaluated, in seconds. An alert is valid for four times as long.
+/// How often a group of rules is evaluated, in seconds.
 const EVALUATION_INTERVAL: u64 = 10;
 
 struct Sidecar {
@@ -124,10 +124,18 @@ impl World {
         let entry = |(set, rules): (u8, &Vec<_>)| {
             EntryDefinition::new([set; 16], rules, NameValidation::Utf8)
         };
+        let mut routing = routing(self.variant);
+        // The checker knows only the rule engines' alerts.
+        routing.receivers.push(receiver("null", &[]));
+        routing.routes.push(RouteDefinition {
+            matchers: vec![matcher("alertname=RuleEngineSilent")],
+            receiver: Some(Arc::from("null")),
+            ..RouteDefinition::default()
+        });
         PlanDefinition {
             options,
             entries: (0..).zip(&self.entries).map(entry).collect(),
-            ..routing(self.variant)
+            ..routing
         }
     }
 
@@ -234,8 +242,9 @@ impl World {
         if rule_engine.down_until.is_some_and(|until| until > self.now) {
             return;
         }
-        let alerts =
-            rule_engine.evaluate(group, &self.fires, secs(4 * EVALUATION_INTERVAL), self.now);
+        let mut alerts = rule_engine.evaluate(group, &self.fires, VALIDITY, self.now);
+        let url: Arc<str> = format!("http://prometheus-{group}/graph").into();
+        alerts.iter_mut().for_each(|alert| alert.generator_url = Arc::clone(&url));
         for (sidecar, daemon) in self.running() {
             if !alerts.is_empty()
                 && (self.deployment.sidecars != Sidecars::TwoSites || sidecar == group)
@@ -366,13 +375,25 @@ impl World {
         self.silences.push(silence);
     }
 
-    /// Lets the last step take effect, resolves every alert, and waits for the incidents to close.
+    /// The rule engines die with their alerts firing. A day passes while the sidecars are down.
+    fn abandon(&mut self) {
+        self.rule_engines = [(); 2].map(|()| RuleEngine::starting(Timestamp::MAX));
+        self.advance(4 * VALIDITY.as_secs());
+        (0..self.sidecars.len()).for_each(|index| self.stop(index, Downtime::Stop, DAY.as_secs()));
+        self.now = self.now + DAY;
+    }
+
+    /// Lets the last step take effect, ends every alert, and waits for the incidents to close.
     /// Returns the observations in the order of time.
     pub(super) fn finish(mut self) -> Vec<(Timestamp, Observation)> {
         self.advance(30);
-        self.fires = [false; ALERTS];
+        if self.deployment.dies {
+            self.abandon();
+        }
         // An alert whose resolve tocsin missed keeps firing for 15 minutes after a startup.
-        for _ in 0..120 {
+        for round in 0..120 {
+            // A rule engine that has forgotten its alerts needs one to push, which then resolves.
+            self.fires = std::array::from_fn(|alert| round == 20 && alert < 2);
             self.advance(EVALUATION_INTERVAL);
             self.network().observations.sort_by_key(|(at, observation)| {
                 (*at, matches!(observation, Observation::Notified { .. }))

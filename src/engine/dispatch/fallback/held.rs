@@ -1,0 +1,70 @@
+//! Keeps a fallback incident open while the timeout of its alert is unconfirmed.
+//!
+//! Such an alert is *held*: it counts as firing for the integrations that were sent it, and for no
+//! others. It is not stranded, so it causes no repeats or escalations. Everywhere else, including
+//! inhibition, it has ended.
+
+use crate::engine::dispatch::batch::FlushBatch;
+use crate::engine::dispatch::firing::Firings;
+use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::dispatch::nflog::Nflog;
+use crate::engine::fallback::coverage::Coverage;
+use crate::engine::routing::integration_set::IntegrationSet;
+use crate::model::{LogEntry, Timestamp};
+
+/// Returns true if a member that is not firing at `at` is held.
+pub(in crate::engine::dispatch) fn is_held(
+    group: &AggregationGroup,
+    member: &GroupMember,
+    (coverage, firings, nflog): (Option<&Coverage>, &Firings, &Nflog),
+    at: Timestamp,
+) -> bool {
+    // A peer may have received the resolve.
+    let has_resolved = |entry: &LogEntry| {
+        entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
+    };
+    // The releases without firings held nothing, and a replay must repeat their decisions.
+    let Some(coverage) = coverage.filter(|_| firings.is_tracking()) else { return false };
+    member.is_known()
+        && group.has_fallback_key()
+        && coverage.timeouts.is_unconfirmed(member.id, &member.alert, at)
+        && !group.entries(nflog).any(has_resolved)
+}
+
+impl LocalDelivery {
+    /// Returns true if the member is firing, or is held.
+    pub(in crate::engine::dispatch) fn keeps_open(
+        &self,
+        group: &AggregationGroup,
+        member: &GroupMember,
+        at: Timestamp,
+    ) -> bool {
+        self.grace.is_firing(&member.alert, at)
+            || is_held(group, member, (self.coverage.as_ref(), &self.firings, &self.nflog), at)
+    }
+
+    /// Turns the resolves of the held alerts in a new batch into firing alerts.
+    pub(in crate::engine::dispatch) fn hold_timeouts(
+        &mut self,
+        slot: GroupSlot,
+        batch: &mut FlushBatch,
+    ) {
+        let Some(group) = self.dispatcher.group(slot).filter(|group| group.has_fallback_key())
+        else {
+            return;
+        };
+        for alert in batch.alerts.iter_mut().filter(|alert| alert.resolved) {
+            let Some(member) = group.member(alert.id) else { continue };
+            if self.keeps_open(group, member, batch.at) {
+                alert.resolved = false;
+                alert.restored = false;
+                alert.firing_for = member.known_to();
+                alert.resolved_for = IntegrationSet::EMPTY;
+                // The next sweep would do this, but too late to prevent a repeat.
+                self.coverage.iter_mut().for_each(|coverage| coverage.set_resolved(alert.id));
+            }
+        }
+    }
+}

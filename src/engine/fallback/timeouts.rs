@@ -1,0 +1,151 @@
+//! Decides whether an alert that timed out has really ended.
+//!
+//! A timeout may mean only that the rule engine is down, or has restarted and waits for the rule's
+//! `for`. It is *confirmed* once that rule engine has pushed for three of the alert's validities
+//! without it, or after a day. A pause that is longer than the validity restarts the count, and so
+//! does such a downtime of tocsin.
+//!
+//! Snapshots store these types, so the order of their fields is part of the journal format.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::engine::store::rule_engines::{
+    MAX_RULE_ENGINES, MAX_SILENT_DURATION, SILENT_AFTER_PERIODS, has_name, is_resent, name,
+};
+use crate::model::{Alert, AlertId, Change, Timestamp};
+
+const MAX_PAUSES: usize = 8;
+/// The limits of the time between two scans of the store.
+const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_SCAN_INTERVAL: Duration = Duration::from_mins(15);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Timeouts {
+    /// The one that pushed last comes first.
+    senders: Vec<Sender>,
+    /// The alerts that their rule engine has stopped sending. They may have yet to time out.
+    confirmed: BTreeSet<AlertId>,
+    /// The first push from this time on scans the store.
+    scan_at: Timestamp,
+}
+
+/// When a rule engine has pushed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Sender {
+    name: Box<str>,
+    first_push_at: Timestamp,
+    last_push_at: Timestamp,
+    /// The length and the end of each pause that no longer one has followed, oldest first. What
+    /// counts as an interruption depends on the alert.
+    pauses: Vec<(Duration, Timestamp)>,
+}
+
+impl Sender {
+    fn record_push(&mut self, now: Timestamp) {
+        let mut length = now.since(self.last_push_at);
+        self.pauses.retain(|(earlier, _)| *earlier > length);
+        if self.pauses.len() >= MAX_PAUSES {
+            // Moving a pause to a later time can only delay a resolve.
+            length = self.pauses.pop().map_or(length, |(longer, _)| longer);
+        }
+        self.pauses.push((length, now));
+        self.last_push_at = now;
+    }
+
+    /// How long it has pushed after `since`, without a pause that is longer than `validity`.
+    fn pushed_for(&self, since: Timestamp, validity: Duration) -> Duration {
+        let interruption = self.pauses.iter().rfind(|(length, _)| *length > validity);
+        let resumed_at = interruption.map_or(self.first_push_at, |(_, end)| *end);
+        self.last_push_at.since(since.max(resumed_at))
+    }
+}
+
+impl Timeouts {
+    /// Returns true if the alert has ended only by its `endsAt`, and may still be real.
+    pub(crate) fn is_unconfirmed(&self, id: AlertId, alert: &Alert, now: Timestamp) -> bool {
+        !alert.is_resolved_at(alert.updated_at)
+            && is_resent(alert)
+            && name(alert).is_some()
+            && now < alert.ends_at + MAX_SILENT_DURATION
+            && !self.confirmed.contains(&id)
+    }
+
+    /// Records the push of an alert that is already in `alerts`.
+    pub(in crate::engine) fn record_push(
+        &mut self,
+        now: Timestamp,
+        stored: &StoredAlert,
+        change: Option<Change>,
+        alerts: &Alerts,
+    ) {
+        if self.confirmed.remove(&stored.id) || change == Some(Change::Firing) {
+            self.scan_at = self.scan_at.min(now + absence_needed(stored));
+        }
+        let is_recorded =
+            |sender: &Sender| sender.last_push_at == now && has_name(&stored.alert, &sender.name);
+        if self.senders.first().is_some_and(is_recorded) {
+            return;
+        }
+        let Some(name) = name(&stored.alert) else { return };
+        self.record_sender(now, name);
+        if self.scan_at <= now {
+            self.scan(now, alerts);
+        }
+    }
+
+    fn record_sender(&mut self, now: Timestamp, name: &str) {
+        if let Some(index) = self.senders.iter().position(|sender| *sender.name == *name) {
+            self.senders[index].record_push(now);
+            self.senders[..=index].rotate_right(1);
+        } else {
+            let (first_push_at, last_push_at) = (now, now);
+            let sender =
+                Sender { name: name.into(), first_push_at, last_push_at, pauses: Vec::new() };
+            self.senders.insert(0, sender);
+            self.senders.truncate(MAX_RULE_ENGINES);
+        }
+    }
+
+    /// Confirms the alerts that have been absent for long enough, and schedules the next scan.
+    fn scan(&mut self, now: Timestamp, alerts: &Alerts) {
+        self.confirmed.retain(|id| alerts.get_by_id(*id).is_some());
+        let mut wait = MAX_SCAN_INTERVAL;
+        let is_watched =
+            |stored: &&StoredAlert| stored.phase == Change::Firing && is_resent(&stored.alert);
+        for stored in alerts.iter().filter(is_watched) {
+            let (alert, needed) = (&stored.alert, absence_needed(stored));
+            let left = needed.saturating_sub(now.since(alert.updated_at));
+            let has_left_out = |sender: &Sender| {
+                has_name(alert, &sender.name)
+                    && sender.pushed_for(alert.updated_at, validity(stored)) >= needed
+            };
+            if left.is_zero()
+                && (self.confirmed.contains(&stored.id) || self.senders.iter().any(has_left_out))
+            {
+                self.confirmed.insert(stored.id);
+            } else {
+                wait = wait.min(left.max(validity(stored) / 4));
+            }
+        }
+        self.scan_at = now + wait.max(MIN_SCAN_INTERVAL);
+    }
+
+    /// Restarts every count, after the clock was set back.
+    pub(super) fn restart(&mut self) {
+        self.senders.clear();
+        self.scan_at = Timestamp::ZERO;
+    }
+}
+
+/// The validity that the rule engine gave the alert, without `--alerts.timeout-grace`.
+fn validity(stored: &StoredAlert) -> Duration {
+    stored.valid_until().since(stored.alert.updated_at)
+}
+
+fn absence_needed(stored: &StoredAlert) -> Duration {
+    validity(stored).saturating_mul(SILENT_AFTER_PERIODS)
+}
