@@ -98,6 +98,8 @@ struct Sidecar<'a> {
     /// Since when each alert has needed an incident and had none.
     waiting_since: [Option<Timestamp>; ALERTS],
     has_notified: [bool; ALERTS],
+    /// Its peer notified while it was down, and the two have not run together since.
+    lacks_peer_log: bool,
     /// The time of the flush that last resolved an alert in an incident.
     resolved_at: BTreeMap<(IncidentKey<'a>, usize), Timestamp>,
 }
@@ -122,6 +124,7 @@ pub(super) fn check(
         last_stranded: [None; ALERTS],
         waiting_since: [None; ALERTS],
         has_notified: [false; ALERTS],
+        lacks_peer_log: false,
         resolved_at: BTreeMap::new(),
     };
     let mut checker = Checker {
@@ -155,7 +158,12 @@ pub(super) fn check(
 impl<'a> Checker<'a> {
     fn apply(&mut self, now: Timestamp, observation: &'a Observation) -> Result<(), String> {
         match observation {
-            Observation::Started(sidecar) => self.sidecars[*sidecar].coverage.start(now),
+            Observation::Started(sidecar) => {
+                self.sidecars[*sidecar].coverage.start(now);
+                if self.sidecars.iter().all(|sidecar| sidecar.coverage.is_running()) {
+                    self.sidecars.iter_mut().for_each(|sidecar| sidecar.lacks_peer_log = false);
+                }
+            }
             Observation::Stopped(sidecar) => self.sidecars[*sidecar].coverage.stop(now),
             Observation::Pushed { sidecar, pushes } => {
                 for push in pushes {
@@ -191,6 +199,10 @@ impl<'a> Checker<'a> {
             .is_some_and(|before| site(before.sidecar) != site(sender))
         {
             return Err(format!("{key:?} is another sender's incident"));
+        }
+        if let Some(index) = sender.filter(|_| self.deployment.sidecars == Sidecars::Cluster) {
+            let peer = &mut self.sidecars[1 - index];
+            peer.lacks_peer_log |= !peer.coverage.is_running();
         }
         for (name, is_firing) in &message.alerts {
             let alert = index_of(name);
@@ -255,6 +267,8 @@ impl<'a> Checker<'a> {
                 }
                 let is_waiting = is_stranded
                     && sidecar.coverage.is_pushed_since_startup(alert)
+                    // It cannot know that the peer's message left out an alert that it had notified.
+                    && !(sidecar.lacks_peer_log && sidecar.has_notified[alert])
                     && self.receivers_work
                     && self.silenced_until[alert] < now
                     && !self.pager.has_fallback_incident(alert);
