@@ -119,6 +119,7 @@ spec:
           args:
             - --config.file=/etc/tocsin/prometheus.yml
             - --storage.path=/var/lib/tocsin
+            - --alerts.timeout-grace=15m
             - --web.listen-address=127.0.0.1:9095
             # Rule engines in other containers of the pod mount this directory.
             - --web.listen-address=unix:/run/tocsin/tocsin.sock

@@ -77,6 +77,7 @@ spec:
       args:
         - --config.file=/etc/tocsin/prometheus.yml
         - --storage.path=/data
+        - --alerts.timeout-grace=15m
         - --web.listen-address=127.0.0.1:9095
       # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
       # any container, including this one, is not running.

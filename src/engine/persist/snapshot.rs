@@ -8,11 +8,13 @@
 //! - 2 destinations: the balance of removed destinations, a count, then each destination with its
 //!   balance.
 //! - 3 alerts: compressed with LZ4, sorted by id, and repeated as needed. Each alert is its id,
-//!   changed, newest, tag (1: resolved, 2: pushed without endsAt), path, labels, annotations,
-//!   generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags per destination.
+//!   changed, newest, tag (1: resolved, 2: pushed without endsAt, 4: followed by the milliseconds that
+//!   `--alerts.timeout-grace` has added), path, labels, annotations, generator URL, startsAt,
+//!   endsAt, updatedAt, and one byte of durable flags per destination.
 //! - 4 to 11: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
+//! - 21 timeouts: see `timeouts_snapshot`.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read as _};
@@ -20,6 +22,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 
+use super::alerts_record::read_extension;
 use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_balance, read_destination, write_balance,
     write_destination,
@@ -29,10 +32,12 @@ use super::delivery_snapshot::SILENCE_OWNERS;
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
+use crate::engine::persist::timeouts_snapshot::{self, TIMEOUTS};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::Ledger;
 use crate::engine::store::ledger::state::{DURABLE, DestinationState};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
+use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::{Compressor, decompress_block};
 use crate::model::{
     Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp,
@@ -55,6 +60,7 @@ const QUEUED_SECTIONS: usize = 8;
 
 const RESOLVED: u8 = 1;
 const TIMEOUT: u8 = 2;
+const EXTENDED: u8 = 4;
 
 /// Alerts, each with its durable flags for every destination.
 type FlaggedAlerts = Vec<(StoredAlert, Vec<u8>)>;
@@ -84,6 +90,8 @@ impl Snapshot {
                 ledger.destinations().iter().map(|state| state.durable_flags(slot)).collect();
             (stored.clone(), flags)
         });
+        let mut sections = delivery_snapshot::sections(delivery);
+        sections.extend(timeouts_snapshot::section(delivery));
         Self {
             version: VERSION,
             swept_at: engine.swept_at,
@@ -98,7 +106,7 @@ impl Snapshot {
                 .collect(),
             rejected: ledger.rejected().cloned().collect(),
             alerts: stored.collect(),
-            delivery: delivery_snapshot::sections(delivery),
+            delivery: sections,
         }
     }
 
@@ -187,6 +195,7 @@ impl Snapshot {
         while let Some((section, bytes)) = next_section(&mut input)? {
             let mut content = Reader::new(&bytes);
             match section {
+                TIMEOUTS => snapshot.delivery.push((section, bytes)),
                 CLOCK => snapshot.read_clock(&mut content)?,
                 DESTINATIONS => snapshot.read_destinations(&mut content)?,
                 // Sending fails only if the receiver has stopped, and then that side reports the
@@ -277,6 +286,7 @@ impl Snapshot {
         }
         destinations.iter_mut().for_each(DestinationState::recount);
         let newest = alerts.iter().map(|stored| stored.newest).max().unwrap_or_default();
+        let delivery = delivery_snapshot::restore(self.version, &self.delivery, &alerts)?;
         Ok(Engine {
             swept_at: self.swept_at,
             cleaned_at: self.swept_at,
@@ -285,7 +295,7 @@ impl Snapshot {
             snapshot_sequence: self.sequence,
             alertname_limit: count_alertnames(&limits, &alerts),
             ledger: Ledger::restore(destinations, self.gone, self.rejected),
-            delivery: delivery_snapshot::restore(self.version, &self.delivery, &alerts)?,
+            delivery: timeouts_snapshot::restore(delivery, &self.delivery)?,
             alerts,
             ..Engine::new(limits)
         })
@@ -352,7 +362,13 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, flags: &[u8]) {
     writer.number(stored.changed.0);
     writer.number(stored.newest.0);
     let resolved = if stored.phase == Change::Resolved { RESOLVED } else { 0 };
-    writer.byte(resolved | if alert.timeout { TIMEOUT } else { 0 });
+    let tag = resolved | if alert.timeout { TIMEOUT } else { 0 };
+    if stored.extension == Extension::NONE {
+        writer.byte(tag);
+    } else {
+        writer.byte(tag | EXTENDED);
+        writer.number(stored.extension.millis.into());
+    }
     writer.text(stored.path.as_deref().unwrap_or_default());
     writer.labels(&alert.labels);
     writer.labels(&alert.annotations);
@@ -374,6 +390,7 @@ pub(super) fn read_alert(
         return Err(DecodeError::Invalid("counter"));
     }
     let tag = reader.byte("tag")?;
+    let extension = if tag & EXTENDED == 0 { Extension::NONE } else { read_extension(reader)? };
     let path = reader.text("path")?;
     let alert = Alert {
         labels: reader.labels("label set")?,
@@ -386,7 +403,7 @@ pub(super) fn read_alert(
     };
     let phase = if tag & RESOLVED != 0 { Change::Resolved } else { Change::Firing };
     let path = (!path.is_empty()).then(|| path.into());
-    Ok(StoredAlert { id, alert: Arc::new(alert), phase, changed, newest, path })
+    Ok(StoredAlert { id, alert: Arc::new(alert), phase, changed, newest, path, extension })
 }
 
 impl Engine {

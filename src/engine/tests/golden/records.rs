@@ -9,6 +9,7 @@ use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
 use crate::engine::store::ledger::RecordedOutcome;
+use crate::engine::store::timeout_grace::Extension;
 use crate::lz4::Compressor;
 use crate::model::{
     Alert, AlertId, Change, DeliveryId, DeliveryOutcome, Expiry, Outcome, Timestamp,
@@ -20,6 +21,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     let mut samples = vec![
         ("alerts".to_owned(), alerts()),
         ("compressed".to_owned(), compressed()),
+        ("extended".to_owned(), extended()),
         (
             "joined".to_owned(),
             record::joined(vec![destinations.clone(), rejected.clone()]).unwrap(),
@@ -78,6 +80,16 @@ fn alerts() -> Vec<u8> {
     resends.iter().for_each(|resent| record.push(AlertId(7), resent, Some(&stored)));
     record.push_removed(AlertId(8), EVICTED);
     record.push_removed(AlertId(9), Outcome::Unnoticed);
+    record.finish(&mut Compressor::default()).unwrap()
+}
+
+/// `--alerts.timeout-grace` has extended the first alert, but not the second.
+fn extended() -> Vec<u8> {
+    let mut record = AlertsRecord::new(at(10), None);
+    for (id, millis) in [(1, 900_000), (2, 0)] {
+        record.set_extension(Extension { millis });
+        record.push(AlertId(id), &alert("DiskFull"), Some(&alert("DiskFull")));
+    }
     record.finish(&mut Compressor::default()).unwrap()
 }
 
