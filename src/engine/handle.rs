@@ -129,6 +129,7 @@ impl Engine {
         match event {
             DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {
                 self.ledger.forget_resends();
+                self.excuse_resends();
                 self.rule_engines.forget();
             }
             DeliveryEvent::ClockSetBack(by) => {

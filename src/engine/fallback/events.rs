@@ -102,6 +102,20 @@ impl Engine {
         }
     }
 
+    /// Called at startup. Resends are not retried after it, so an Alertmanager has no chance to
+    /// accept one that it missed. Such a resend counts only if it had stranded its alert already.
+    pub(in crate::engine) fn excuse_resends(&mut self) {
+        let Some(coverage) = &mut self.delivery.coverage else { return };
+        for (slot, stored) in self.alerts.slots() {
+            if stored.phase == Change::Firing
+                && coverage.is_undecided(stored.id)
+                && self.ledger.excuse_resend(slot)
+            {
+                coverage.remove_unaccepted(stored.id);
+            }
+        }
+    }
+
     /// A request to an Alertmanager has ended. Returns true if that changed anything.
     pub(in crate::engine) fn track_attempt(
         &mut self,

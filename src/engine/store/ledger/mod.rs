@@ -152,6 +152,17 @@ impl Ledger {
         }
     }
 
+    /// Treats a firing alert's latest push as accepted wherever an earlier push of this firing was.
+    /// Returns true if there is such a destination.
+    pub(in crate::engine) fn excuse_resend(&mut self, slot: AlertSlot) -> bool {
+        let mut is_excused = false;
+        for state in self.destinations.iter_mut().filter(|state| state.has_accepted(slot)) {
+            state.set_flags(slot, state.flags(slot) & !PUSH_UNACCEPTED);
+            is_excused = true;
+        }
+        is_excused
+    }
+
     /// The fallback is off, so nothing would clear these flags.
     pub(in crate::engine) fn forget_unaccepted(&mut self) {
         let flags = self.destinations.iter_mut().flat_map(|state| &mut state.flags);

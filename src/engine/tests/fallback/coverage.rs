@@ -28,6 +28,59 @@ fn the_journal_shows_how_long_tocsin_ran_while_nothing_else_happened() {
     assert_eq!(site.sent(), ["2:00 +a"]);
 }
 
+/// The Alertmanager misses the last resend before a restart, and the rule engine then pauses.
+fn restarted_after_a_missed_resend() -> Site {
+    let mut site = site();
+    site.fire("a");
+    site.run(10 * MINUTE);
+    site.links[0].is_up = false;
+    site.fire("a");
+    site.firing.clear();
+    site.restart(10);
+    site
+}
+
+#[test]
+fn a_resend_missed_before_a_restart_strands_only_if_the_alertmanager_is_down() {
+    for (is_up, expected) in [(true, vec![]), (false, vec!["12:10 +a"])] {
+        let mut site = restarted_after_a_missed_resend();
+        site.links[0].is_up = is_up;
+        site.run(15 * MINUTE);
+        site.fire("a");
+        site.run(16 * MINUTE);
+        assert_eq!(site.sent(), expected);
+    }
+}
+
+#[test]
+fn a_resend_that_is_rejected_after_the_restart_strands_its_alert() {
+    let mut site = restarted_after_a_missed_resend();
+    site.links[0] = Link { rejects: vec!["a"], ..Link::new(1, "am") };
+    site.run(15 * MINUTE);
+    site.fire("a");
+    site.run(18 * MINUTE);
+    assert_eq!(site.sent(), ["17:00 +a"]);
+}
+
+#[test]
+fn a_restart_does_not_cover_an_alert_that_was_never_accepted_or_is_stranded() {
+    for (was_accepted, restart_at) in [(false, 2), (true, 4)] {
+        let mut site = site();
+        site.run(MINUTE);
+        if was_accepted {
+            site.fire("a");
+        }
+        site.links[0].rejects = vec!["a"];
+        site.fire("a");
+        site.firing.clear();
+        site.run(restart_at * MINUTE);
+        site.restart(0);
+        site.run(4 * MINUTE + 30);
+        assert_eq!(site.sent(), ["3:00 +a"]);
+        assert_eq!(site.sim.engine.delivery().role(), DeliveryRole::Fallback);
+    }
+}
+
 /// A stranded alert is about to be notified when tocsin restarts.
 fn restarted_in_group_wait() -> Site {
     let mut site = site();
