@@ -9,6 +9,7 @@ use tracing::{error, info};
 
 use super::bisect::Bisector;
 use super::chain::PeerInfo;
+use super::observed::Observed;
 use super::post::PostVerdict;
 use super::queue::Queue;
 use crate::backoff::Backoff;
@@ -84,6 +85,7 @@ pub(super) struct Alertmanager {
     pub(super) in_flight: Option<InFlight>,
     /// The latest known start time of its process.
     pub(super) started_at: Option<Timestamp>,
+    pub(super) observed: Observed,
     /// When its last outage ended. States received before then are being sent late.
     pub(super) healthy_since: Timestamp,
     /// Whether its start time must be read before the next request.
@@ -127,6 +129,7 @@ impl Alertmanager {
             queue: Queue::new(capacity),
             in_flight: None,
             started_at,
+            observed: Observed::default(),
             healthy_since: now,
             needs_handshake: true,
             has_new_process: false,

@@ -10,10 +10,10 @@ use tokio::time::Instant;
 use url::Url;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
-use super::post::{BoxFuture, Post, PostError, PostRequest, PostResponse};
+use super::post::{Api, BoxFuture, Post, PostError, PostRequest, PostResponse, StatusResponse};
 use crate::config::AlertmanagerConfig;
 use crate::model::{GettableAlert, LabelSet, Timestamp};
-use crate::net::{ClientOptions, HttpClient, NetError, Request, SendError};
+use crate::net::{ClientOptions, HttpClient, NetError, Request, Response, SendError};
 
 /// Timeout of a status request. A target that does not respond to it may still accept alerts.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -46,7 +46,7 @@ impl StatusSkipList {
 }
 
 impl HttpPost {
-    /// Builds the client of an entry. `clock` is the wall clock, needed for dates in `Retry-After`.
+    /// Builds the client of an entry. `clock` is the wall clock, needed for dates in headers.
     ///
     /// # Errors
     ///
@@ -87,34 +87,38 @@ impl Post for HttpPost {
                 status_text: response.status_text(),
                 retry_after: response.retry_after(clock()),
                 body: String::from_utf8_lossy(&response.body).into_owned(),
+                is_web_page: response.is_web_page(),
                 tocsin: PeerInfo::of(&response.headers),
             })
         })
     }
 
-    fn started_at(
+    fn status(
         &self,
         url: Arc<str>,
         timeout: Duration,
-    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
-        let (client, skip_status) = (self.client.clone(), self.skip_status.clone());
+    ) -> BoxFuture<Result<StatusResponse, String>> {
+        let (client, clock, skip_status) =
+            (self.client.clone(), self.clock, self.skip_status.clone());
         Box::pin(async move {
             // If relabeling replaced the path, the status URL cannot be derived from it.
             let api = url.strip_suffix("/alerts").filter(|_| !skip_status.has(&url));
             let Some(status) = api.and_then(|api| Url::parse(&format!("{api}/status")).ok()) else {
-                return Ok(None);
+                return Ok(StatusResponse::default());
             };
             let mut request = Request::new(Method::GET, status, timeout.min(STATUS_TIMEOUT));
             request.max_response_bytes = MAX_STATUS_BYTES;
             match client.send(request).await {
-                Ok(response) => {
-                    let status: Option<Status> = serde_json::from_slice(&response.body).ok();
-                    Ok(status.and_then(|status| Timestamp::parse(&status.uptime).ok()))
-                }
+                Ok(response) => Ok(StatusResponse {
+                    api: api_of(&response),
+                    clock_offset: response
+                        .date()
+                        .map(|date| date.unix_seconds() - clock().unix_seconds()),
+                }),
                 Err(error) if error.is_unreachable() => Err(error.to_string()),
                 Err(_no_response) => {
                     skip_status.set(url, Instant::now() + STATUS_SKIP_PERIOD);
-                    Ok(None)
+                    Ok(StatusResponse::default())
                 }
             }
         })
@@ -144,6 +148,18 @@ const MAX_ALERTS_BYTES: usize = 64 << 20;
 #[derive(Deserialize)]
 struct Status {
     uptime: String,
+}
+
+fn api_of(response: &Response) -> Api {
+    let status: Option<Status> = serde_json::from_slice(&response.body).ok();
+    if let Some(started_at) = status.and_then(|status| Timestamp::parse(&status.uptime).ok()) {
+        return Api::V2 { started_at };
+    }
+    match response.status.as_u16() {
+        200..300 if !response.truncated => Api::Other,
+        200..300 | 408 | 429 | 500.. => Api::Unknown,
+        _ => Api::Missing,
+    }
 }
 
 #[cfg(test)]
@@ -244,6 +260,7 @@ mod tests {
             (200, r#"{"config":{"original":"x"},"uptime":"2026-12-17T08:25:54.966Z"}"#),
             (200, "<html>"),
             (405, ""),
+            (502, ""),
         ];
         let next = Mutex::new(responses.into_iter());
         let server = Server::start(move |_| {
@@ -252,13 +269,14 @@ mod tests {
         })
         .await;
         let client = HttpPost::new(&entry(""), || Timestamp::UNIX_EPOCH).unwrap();
-        let status =
-            async |url: &str| client.started_at(Arc::from(url), Duration::from_secs(5)).await;
+        let status = async |url: &str| {
+            client.status(Arc::from(url), Duration::from_secs(5)).await.map(|status| status.api)
+        };
         let url = server.url("/am/api/v2/alerts").to_string();
         let started_at = Timestamp::parse("2026-12-17T08:25:54.966Z").unwrap();
-        assert_eq!(status(&url).await, Ok(Some(started_at)));
-        assert_eq!(status(&url).await, Ok(None));
-        assert_eq!(status(&url).await, Ok(None));
+        for expected in [Api::V2 { started_at }, Api::Other, Api::Missing, Api::Unknown] {
+            assert_eq!(status(&url).await, Ok(expected));
+        }
         assert_eq!(server.requests()[0].uri.path(), "/am/api/v2/status");
         drop(server);
         assert!(status("http://127.0.0.1:1/api/v2/alerts").await.is_err());
@@ -273,7 +291,8 @@ mod tests {
         let client = HttpPost::new(&entry(""), || Timestamp::UNIX_EPOCH).unwrap();
         let status = async || {
             let began = Instant::now();
-            assert_eq!(client.started_at(Arc::clone(&url), Duration::from_secs(5)).await, Ok(None));
+            let status = client.status(Arc::clone(&url), Duration::from_secs(5)).await;
+            assert_eq!(status, Ok(StatusResponse::default()));
             began.elapsed().as_secs()
         };
         assert_eq!((status().await, status().await), (3, 0));

@@ -37,6 +37,8 @@ use crate::model::{
 const MAX_INBOX_ALERTS: usize = 65_536;
 /// Timeout of the empty request that diagnoses a failure.
 const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
+/// How old a target's status may be when alerts are sent. With probes, their interval applies.
+const STATUS_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The handle of the notifier manager, cheap to clone; [`Manager::run`] is its task.
 #[derive(Debug, Clone)]
@@ -273,6 +275,7 @@ impl Manager {
                     destination: alertmanager.destination.clone(),
                     entry: Arc::clone(&entry),
                     started_at: alertmanager.started_at,
+                    observed: alertmanager.observed.clone(),
                     healthy_since: alertmanager.healthy_since,
                     is_failing,
                 };
@@ -396,7 +399,8 @@ impl Manager {
     }
 
     /// Posts `body`. A handshake precedes each new connection and follows each failure, because a
-    /// restarted Alertmanager must get the firing alerts first.
+    /// restarted Alertmanager must get the firing alerts first. It is also repeated periodically,
+    /// because a connection to a proxy outlives the Alertmanager behind it.
     ///
     /// The handshake can take seconds, or hours if the machine sleeps. Nothing is sent from `until`
     /// on, when a firing alert in the body would read as resolved.
@@ -421,7 +425,8 @@ impl Manager {
             path,
             may_connect: false,
         };
-        let mut response = if to.is_failing {
+        let interval = self.probe_interval().unwrap_or(STATUS_INTERVAL);
+        let mut response = if to.is_failing || to.observed.is_due(interval) {
             Err(PostError::NoConnection)
         } else {
             client.post(request.clone()).await
@@ -440,11 +445,11 @@ impl Manager {
             PostError::NoConnection => "no connection is open".to_owned(),
             PostError::Failed(reason) => reason,
         });
-        let (verdict, took) = (PostVerdict::of(&response), started.elapsed());
+        let verdict = PostVerdict::of(&response, to.observed.is_replaced());
         SendResult::Responded {
             verdict,
             tocsin: response.ok().and_then(|response| response.tocsin),
-            took,
+            took: started.elapsed(),
         }
     }
 

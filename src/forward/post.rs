@@ -40,18 +40,32 @@ pub struct PostResponse {
     pub retry_after: Option<Duration>,
     /// The start of the body.
     pub body: String,
+    /// No alert API responds with a web page.
+    pub is_web_page: bool,
     /// Set if the target identified itself as a tocsin.
     pub tocsin: Option<PeerInfo>,
 }
 
-impl PostResponse {
-    /// Whether the body is HTML, which no alert API returns.
-    fn is_web_page(&self) -> bool {
-        let body = self.body.trim_start();
-        let begins =
-            |tag: &str| body.get(..tag.len()).is_some_and(|text| text.eq_ignore_ascii_case(tag));
-        begins("<!doctype html") || begins("<html")
-    }
+/// The result of `GET /api/v2/status`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct StatusResponse {
+    pub api: Api,
+    /// How many seconds the `Date` header is ahead of tocsin's clock.
+    pub clock_offset: Option<i64>,
+}
+
+/// What serves `/api/v2/status`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Api {
+    /// An Alertmanager, or a program with its API.
+    V2 { started_at: Timestamp },
+    /// Something that responds with 2xx, but not with a status.
+    Other,
+    /// Nothing: the response is a redirect or a client error.
+    Missing,
+    /// The request was skipped or failed.
+    #[default]
+    Unknown,
 }
 
 /// Why a request got no response.
@@ -68,13 +82,9 @@ pub trait Post: Send + Sync {
     /// Posts a batch.
     fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>>;
 
-    /// Reads the start time of the Alertmanager behind a push URL. Returns `None` if it does not
-    /// report one, and an error if it is unreachable.
-    fn started_at(
-        &self,
-        url: Arc<str>,
-        timeout: Duration,
-    ) -> BoxFuture<Result<Option<Timestamp>, String>>;
+    /// Reads the status of the target behind a push URL. Returns an error if it is unreachable.
+    fn status(&self, url: Arc<str>, timeout: Duration)
+    -> BoxFuture<Result<StatusResponse, String>>;
 
     /// Reads the Alertmanager's firing alerts and the `updatedAt` of each. Empty on any error.
     fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>>;
@@ -101,8 +111,9 @@ pub(super) enum PostVerdict {
 
 impl PostVerdict {
     /// Classifies a response. The client does not follow redirects 301 to 303, which would turn the
-    /// POST into a GET without the alerts, so those are failures.
-    pub(super) fn of(response: &Result<PostResponse, String>) -> Self {
+    /// POST into a GET without the alerts, so those are failures. So is a 2xx if the target
+    /// `is_replaced` by something that is not an Alertmanager.
+    pub(super) fn of(response: &Result<PostResponse, String>, is_replaced: bool) -> Self {
         let response = match response {
             Ok(response) => response,
             Err(reason) => {
@@ -118,10 +129,18 @@ impl PostVerdict {
             reason.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
         }
         match response.status {
-            200..300 if response.is_web_page() => {
-                let reason =
-                    "the response is a web page; is a proxy asking for a login?".to_owned();
-                Self::Failed { reason, is_server_error: false, retry_after: None }
+            200..300 if response.is_web_page || is_replaced => {
+                let reason = if response.is_web_page {
+                    "the response is a web page; is a proxy asking for a login?"
+                } else {
+                    "the target has stopped serving /api/v2/status; is a proxy responding in its \
+                     place?"
+                };
+                Self::Failed {
+                    reason: reason.to_owned(),
+                    is_server_error: false,
+                    retry_after: None,
+                }
             }
             200..300 => Self::Delivered,
             508 if response.tocsin.is_some() => Self::Looped,

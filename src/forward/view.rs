@@ -85,6 +85,9 @@ pub struct QueueView {
     pub back_off_until: Option<String>,
     /// The target's ID, if it is a tocsin.
     pub tocsin: Option<String>,
+    /// Problems that do not make requests fail, for `/-/ready?verbose`.
+    #[serde(skip)]
+    pub warnings: Vec<String>,
 }
 
 impl QueueView {
@@ -101,6 +104,7 @@ impl QueueView {
             last_response: alertmanager.last_response.clone(),
             back_off_until: back_off_until.map(Timestamp::to_rfc3339_millis),
             tocsin: alertmanager.tocsin.as_ref().map(|tocsin| tocsin.id.to_string()),
+            warnings: alertmanager.observed.warnings(),
         }
     }
 }

@@ -9,11 +9,6 @@ use crate::net::Response;
 
 /// Statuses that blame the message, not the destination or the credentials.
 const CONTENT_STATUSES: [u16; 6] = [400, 413, 414, 415, 422, 431];
-/// Tags that tell a web page from the XML with which some services respond.
-const HTML_TAGS: [&str; 8] =
-    ["<!doctype html", "<html", "<head", "<body", "<meta", "<title", "<script", "<form"];
-/// How much of a body is searched for [`HTML_TAGS`].
-const MAX_SNIFFED_BYTES: usize = 4096;
 
 /// How an integration reads responses. 408, 429 and 5xx are always retried.
 #[derive(Debug, Clone, Copy)]
@@ -60,7 +55,8 @@ impl ResponsePolicy {
     }
 
     fn check_success(&self, response: &Response) -> Result<(), Failure> {
-        if !self.allows_web_page && is_web_page(response) {
+        // `Content-Type` says nothing here: services also send `ok` and XML as `text/html`.
+        if !self.allows_web_page && response.has_html_body() {
             return Err(Failure::retryable(format!(
                 "status code {} came with a web page, not the service's response; check the URL \
                  and any proxy",
@@ -74,18 +70,6 @@ impl ResponsePolicy {
             _ => failure,
         })
     }
-}
-
-/// Goes by the body, because services also send `ok` and XML as `text/html`.
-pub(super) fn is_web_page(response: &Response) -> bool {
-    let body = response.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&response.body);
-    let body = body.trim_ascii_start();
-    if !body.starts_with(b"<") {
-        return false;
-    }
-    let start = String::from_utf8_lossy(body.get(..MAX_SNIFFED_BYTES).unwrap_or(body));
-    let start = start.to_ascii_lowercase();
-    HTML_TAGS.iter().any(|tag| start.contains(tag))
 }
 
 /// Returns true if the body is blank or breaks off. Without a `Content-Length`, only unfinished

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Handle;
 use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
+use crate::daemon::storage::fallback_name;
 use crate::engine::DeliveryRole;
 use crate::journal::Status;
 use crate::model::{format_duration, printable_line};
@@ -42,6 +43,8 @@ impl Handle {
             ("discovery".to_owned(), printable_line(&line))
         }));
         details.extend(self.escalations_state().map(|state| ("escalations".to_owned(), state)));
+        details
+            .extend(self.fallback_name_warning().map(|line| ("setup".to_owned(), line.to_owned())));
         let unreadable = self.unreadable.borrow().describe();
         details.extend(unreadable.map(|files| ("unreadable files".to_owned(), files)));
         Readiness { ready: self.ready.load(Ordering::Acquire), details }
@@ -65,20 +68,28 @@ impl Handle {
         let is_active = self.engine.notifying() == DeliveryRole::Fallback;
         let fallback = view.fallback(is_active).map(|state| ("fallback".to_owned(), state));
         let alerts = ("alerts".to_owned(), view.missed.to_string());
-        let forwarding = self.forwarding_errors().await.into_iter();
+        let forwarding = self.forwarding_problems().await.into_iter();
         forwarding.chain(fallback).chain(silences).chain(receivers).chain([alerts]).collect()
     }
 
-    /// The last error of each failing Alertmanager.
-    async fn forwarding_errors(&self) -> Vec<(String, String)> {
+    /// The last error of each failing Alertmanager, and the warnings about each.
+    async fn forwarding_problems(&self) -> Vec<(String, String)> {
         let queues = tokio::time::timeout(ENGINE_TIMEOUT, self.manager.queues()).await;
-        let failing = queues.unwrap_or_default().into_iter().filter(|queue| queue.failing);
-        failing
-            .filter_map(|queue| {
-                let line = format!("{}: {}", queue.alertmanager, queue.last_response?.error);
-                Some(("forwarding".to_owned(), printable_line(&line)))
-            })
-            .collect()
+        let mut lines = Vec::new();
+        for queue in queues.unwrap_or_default() {
+            let line = |name: &str, problem: &str| {
+                (name.to_owned(), printable_line(&format!("{}: {problem}", queue.alertmanager)))
+            };
+            let failure = queue.last_response.as_ref().filter(|_| queue.failing);
+            lines.extend(failure.map(|response| line("forwarding", &response.error)));
+            lines.extend(queue.warnings.iter().map(|warning| line("setup", warning)));
+        }
+        lines
+    }
+
+    fn fallback_name_warning(&self) -> Option<&'static str> {
+        let prepared = self.prepared.borrow();
+        fallback_name::warning(prepared.plan.as_ref()?.definition().options.fallback_name.as_ref()?)
     }
 
     fn journal_state(&self) -> String {

@@ -16,6 +16,8 @@ const FILE: &str = "fallback-name";
 /// The name is part of every group key, which some services limit.
 const MAX_NAME_BYTES: usize = 128;
 const DISK_TIMEOUT: Duration = Duration::from_secs(10);
+/// The name of every cluster without `--cluster.label`.
+const CLUSTER_DEFAULT: &str = "cluster";
 
 /// Validates `--delivery.fallback-name`.
 pub(crate) fn parse(text: &str) -> Result<Arc<str>, String> {
@@ -27,16 +29,32 @@ pub(crate) fn parse(text: &str) -> Result<Arc<str>, String> {
     Ok(Arc::from(text))
 }
 
+/// The warning about a name that unrelated clusters share.
+pub(crate) fn warning(name: &str) -> Option<&'static str> {
+    (name == CLUSTER_DEFAULT).then_some(
+        "The fallback has the default name \"cluster\", so another cluster with the same receiver \
+         can close its incidents. Set --cluster.label or --delivery.fallback-name on every peer",
+    )
+}
+
 /// Returns the name from the flags, or else the one stored in the data directory.
 ///
 /// This blocks on the disk. It runs only once a configuration makes tocsin a fallback, so other
 /// modes leave no file behind.
 pub(crate) fn resolve(options: &Options) -> Arc<str> {
+    let name = choose(options);
+    if let Some(warning) = warning(&name) {
+        tracing::warn!(component = "delivery", "{warning}");
+    }
+    name
+}
+
+fn choose(options: &Options) -> Arc<str> {
     if let Some(name) = &options.fallback_name {
         return Arc::clone(name);
     }
     if options.cluster.is_enabled() {
-        return parse(&options.cluster.label).unwrap_or_else(|_empty| Arc::from("cluster"));
+        return parse(&options.cluster.label).unwrap_or_else(|_empty| Arc::from(CLUSTER_DEFAULT));
     }
     let host: String =
         host_name().unwrap_or_else(|| "tocsin".to_owned()).chars().take(64).collect();

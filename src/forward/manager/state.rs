@@ -11,7 +11,8 @@ use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
 use crate::forward::alertmanager::{Alertmanager, Batch};
 use crate::forward::chain::PeerInfo;
-use crate::forward::post::PostVerdict;
+use crate::forward::observed::Observed;
+use crate::forward::post::{Api, PostVerdict};
 use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
 use crate::forward::view::QueueView;
@@ -38,6 +39,7 @@ pub(super) struct Recipient {
     pub(super) entry: Arc<Entry>,
     /// The latest known start time of its process.
     pub(super) started_at: Option<Timestamp>,
+    pub(super) observed: Observed,
     /// When its last outage ended.
     pub(super) healthy_since: Timestamp,
     /// Whether the last request failed on an open connection. A connection to a proxy survives a
@@ -49,8 +51,10 @@ impl Recipient {
     /// Opens a connection. Returns the process's start time if it is later than the known one.
     async fn has_restarted(&self) -> Result<Option<Timestamp>, String> {
         let url = Arc::clone(&self.destination.url);
-        let started_at = self.entry.client.started_at(url, self.entry.config.timeout).await?;
-        Ok(started_at.filter(|at| self.started_at.is_none_or(|known| *at > known)))
+        let status = self.entry.client.status(url, self.entry.config.timeout).await?;
+        self.observed.record(&self.destination.url, status, self.started_at.is_some());
+        let Api::V2 { started_at } = status.api else { return Ok(None) };
+        Ok(self.started_at.is_none_or(|known| started_at > known).then_some(started_at))
     }
 
     /// Checks for a restart, and lets the store hand over what the Alertmanager needs before

@@ -9,6 +9,11 @@ use url::Url;
 use crate::model::Timestamp;
 
 pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 64 * 1024;
+/// Tags that tell a web page from the XML with which some services respond.
+const HTML_TAGS: [&str; 8] =
+    ["<!doctype html", "<html", "<head", "<body", "<meta", "<title", "<script", "<form"];
+/// How much of a body is searched for [`HTML_TAGS`].
+const MAX_SNIFFED_BYTES: usize = 4096;
 
 /// A request to send with an [`HttpClient`](super::HttpClient).
 #[derive(Debug, Clone)]
@@ -74,8 +79,39 @@ impl Response {
         if let Ok(seconds) = text.parse() {
             return Some(Duration::from_secs(seconds));
         }
-        let date = jiff::fmt::rfc2822::parse(text).ok()?.timestamp();
-        Some(Timestamp::from_unix(date.as_second(), 0).since(now))
+        Some(parse_date(text)?.since(now))
+    }
+
+    /// The server's time, from the `Date` header.
+    #[must_use]
+    pub fn date(&self) -> Option<Timestamp> {
+        parse_date(self.headers.get(header::DATE)?.to_str().ok()?)
+    }
+
+    /// Whether the body looks like a web page, whatever its `Content-Type`.
+    #[must_use]
+    pub fn has_html_body(&self) -> bool {
+        let body = self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body);
+        let body = body.trim_ascii_start();
+        if !body.starts_with(b"<") {
+            return false;
+        }
+        let start = String::from_utf8_lossy(body.get(..MAX_SNIFFED_BYTES).unwrap_or(body));
+        let start = start.to_ascii_lowercase();
+        HTML_TAGS.iter().any(|tag| start.contains(tag))
+    }
+
+    /// Whether the body or its `Content-Type` is that of a web page. An empty body is none: some
+    /// proxies add a default type to every response.
+    #[must_use]
+    pub fn is_web_page(&self) -> bool {
+        let value = self.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        let media_type = value.and_then(|value| value.split(';').next()).unwrap_or_default().trim();
+        let is_html = ["text/html", "application/xhtml+xml"]
+            .iter()
+            .any(|it| media_type.eq_ignore_ascii_case(it));
+        let is_empty = !self.truncated && self.body.trim_ascii().is_empty();
+        (is_html && !is_empty) || self.has_html_body()
     }
 
     /// The status as Go prints it: `503 Service Unavailable`.
@@ -86,4 +122,9 @@ impl Response {
             None => self.status.as_str().to_owned(),
         }
     }
+}
+
+fn parse_date(text: &str) -> Option<Timestamp> {
+    let date = jiff::fmt::rfc2822::parse(text).ok()?.timestamp();
+    Some(Timestamp::from_unix(date.as_second(), 0))
 }

@@ -22,7 +22,7 @@ use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField, is_template};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier, invalid_url};
-use crate::notify::response::{ResponsePolicy, is_web_page};
+use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
 use crate::notify::warning::WarningKind;
@@ -301,7 +301,7 @@ impl Notifier for Webhook {
             let request = self.request(attempt).await?;
             match self.service.send(attempt, request).await {
                 Ok(response) => {
-                    if is_web_page(&response) {
+                    if response.has_html_body() {
                         let warning = "counted as delivered, but the response is a web page";
                         attempt.warn(WarningKind::UnreadableResponse, warning.to_owned());
                     }

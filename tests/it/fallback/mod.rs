@@ -10,6 +10,8 @@ mod long_partition;
 mod long_soak;
 mod outages;
 mod pager;
+mod proxies;
+mod setup;
 mod silences;
 mod stranding;
 mod visibility;

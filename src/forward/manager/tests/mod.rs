@@ -19,7 +19,7 @@ use crate::discovery::TargetGroup;
 use crate::engine::{Engine, Event, StoreLimits};
 use crate::forward::chain::PeerInfo;
 use crate::forward::config::SetConfig;
-use crate::forward::post::{BoxFuture, Post};
+use crate::forward::post::{Api, BoxFuture, Post, StatusResponse};
 use crate::forward::store::Clock;
 use crate::model::{
     Alert, Destination, LabelSet, NameValidation, PendingAlerts, RelabelAction, RelabelConfig,
@@ -160,10 +160,7 @@ impl Post for Client {
                 }
                 Behavior::Status(code) => return Ok(status(code)),
                 Behavior::LoginPage => {
-                    return Ok(PostResponse {
-                        body: "\n<!DOCTYPE html><title>Sign in".to_owned(),
-                        ..status(200)
-                    });
+                    return Ok(PostResponse { is_web_page: true, ..status(200) });
                 }
                 Behavior::Hangs => {
                     let wait = async {
@@ -207,11 +204,11 @@ impl Post for Client {
         })
     }
 
-    fn started_at(
+    fn status(
         &self,
         url: Arc<str>,
         _timeout: Duration,
-    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
+    ) -> BoxFuture<Result<StatusResponse, String>> {
         let network = Arc::clone(&self.0);
         network.status_requests.lock().expect("lock is not poisoned").push(url.to_string());
         if network.behavior(&url) == Behavior::Down {
@@ -220,7 +217,8 @@ impl Post for Client {
         network.open.lock().expect("lock is not poisoned").insert(url.to_string());
         let started = network.started.lock().expect("lock is not poisoned");
         let at = started.iter().find(|(host, _)| url.contains(*host)).map_or(0, |(_, at)| *at);
-        Box::pin(std::future::ready(Ok(Some(Timestamp::from_unix(at, 0)))))
+        let api = Api::V2 { started_at: Timestamp::from_unix(at, 0) };
+        Box::pin(std::future::ready(Ok(StatusResponse { api, clock_offset: None })))
     }
 
     fn firing(

@@ -1,0 +1,87 @@
+//! What a target's `/api/v2/status` has revealed: whether it is an Alertmanager, and whether its
+//! clock agrees with ours.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tracing::warn;
+
+use super::post::{Api, StatusResponse};
+use crate::model::format_duration;
+
+/// Alerts are valid for minutes, so a larger difference can end them on arrival.
+const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
+
+/// Shared between the manager and the one task that runs for the target.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Observed(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    requested_at: Option<Instant>,
+    lacks_api: bool,
+    is_replaced: bool,
+    /// How many seconds its clock is ahead, if the difference is too large.
+    clock_offset: Option<i64>,
+}
+
+impl Observed {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records a status request to `url`. `served_api` is true if it has ever served API v2.
+    pub(super) fn record(&self, url: &str, status: StatusResponse, served_api: bool) {
+        let mut state = self.state();
+        state.requested_at = Some(Instant::now());
+        (state.lacks_api, state.is_replaced) = match status.api {
+            Api::V2 { .. } => (false, false),
+            Api::Other => (true, served_api),
+            Api::Missing => (true, false),
+            Api::Unknown => return,
+        };
+        let offset =
+            status.clock_offset.filter(|offset| offset.unsigned_abs() > MAX_CLOCK_OFFSET_SECONDS);
+        let previous = std::mem::replace(&mut state.clock_offset, offset);
+        drop(state);
+        if let (None, Some(offset)) = (previous, offset) {
+            warn!(component = "notifier", alertmanager = url, "{}", clock_warning(offset));
+        }
+    }
+
+    /// Whether the status must be read before the next request.
+    pub(super) fn is_due(&self, interval: Duration) -> bool {
+        let state = self.state();
+        state.is_replaced || state.requested_at.is_none_or(|at| at.elapsed() >= interval)
+    }
+
+    /// Whether something else responds with 2xx in place of a former API v2 target.
+    pub(super) fn is_replaced(&self) -> bool {
+        self.state().is_replaced
+    }
+
+    /// The problems that do not make requests fail.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let state = self.state();
+        let lacks_api = (state.lacks_api && !state.is_replaced).then(|| {
+            "The target does not serve /api/v2/status, so tocsin cannot tell whether an \
+             Alertmanager receives the alerts. Check the address and any proxy"
+                .to_owned()
+        });
+        lacks_api.into_iter().chain(state.clock_offset.map(clock_warning)).collect()
+    }
+}
+
+fn clock_warning(offset: i64) -> String {
+    let difference = format_duration(Duration::from_secs(offset.unsigned_abs()));
+    let (direction, effect) = if offset > 0 {
+        ("ahead of", "alerts can expire there before they are notified")
+    } else {
+        ("behind", "it resolves alerts late")
+    };
+    format!(
+        "The Alertmanager's clock is {difference} {direction} tocsin's, so {effect}. Synchronize \
+         the clocks"
+    )
+}
