@@ -232,6 +232,7 @@ async fn the_example_rules_pass_promtool() {
     for arguments in [
         ["check", "rules", "alertmanager.rules.yml"],
         ["test", "rules", "alertmanager.rules.test.yml"],
+        ["test", "rules", "fallback.rules.test.yml"],
         ["check", "rules", "tocsin.rules.yml"],
         ["test", "rules", "tocsin.rules.test.yml"],
     ] {

@@ -11,6 +11,7 @@ mod long_soak;
 mod outages;
 mod pager;
 mod proxies;
+mod recipe;
 mod setup;
 mod silences;
 mod stranding;
