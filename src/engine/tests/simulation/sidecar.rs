@@ -12,7 +12,7 @@ use super::definition;
 use super::notifier::{Downtime, Message, Notifier, name};
 use super::process::{Daemon, Process, Time, set_config};
 use crate::engine::{Cluster, Event, Options, PlanDefinition};
-use crate::forward::{self, BoxFuture, Post, PostError, PostRequest};
+use crate::forward::{self, Api, BoxFuture, Post, PostError, PostRequest, StatusResponse};
 use crate::model::{Alert, LabelSet, LogEntry, LogKey, MatcherMode, Timestamp, decode_alerts};
 
 /// The upstream Alertmanager, as seen from the network.
@@ -129,11 +129,11 @@ impl Post for Client {
         })
     }
 
-    fn started_at(
+    fn status(
         &self,
         _url: Arc<str>,
         timeout: Duration,
-    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
+    ) -> BoxFuture<Result<StatusResponse, String>> {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
@@ -148,9 +148,9 @@ impl Post for Client {
             if is_silent {
                 sleep(timeout.min(secs(3))).await;
                 this.process.runs().await;
-                return Ok(None);
+                return Ok(StatusResponse::default());
             }
-            Ok(Some(started_at))
+            Ok(StatusResponse { api: Api::V2 { started_at }, clock_offset: None })
         })
     }
 

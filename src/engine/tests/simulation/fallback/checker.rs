@@ -269,6 +269,7 @@ impl<'a> Checker<'a> {
                     && sidecar.coverage.is_pushed_since_startup(alert)
                     // It cannot know that the peer's message left out an alert that it had notified.
                     && !(sidecar.lacks_peer_log && sidecar.has_notified[alert])
+                    && !sidecar.coverage.may_be_excused(alert, now)
                     && self.receivers_work
                     && self.silenced_until[alert] < now
                     && !self.pager.has_fallback_incident(alert);

@@ -15,10 +15,21 @@ struct Pushes {
     /// The pushes after the last one that any Alertmanager accepted, each with the uptime at its
     /// arrival.
     unaccepted: Vec<(Push, Duration)>,
+    /// How many of `unaccepted`, from the oldest, a restart may have excused.
+    excused: usize,
     /// What each Alertmanager accepted last.
     accepted: [Option<Push>; 2],
     firing_until: Timestamp,
     is_pushed_since_startup: bool,
+}
+
+impl Pushes {
+    /// Whether the oldest unaccepted push after the first `skipped` is young. Resolves do not count:
+    /// tocsin may hold them back for an Alertmanager that has restarted.
+    fn is_young(&self, skipped: usize, uptime: Duration) -> bool {
+        let oldest = self.unaccepted.iter().skip(skipped).find(|(push, _)| push.is_firing);
+        oldest.is_some_and(|(_, at)| uptime < *at + FALLBACK_AFTER)
+    }
 }
 
 pub(super) struct Coverage {
@@ -54,6 +65,10 @@ impl Coverage {
         for pushes in self.alerts.iter_mut().filter(|pushes| pushes.firing_until > self.stopped_at)
         {
             pushes.firing_until = now + RESTORED_FOR;
+            let was_accepted = pushes.accepted.iter().flatten().any(|push| push.is_firing);
+            if was_accepted && pushes.is_young(pushes.excused, self.past_uptime) {
+                pushes.excused = pushes.unaccepted.len();
+            }
         }
     }
 
@@ -70,6 +85,7 @@ impl Coverage {
         // An alert that has timed out is never sent, so its pushes are not waiting to be accepted.
         if pushes.latest.is_some_and(|latest| latest.is_firing) && pushes.firing_until <= now {
             pushes.unaccepted.clear();
+            pushes.excused = 0;
         }
         if pushes.latest.replace(push) != Some(push) {
             pushes.unaccepted.push((push, uptime));
@@ -87,6 +103,7 @@ impl Coverage {
                 pushes.unaccepted.iter().position(|(unaccepted, _)| unaccepted == push)
             {
                 pushes.unaccepted.drain(..=index);
+                pushes.excused = pushes.excused.saturating_sub(index + 1);
             }
         }
     }
@@ -100,6 +117,16 @@ impl Coverage {
     }
 
     pub(super) fn is_stranded(&self, alert: usize, now: Timestamp) -> bool {
+        self.is_stranded_without(0, alert, now)
+    }
+
+    /// Whether the alert is stranded only by resends from before a restart. tocsin excuses those
+    /// unless it has seen them rejected, which the observations do not show.
+    pub(super) fn may_be_excused(&self, alert: usize, now: Timestamp) -> bool {
+        !self.is_stranded_without(self.alerts[alert].excused, alert, now)
+    }
+
+    fn is_stranded_without(&self, skipped: usize, alert: usize, now: Timestamp) -> bool {
         let pushes = &self.alerts[alert];
         if self.running_since.is_none() || pushes.firing_until <= now {
             return false;
@@ -108,9 +135,7 @@ impl Coverage {
         let is_recent = |at: Duration| uptime < at + FALLBACK_AFTER;
         let addressed = (0..self.deployment.alertmanager_count())
             .filter(|alertmanager| !self.deployment.dropped(*alertmanager).contains(&alert));
-        // Resolves do not count: tocsin may hold them back for an Alertmanager that has restarted.
-        let oldest = pushes.unaccepted.iter().find(|(push, _)| push.is_firing);
-        let is_young = oldest.is_some_and(|(_, at)| is_recent(*at));
+        let is_young = pushes.is_young(skipped, uptime);
         let covers = |alertmanager: usize| {
             is_recent(self.accepted_at[alertmanager])
                 && (is_young || pushes.accepted[alertmanager] == pushes.latest)

@@ -11,7 +11,7 @@ use super::super::notifier::{Downtime, Notifier};
 use super::super::process::Process;
 use super::{ALERTS, Observation, Push};
 use crate::engine::tests::sim::{START, secs};
-use crate::forward::{BoxFuture, Post, PostError, PostRequest, PostResponse};
+use crate::forward::{Api, BoxFuture, Post, PostError, PostRequest, PostResponse, StatusResponse};
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, decode_alerts};
 
 /// What is wrong with a link.
@@ -138,8 +138,11 @@ impl Client {
             (Some(Condition::Cut), _) => None,
             (Some(Condition::Unavailable), _) => Some(503),
             (Some(Condition::LoginPage), _) => {
-                let body = "<!DOCTYPE html><title>Sign in</title>".to_owned();
-                return Ok(PostResponse { status: 200, body, ..PostResponse::default() });
+                return Ok(PostResponse {
+                    status: 200,
+                    is_web_page: true,
+                    ..PostResponse::default()
+                });
             }
             (_, None) => return Err(PostError::Failed("connection refused".to_owned())),
             _ => Some(self.network.lock().unwrap().receive(index, alerts, now)),
@@ -166,23 +169,25 @@ impl Post for Client {
         Box::pin(self.clone().send(request))
     }
 
-    fn started_at(
+    fn status(
         &self,
         url: Arc<str>,
         timeout: Duration,
-    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
+    ) -> BoxFuture<Result<StatusResponse, String>> {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
-            match this.look_up(index_of(&url)) {
+            let api = match this.look_up(index_of(&url)) {
                 (Some(Condition::Cut | Condition::LosesResponses), _) => {
                     this.wait(timeout).await;
-                    Ok(None)
+                    Api::Unknown
                 }
-                (Some(Condition::Unavailable | Condition::LoginPage), _) => Ok(None),
-                (_, None) => Err("connection refused".to_owned()),
-                (_, started_at) => Ok(started_at),
-            }
+                (Some(Condition::Unavailable), _) => Api::Unknown,
+                (Some(Condition::LoginPage), _) => Api::Other,
+                (_, None) => return Err("connection refused".to_owned()),
+                (_, Some(started_at)) => Api::V2 { started_at },
+            };
+            Ok(StatusResponse { api, clock_offset: None })
         })
     }
 
