@@ -33,8 +33,9 @@ impl LocalDelivery {
         self.outbox.is_closed = false;
         self.outbox.forget_all();
         self.outbox.clear_actions();
+        let has_acknowledgements = self.has_acknowledgements();
         for slot in self.dispatcher.slots() {
-            self.restart_flush(slot, now);
+            self.restart_flush(slot, has_acknowledgements, now);
         }
         self.maintenance_at = self.maintenance_at.map(|at| at.max(now));
     }
@@ -43,6 +44,7 @@ impl LocalDelivery {
     /// responses may still arrive.
     pub(super) fn gap(&mut self, now: Timestamp, length: Duration) {
         self.begin_grace(now - length, now);
+        let has_acknowledgements = self.has_acknowledgements();
         for slot in self.dispatcher.slots() {
             let flush = self.dispatcher.group(slot).and_then(|group| group.flush.as_ref());
             if flush
@@ -53,21 +55,26 @@ impl LocalDelivery {
                 });
                 self.on_flush(slot, FlushEvent::Outdated, now);
             } else {
-                self.restart_flush(slot, now);
+                self.restart_flush(slot, has_acknowledgements, now);
             }
         }
     }
 
     /// Replaces a running flush with a new one, because its alerts may have resolved in the
     /// meantime.
-    fn restart_flush(&mut self, slot: GroupSlot, now: Timestamp) {
+    fn restart_flush(&mut self, slot: GroupSlot, has_acknowledgements: bool, now: Timestamp) {
         let flush = self.dispatcher.take_flush(slot);
         if let (Some(flush), Some(group)) = (flush, self.dispatcher.group_mut(slot)) {
             group.absorb_flush(&flush, &mut self.balance);
             self.dispatcher.schedule(slot, Some(now));
         }
-        self.resume(slot, now);
+        self.resume(slot, has_acknowledgements, now);
         self.sweep_group(slot, now);
+    }
+
+    fn has_acknowledgements(&self) -> bool {
+        self.firings.is_tracking()
+            && self.silences.iter().any(|(silence, _)| silence.is_acknowledgement())
     }
 
     fn begin_grace(&mut self, stopped_at: Timestamp, now: Timestamp) {
@@ -89,15 +96,19 @@ impl LocalDelivery {
     /// Reschedules a group whose tick passed during downtime.
     ///
     /// If it has anything pending, it flushes just after `now`, so that a plan applied at `now`
-    /// takes effect first. Otherwise it waits for a push or the end of the grace period.
-    fn resume(&mut self, slot: GroupSlot, now: Timestamp) {
+    /// takes effect first. Otherwise it waits for a push or the end of the grace period. An
+    /// acknowledgement may end before that, so with `has_acknowledgements` it waits one interval.
+    fn resume(&mut self, slot: GroupSlot, has_acknowledgements: bool, now: Timestamp) {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         if group.next_flush.is_none_or(|at| at > now) {
             return;
         }
         group.awaits_change = !has_pending(group, &self.nflog, now);
-        let at =
-            if group.awaits_change { self.grace.ends_at() } else { now + Duration::from_nanos(1) };
+        let at = match (group.awaits_change, has_acknowledgements) {
+            (false, _) => now + Duration::from_nanos(1),
+            (true, true) => self.grace.ends_at().min(now + group.options.group_interval),
+            (true, false) => self.grace.ends_at(),
+        };
         self.dispatcher.schedule(slot, Some(at));
     }
 

@@ -2,7 +2,6 @@
 //! notification log says what each integration knows about them.
 
 use super::batch::{FlushAlert, FlushBatch};
-use super::firing::Firing;
 use super::group::AggregationGroup;
 use super::last_notification::LastNotification;
 use super::nflog::Nflog;
@@ -33,10 +32,10 @@ pub(super) fn classify(
     }
 }
 
-/// Returns true if a restored alert may have resolved since its page became due. It is then not paged
-/// until it is pushed again.
-pub(super) fn is_in_doubt(alert: &FlushAlert, firing: &Firing, now: Timestamp) -> bool {
-    alert.restored && (alert.alert.is_resolved_at(now) || alert.alert.updated_at < firing.due_since)
+/// Returns true if a restored alert has timed out, or has been resolved by a peer at `ended_at`. It is
+/// then not paged until it is pushed again.
+pub(super) fn is_in_doubt(alert: &FlushAlert, ended_at: Option<Timestamp>, now: Timestamp) -> bool {
+    alert.restored && (alert.alert.is_resolved_at(now) || ended_at > Some(alert.alert.updated_at))
 }
 
 /// Returns true if a request is unconfirmed or a change has not been sent. The flush decides

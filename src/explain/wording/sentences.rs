@@ -226,7 +226,7 @@ impl Sentences<'_> {
             Wait::Repeat => format!(
                 "{} already notified of the previous firing. The alert fired again before its resolve \
                  was sent, so that incident is still open and the next notification waits for \
-                 repeat_interval.",
+                 repeat_interval. An acknowledgement still applies.",
                 subject(receivers, "was", "were")
             ),
             Wait::Peers => format!("Waiting for the cluster peers that notify {names} first."),

@@ -229,7 +229,13 @@ fn as_delivered(
         {
             let member = context.group.member_mut(alert.id);
             member.into_iter().for_each(|member| member.firing.delivered.insert(run.bit));
-        } else if !is_idle && !restored::is_in_doubt(alert, &member.firing, batch.at) {
+        } else if !is_idle
+            && !restored::is_in_doubt(
+                alert,
+                context.firings.end_in(&context.group.key, alert.hash),
+                batch.at,
+            )
+        {
             due.insert(alert.hash);
         }
     }

@@ -188,6 +188,16 @@ fn an_acknowledgement_outlasts_a_reboot_and_a_reload() {
 }
 
 #[test]
+fn unacknowledging_after_a_restart_pages_without_a_resend() {
+    let mut world = World::cluster(vec![without_rules(true)]);
+    world.peers[0].fire(&[("name", "a")]);
+    world.at("3:00").acknowledge("a", "999:00");
+    world.at("10:00").reboot("16:00");
+    world.at("17:00").unacknowledge("a", "3:00");
+    assert_eq!(world.sent_by("60:00"), ["0:30 oncall a", "21:00 oncall a"]);
+}
+
+#[test]
 fn an_alert_is_new_after_a_long_downtime() {
     let mut world = World::new(definition());
     world.at("3:00").acknowledge("a", "999:00");
