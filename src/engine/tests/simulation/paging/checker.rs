@@ -156,11 +156,12 @@ impl Checker {
         }
         let mut sender = self.peers.get_mut(&peer);
         if let Some(sender) = &mut sender {
-            // A group that resolves also replaces the entries of integrations without `send_resolved`.
+            // A resolve also replaces the entries of integrations without `send_resolved`. A lost
+            // response puts all requests of its flush in doubt.
             let all = integrations_of(INTEGRATIONS[message.integration].0);
-            for integration in
-                all.filter(|one| *one == message.integration || message.firing.is_empty())
-            {
+            for integration in all.filter(|one| {
+                *one == message.integration || message.firing.is_empty() || !is_confirmed
+            }) {
                 sender.entries[integration] = None;
                 sender.notified_at[integration] = message.at;
             }
