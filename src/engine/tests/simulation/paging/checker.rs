@@ -205,7 +205,7 @@ impl Checker {
             self.inboxes[message.integration]
                 .last
                 .as_ref()
-                .is_some_and(|last| last.firing == entry.firing)
+                .is_some_and(|last| last.firing == entry.firing && last.at <= entry.at)
                 && entry.firing == message.firing
                 && message.resolved.is_empty()
                 && entry.firing.iter().all(|alert| peer.alerts[*alert].disturbed_at < entry.at)

@@ -158,11 +158,15 @@ impl Peer {
     }
 
     fn is_muted(&self, route: usize, alert: usize, fires: &[Known], now: Timestamp) -> Known {
-        let mut silences = self.mutes.values().filter(|mute| !mute.is_acknowledgement);
-        if ROUTES[route].is_muted_at(now)
-            || silences.any(|mute| now < mute.ends_at && mute.alerts.contains(&alert))
-        {
+        let silences = self.mutes.values().filter(|mute| !mute.is_acknowledgement);
+        let silences = silences.filter(|mute| mute.alerts.contains(&alert));
+        let silenced_until = silences.map(|mute| mute.ends_at).max().unwrap_or_default();
+        if ROUTES[route].is_muted_at(now) || now < silenced_until {
             return Known::Yes;
+        }
+        // A silence includes its last instant.
+        if now == silenced_until {
+            return Known::Unknown;
         }
         let source = INHIBITIONS.iter().find(|(_, target)| *target == alert);
         let source = source.filter(|(source, _)| self.alerts[*source].pushed.is_some());
