@@ -329,6 +329,20 @@ impl Silences {
         self.matches.first_active(id, labels, &self.table, now).is_some()
     }
 
+    /// Compares an alert with any new acknowledgement. Otherwise a decision would depend on how far
+    /// the comparisons in the background have got, and a replay could not repeat it.
+    pub(in crate::engine) fn compare_acknowledgements(
+        &mut self,
+        id: AlertId,
+        labels: &LabelSet,
+        now: Timestamp,
+    ) {
+        let newest = self.table.acknowledgements_below;
+        if newest > 0 && self.matches.get(id).is_none_or(|matched| matched.next < newest) {
+            self.mutes(id, labels, now);
+        }
+    }
+
     /// The matching acknowledgements that have started, including those that have ended. It uses
     /// cached matches only, so call [`Self::muted_by`] first.
     pub(in crate::engine) fn acknowledgements(

@@ -59,6 +59,8 @@ pub struct SilenceTable {
     by_id: HashMap<SmolStr, u32>,
     index: MatcherIndex,
     next: u32,
+    /// Every acknowledgement has a lower number.
+    pub(super) acknowledgements_below: u32,
     bytes: usize,
     pub(super) owners: SilenceOwners,
 }
@@ -239,6 +241,7 @@ impl SilenceTable {
             if let Some(stored) = self.stored.get_mut(&number)
                 && stored.silence.matcher_sets == silence.matcher_sets
                 && stored.silence.ends_at >= silence.ends_at
+                && stored.silence.is_acknowledgement() == silence.is_acknowledgement()
             {
                 silence.matcher_sets = stored.silence.matcher_sets.clone();
                 let old = std::mem::replace(stored, StoredSilence::new(silence, expires_at));
@@ -249,6 +252,9 @@ impl SilenceTable {
         }
         let number = self.next;
         self.next += 1;
+        if silence.is_acknowledgement() {
+            self.acknowledgements_below = self.next;
+        }
         let mut errors = 0;
         for set in &silence.matcher_sets.compiled().sets {
             match set {

@@ -97,6 +97,9 @@ fn start(flush: &mut Flush, context: &mut FlushContext<'_>) {
 /// refreshed first.
 fn notify(flush: &mut Flush, context: &mut FlushContext<'_>) {
     flush.phase = Phase::Notifying;
+    for alert in flush.batch.unmuted() {
+        context.silences.compare_acknowledgements(alert.id, &alert.alert.labels, context.now);
+    }
     deduplicate(flush, context);
     if context.now > flush.batch.at && flush.runs.iter().any(|run| !run.is_done()) {
         refresh_batch(&mut flush.batch, context);
