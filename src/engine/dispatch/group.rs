@@ -309,7 +309,10 @@ impl AggregationGroup {
             self.member(alert.id).is_some_and(|member| {
                 let unchanged =
                     member.alert.updated_at == alert.alert.updated_at && member.pending.is_empty();
-                unchanged && (!member.is_known() || alert.muted.is_some())
+                // A restored alert that returns must find its escalation clock running.
+                unchanged
+                    && (!member.is_known() || alert.muted.is_some())
+                    && !(alert.restored && self.has_clock(alert.id))
             })
         };
         let removed: Vec<&FlushAlert> = resolved.filter(leaves).collect();

@@ -32,7 +32,7 @@ impl Clocks {
     }
 
     /// The index of an alert's clock, if it is running.
-    fn find(&self, id: AlertId) -> Option<usize> {
+    pub(super) fn find(&self, id: AlertId) -> Option<usize> {
         id.search_in(&self.started, |(id, _)| *id).ok()
     }
 

@@ -13,6 +13,10 @@ impl AggregationGroup {
         self.clocks.as_ref()?.check_at
     }
 
+    pub(crate) fn has_clock(&self, id: AlertId) -> bool {
+        self.clocks.as_ref().is_some_and(|clocks| clocks.find(id).is_some())
+    }
+
     /// Returns true if the alert's page was tried here or delivered by a peer. Until then it does not
     /// escalate.
     pub(crate) fn was_attempted(&self, member: &GroupMember) -> bool {
