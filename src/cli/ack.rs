@@ -36,7 +36,7 @@ pub(super) struct Ack {
     /// A note for other responders.
     #[arg(short, long, value_name = "TEXT", default_value = "")]
     comment: String,
-    /// Maximum duration. Repeats resume afterwards if the alerts still fire.
+    /// Maximum duration. Alerts that still fire afterwards are notified again.
     #[arg(long = "for", value_name = "DURATION", default_value = "8h")]
     duration: String,
 }

@@ -11,7 +11,7 @@ use super::connection::Connection;
 use super::selector::selector;
 use crate::model::printable;
 
-/// Remove the acknowledgements of firing alerts, so that repeat notifications resume.
+/// Remove the acknowledgements of firing alerts, so that they are notified again.
 ///
 /// An acknowledgement is removed as a whole, even if it also covers alerts that do not match.
 #[derive(Debug, Args)]
