@@ -219,12 +219,13 @@ async fn survives_interruptions(timers: Timers) {
 async fn prometheus_restarts_cause_no_false_resolve() {
     let second = Duration::from_secs(1);
     survives_interruptions(Timers {
-        interval: second / 2,
-        pending: second,
-        grace: second * 18,
+        // A push that takes longer than its validity is a resolve, so that must not be too short.
+        interval: second * 2,
+        pending: second * 2,
+        grace: second * 40,
         group_wait: Duration::ZERO,
         group_interval: second,
-        downtimes: [Duration::ZERO, second * 3],
+        downtimes: [Duration::ZERO, second * 10],
     })
     .await;
 }
