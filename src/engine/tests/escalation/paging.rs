@@ -332,7 +332,9 @@ fn a_peer_does_not_resolve_a_group_that_an_alert_has_joined_during_its_wait() {
     // The first peer resolves the group, and notifies an old alert at once.
     world.at("20:35").firing.insert("b", START);
     world.fire("b");
-    assert_eq!(world.sent_by("60:00"), ["0:30 oncall a", "20:30 oncall -a", "20:35 oncall b"]);
+    assert_eq!(world.sent_by("25:00"), ["0:30 oncall a", "20:30 oncall -a", "20:35 oncall b"]);
+    // The log has forgotten the resolve, so the second peer repeats it, but never without `b`.
+    assert_eq!(world.sent_by("60:00")[3..], ["25:45 oncall -a b"]);
 }
 
 #[test]
