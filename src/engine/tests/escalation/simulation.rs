@@ -39,6 +39,10 @@ struct TestAlert {
     resolved_at: Option<u64>,
     /// The end of the last acknowledgement or silence.
     muted_until: Option<u64>,
+    /// When the last mute began, if it is an acknowledgement.
+    acknowledged_at: Option<u64>,
+    /// When each peer was first pushed the current firing.
+    seen_at: BTreeMap<usize, u64>,
     /// The end of an acknowledgement makes its page due again.
     was_acknowledged: bool,
 }
@@ -46,6 +50,13 @@ struct TestAlert {
 impl TestAlert {
     fn needs_attention(&self, now: u64) -> bool {
         self.resolved_at.is_none() && self.muted_until.is_none_or(|until| until < now)
+    }
+
+    /// An acknowledgement covers only a firing that the peer knew of when it was made.
+    fn is_muted_for(&self, peer: usize, now: u64) -> bool {
+        let is_covered = |at| self.seen_at.get(&peer).is_none_or(|seen_at| *seen_at <= at);
+        self.muted_until.is_some_and(|until| now < until)
+            && self.acknowledged_at.is_none_or(is_covered)
     }
 }
 
@@ -100,7 +111,7 @@ impl Checker {
         let (alert, now) = (&truth.alerts[id], truth.now);
         let context = format!("{id} escalated to {receiver} at {now}s");
         assert!(now >= alert.first_fired_at + after, "{context}, too early");
-        assert!(alert.muted_until.is_none_or(|until| until <= now), "{context} while muted");
+        assert!(!alert.is_muted_for(peer, now), "{context} while muted");
         let has_missed_push =
             truth.up_since[peer].is_none_or(|since| now <= since + RESEND_INTERVAL);
         assert!(alert.resolved_at.is_none() || has_missed_push, "{context} while resolved");
@@ -188,7 +199,10 @@ impl Simulation {
     }
 
     fn push(&mut self, id: usize) {
-        let alert = &self.truth.alerts[id];
+        let alert = &mut self.truth.alerts[id];
+        for (peer, _) in self.truth.up_since.iter().enumerate().filter(|(_, up)| up.is_some()) {
+            alert.seen_at.entry(peer).or_insert(self.truth.now);
+        }
         let starts_at = START + secs(alert.fired_at);
         let ends_at =
             START + secs(alert.resolved_at.unwrap_or(self.truth.now + 4 * RESEND_INTERVAL));
@@ -291,7 +305,10 @@ impl Simulation {
             }
             (8..14, Some(alert)) => {
                 match alert.resolved_at.take() {
-                    Some(_) => alert.fired_at = now,
+                    Some(_) => {
+                        alert.fired_at = now;
+                        alert.seen_at.clear();
+                    }
                     None => alert.resolved_at = Some(now),
                 }
                 self.push(id);
@@ -300,6 +317,7 @@ impl Simulation {
                 let until = now + self.rng.u64(10..600);
                 alert.muted_until = Some(until);
                 let is_acknowledgement = self.rng.bool();
+                alert.acknowledged_at = is_acknowledgement.then_some(now);
                 alert.was_acknowledged |= is_acknowledgement;
                 let event =
                     mute_event(&id.to_string(), START + secs(now), until, is_acknowledgement);
