@@ -13,6 +13,7 @@ use super::marker::GroupMarker;
 use super::member::GroupMember;
 use super::nflog::Nflog;
 use crate::engine::dispatch::escalation::clocks::Clocks;
+use crate::engine::mute::silence::Silences;
 use crate::engine::report::GroupOrigin;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
@@ -302,17 +303,26 @@ impl AggregationGroup {
 
     /// After a successful flush, removes the alerts that it found resolved and that have not
     /// changed since.
-    pub(crate) fn remove_resolved(&mut self, flush: &Flush) -> Vec<Arc<Alert>> {
+    pub(crate) fn remove_resolved(
+        &mut self,
+        flush: &Flush,
+        silences: &Silences,
+        now: Timestamp,
+    ) -> Vec<Arc<Alert>> {
         let resolved =
             flush.batch.alerts.iter().filter(|alert| alert.is_removable(!flush.runs.is_empty()));
         let leaves = |alert: &&FlushAlert| {
             self.member(alert.id).is_some_and(|member| {
                 let unchanged =
                     member.alert.updated_at == alert.alert.updated_at && member.pending.is_empty();
-                // A restored alert that returns must find its escalation clock running.
+                // A restored alert that returns must find its clock and its acknowledgement.
+                let is_awaited = || {
+                    self.has_clock(alert.id)
+                        || member.firing.is_acknowledged(alert.id, silences, now)
+                };
                 unchanged
                     && (!member.is_known() || alert.muted.is_some())
-                    && !(alert.restored && self.has_clock(alert.id))
+                    && !(alert.restored && is_awaited())
             })
         };
         let removed: Vec<&FlushAlert> = resolved.filter(leaves).collect();

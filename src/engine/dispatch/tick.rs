@@ -156,7 +156,7 @@ impl LocalDelivery {
         group.absorb_flush(flush, &mut self.balance);
         if flush.succeeded() {
             group.queued_since = None;
-            let alerts = group.remove_resolved(flush);
+            let alerts = group.remove_resolved(flush, &self.silences, now);
             // A restored alert that has timed out leaves without having been found resolved.
             let restored = alerts.iter().filter(|alert| self.grace.is_restored(alert, now));
             for alert in restored.filter(|alert| alert.is_resolved_at(now)) {

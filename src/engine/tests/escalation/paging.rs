@@ -198,6 +198,16 @@ fn unacknowledging_after_a_restart_pages_without_a_resend() {
 }
 
 #[test]
+fn an_undelivered_alert_keeps_its_acknowledgement_across_a_restart() {
+    let mut world = World::new(definition());
+    world.respond("oncall", Answer::Refuse);
+    world.at("1:00").acknowledge("a", "999:00");
+    world.at("10:00").reboot("16:00");
+    world.at("25:00").fire("a");
+    assert_eq!(world.sent_by("90:00"), NOTHING);
+}
+
+#[test]
 fn an_alert_is_new_after_a_long_downtime() {
     let mut world = World::new(definition());
     world.at("3:00").acknowledge("a", "999:00");
