@@ -27,7 +27,9 @@ async fn a_real_server_accepts_every_group() {
     let directory = tempfile::tempdir().expect("a directory");
     let config = directory.path().join("server.yml");
     let port = free_port();
-    std::fs::write(&config, format!("listen-http: 127.0.0.1:{port}\n")).expect("a file");
+    // By default, ntfy responds with 429 after 60 requests, and polls count.
+    let settings = format!("listen-http: 127.0.0.1:{port}\nvisitor-request-limit-burst: 1000000\n");
+    std::fs::write(&config, settings).expect("a file");
     let mut command = Command::new("ntfy");
     command.args(["serve", "--config"]).arg(&config).stderr(Stdio::null()).kill_on_drop(true);
     let _server = command.spawn().expect("ntfy in PATH");
