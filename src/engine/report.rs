@@ -6,8 +6,8 @@ use std::sync::Arc;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::model::{
-    Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome,
-    Silence, Suppression, Timestamp,
+    Alert, Change, Confirmation, DeliveryId, Destination, IntegrationId, LabelSet,
+    NotificationReason, Outcome, Silence, Suppression, Timestamp, UpstreamNotification,
 };
 
 /// How much is reported.
@@ -92,6 +92,14 @@ pub enum Report {
         alerts: Vec<MutedAlert>,
     },
     NotifiedByPeer(Box<PeerNotification>),
+    /// With `--delivery.confirm`: an Alertmanager's log has an entry that tocsin has not seen since
+    /// its startup. It may be older than the firing that it confirms.
+    NotifiedByAlertmanager(Box<UpstreamNotification>),
+    /// With `--delivery.confirm`: these states of a firing alert have changed.
+    Confirmations {
+        alert: Arc<Alert>,
+        changed: Vec<Confirmation>,
+    },
     /// A notification request started or ended.
     Notify {
         request: Box<NotifyRequest>,

@@ -5,6 +5,9 @@ pub use super::change::{
     Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome,
     PendingAlerts, RejectedAlert, Sequence, Suppression,
 };
+pub use super::confirmation::{
+    Confirmation, ConfirmationState, ConfirmationSubject, UpstreamMute, UpstreamNotification,
+};
 pub use super::duration::{
     DurationError, format_duration, format_go_duration, parse_flag_duration, parse_go_duration,
     parse_positive_duration,

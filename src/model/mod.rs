@@ -6,6 +6,7 @@
 
 mod alert;
 mod change;
+mod confirmation;
 mod duration;
 mod encoding;
 mod endpoint;

@@ -62,6 +62,8 @@ impl RowWriter<'_> {
             ),
             Report::Flushing { .. }
             | Report::Snapshot
+            | Report::NotifiedByAlertmanager(_)
+            | Report::Confirmations { .. }
             | Report::Created(_)
             | Report::Grouped { .. }
             | Report::Ungrouped { .. }

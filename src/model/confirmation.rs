@@ -1,0 +1,83 @@
+//! What the Alertmanagers' notification logs show about a forwarded alert.
+
+use std::sync::Arc;
+
+use smol_str::SmolStr;
+
+use super::alert::Alert;
+use super::labels::LabelSet;
+use super::log_entry::IntegrationId;
+use super::time::Timestamp;
+
+/// The state of one firing alert at one integration of an entry's Alertmanagers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Confirmation {
+    /// The push URL of the Alertmanager whose response shows the state.
+    pub url: Arc<str>,
+    pub subject: ConfirmationSubject,
+    pub state: ConfirmationState,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ConfirmationSubject {
+    /// The whole alert, while its receivers are unknown.
+    Alert,
+    /// A receiver without integrations.
+    Receiver(Arc<str>),
+    Integration(IntegrationId),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ConfirmationState {
+    /// No notification yet. The alert cannot be overdue before `deadline`.
+    Waiting {
+        accepted_at: Timestamp,
+        deadline: Timestamp,
+    },
+    /// A log entry of this time lists the alert as firing.
+    Confirmed {
+        at: Timestamp,
+    },
+    /// The Alertmanagers were read after the deadline, and none has notified or muted the alert.
+    Overdue {
+        accepted_at: Timestamp,
+        deadline: Timestamp,
+    },
+    /// As `Overdue`, for an integration that `--delivery.confirm-only` excludes.
+    Excluded {
+        accepted_at: Timestamp,
+        deadline: Timestamp,
+    },
+    Muted(UpstreamMute),
+    /// The receiver notifies no one.
+    NoIntegrations,
+    /// There is no evidence. The string says why, and what to change.
+    Unknown(Arc<str>),
+}
+
+/// What mutes an alert at an Alertmanager.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum UpstreamMute {
+    /// The ID of a silence.
+    Silence(SmolStr),
+    /// The fingerprint of an inhibiting alert.
+    Inhibition(SmolStr),
+    /// The name of a time interval.
+    Time(SmolStr),
+}
+
+/// A notification that an Alertmanager's log shows.
+#[derive(Debug, Clone, PartialEq)]
+pub struct UpstreamNotification {
+    /// The push URL of the Alertmanager that was read. Any peer of its cluster may have sent it.
+    pub url: Arc<str>,
+    /// The timestamp of the log entry.
+    pub at: Timestamp,
+    pub group_key: Arc<str>,
+    pub group_labels: LabelSet,
+    pub integration: IntegrationId,
+    /// The alerts of this tocsin that the entry lists as firing.
+    pub firing: Vec<Arc<Alert>>,
+    /// Those that it lists as resolved.
+    pub resolved: Vec<Arc<Alert>>,
+}
