@@ -2,6 +2,7 @@
 //! timers.
 
 use super::action::Action;
+use super::confirm::acceptances::Acceptances;
 use super::dispatch::local_delivery::LocalDelivery;
 use super::mute::budget::WorkBudget;
 use super::report::{Report, ReportLevel};
@@ -34,6 +35,8 @@ pub struct Engine {
     pub(super) alerts: Alerts,
     pub(super) alertname_limit: AlertnameLimit,
     pub(super) ledger: Ledger,
+    /// Empty without `--delivery.confirm`.
+    pub(super) acceptances: Acceptances,
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
     pub(super) sequence: Sequence,
@@ -63,6 +66,7 @@ impl Engine {
             alerts: Alerts::default(),
             alertname_limit: AlertnameLimit::default(),
             ledger: Ledger::default(),
+            acceptances: Acceptances::default(),
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
             sequence: Sequence(0),

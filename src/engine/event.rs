@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::cluster::Cluster;
+use super::fallback::overdue::OverdueChanges;
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::routing::plan::Plan;
 use crate::engine::routing::alertmanager_entry::EntryKey;
@@ -132,4 +133,6 @@ pub enum DeliveryEvent {
     /// In fallback mode: the entries of `alertmanagers` that own each of these silences. It
     /// precedes a new silence, which would otherwise mute the alerts of all entries for a moment.
     SilenceOwners(Vec<(SmolStr, BTreeSet<EntryKey>)>),
+    /// In fallback mode: alerts have become overdue at an entry, or have ceased to be.
+    Overdue(OverdueChanges),
 }

@@ -47,6 +47,7 @@ impl Engine {
     pub(super) fn set_destinations(&mut self, now: Timestamp, active: &[Destination]) -> bool {
         let changed = self.ledger.set_destinations(now, active, &self.alerts);
         if changed {
+            self.acceptances.retain(active);
             self.configure_fallback(now);
         }
         changed

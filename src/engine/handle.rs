@@ -68,6 +68,7 @@ impl Engine {
             Event::Outcomes { destination, outcomes, notifies } => {
                 let recorded = self.ledger.record_outcomes(&destination, &outcomes, &self.alerts);
                 self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
+                self.acceptances.record_firings(now, &destination, &recorded, &self.alerts);
                 let accepted = if notifies { self.accepted_pushes(&outcomes) } else { Vec::new() };
                 self.track_accepted(now, &destination, &accepted);
                 self.report_forwarded(now, &destination, &recorded);
@@ -76,6 +77,9 @@ impl Engine {
                 Handled { record, ..Handled::default() }
             }
             Event::Attempted { destination, accepted } => {
+                if accepted {
+                    self.acceptances.record_request(now, &destination);
+                }
                 let changed = self.track_attempt(now, &destination, accepted);
                 let record = changed.then(|| record::attempted(now, &destination, accepted));
                 Handled { record, ..Handled::default() }
@@ -132,6 +136,7 @@ impl Engine {
                 self.excuse_resends();
                 self.rule_engines.forget();
             }
+            DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
             DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, *by);

@@ -12,6 +12,7 @@
 
 mod action;
 mod cluster;
+mod confirm;
 mod counts;
 mod dispatch;
 
@@ -35,6 +36,11 @@ mod virtual_run;
 
 pub use action::{Action, Notice};
 pub use cluster::Cluster;
+pub use confirm::acceptances::Forwarded;
+pub use confirm::confirmer::{
+    ConfirmSettings, ConfirmationCounts, ConfirmationStates, Confirmer, Decision,
+};
+pub use confirm::source::{ListedAlert, Reading};
 pub use counts::{FailureStreak, IntegrationCounts, PipelineCounts};
 pub use dispatch::batch::sort_alerts;
 pub use dispatch::fallback::status::DeliveryRole;
@@ -43,6 +49,7 @@ pub use dispatch::marker::AlertState;
 pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
 pub use event::{DeliveryEvent, Event, Handled, LateResend};
+pub use fallback::overdue::OverdueChanges;
 pub use fallback::policy::probe_interval;
 pub use mute::budget::WorkBudget;
 pub use mute::inhibit::Target;

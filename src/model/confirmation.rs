@@ -27,6 +27,7 @@ pub enum ConfirmationSubject {
     Integration(IntegrationId),
 }
 
+/// `accepted_at` is zero if the acceptance preceded tocsin's startup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfirmationState {
     /// No notification yet. The alert cannot be overdue before `deadline`.

@@ -3,13 +3,15 @@
 //! An Alertmanager is *down* when it has accepted no request for `--delivery.fallback-after`. A
 //! firing alert is *covered* while an Alertmanager that is not down has accepted its latest push,
 //! or while its oldest unaccepted push is younger than that limit and addressed to an Alertmanager
-//! that is not down. Otherwise it is *stranded*. Time counts only while tocsin runs.
+//! that is not down. Otherwise it is *stranded*, and so is an overdue alert. Time counts only while
+//! tocsin runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::overdue::Overdue;
 use super::policy::{FallbackPolicy, probe_interval};
 use super::timeouts::Timeouts;
 use crate::engine::store::alerts::StoredAlert;
@@ -19,6 +21,8 @@ use crate::model::{AlertId, Destination, Timestamp};
 const MAX_HOLD: Duration = Duration::from_secs(10);
 /// How much running time a crash may take from the timers.
 const PRECISION: Duration = Duration::from_secs(1);
+/// For an alert that is stranded only because it is overdue: its Alertmanager does not time it out.
+const NEVER: Timestamp = Timestamp::MAX;
 
 /// The state of the fallback.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +42,9 @@ pub(crate) struct Coverage {
     /// Stored in a snapshot section of its own.
     #[serde(skip)]
     pub(crate) timeouts: Timeouts,
+    /// Likewise.
+    #[serde(skip)]
+    pub(crate) overdue: Overdue,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +85,7 @@ impl Coverage {
     /// When a stranded alert is due for its one reminder: by then a cut-off Alertmanager has
     /// reported it as resolved.
     pub(crate) fn reminder_at(&self, id: AlertId, group_interval: Duration) -> Option<Timestamp> {
-        self.stranded.get(&id).map(|timed_out_at| *timed_out_at + group_interval)
+        self.stranded.get(&id).filter(|at| **at != NEVER).map(|at| *at + group_interval)
     }
 
     /// Returns true if tocsin notifies in place of the Alertmanagers, or would if an alert fired.
@@ -180,24 +187,28 @@ impl Coverage {
             health.is_up() && (accepted || (self.is_undecided(id) && is_addressed(health)))
         };
         if self.forced_until.is_none() && self.alertmanagers.iter().zip(accepted).any(covers) {
+            if self.overdue.contains(id) {
+                return self.stranded.insert(id, NEVER).is_none();
+            }
             self.stranded.remove(&id);
             return false;
         }
-        let is_new = !self.is_stranded(id);
-        if is_new {
+        let known = self.stranded.get(&id).copied();
+        if known.is_none_or(|at| at == NEVER) {
             self.stranded.insert(id, now + alert.ends_at.since(alert.updated_at));
         }
-        is_new
+        known.is_none()
     }
 
     /// The alert has stopped firing.
     pub(crate) fn set_resolved(&mut self, id: AlertId) {
         self.stranded.remove(&id);
+        self.overdue.forget(id);
     }
 
     pub(crate) fn forget(&mut self, id: AlertId) {
         self.remove_unaccepted(id);
-        self.stranded.remove(&id);
+        self.set_resolved(id);
     }
 
     pub(crate) fn next_timeout(&self) -> Option<Timestamp> {
@@ -239,7 +250,7 @@ impl Coverage {
     pub(crate) fn set_clock_back(&mut self, by: Duration) {
         self.move_timers(|at| at - by);
         self.timeouts.restart();
-        self.stranded.values_mut().for_each(|at| *at = *at - by);
+        self.stranded.values_mut().filter(|at| **at != NEVER).for_each(|at| *at = *at - by);
     }
 
     fn move_timers(&mut self, moved: impl Fn(Timestamp) -> Timestamp) {

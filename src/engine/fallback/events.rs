@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::coverage::Coverage;
+use super::overdue::OverdueChanges;
 use crate::engine::engine::Engine;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
@@ -100,6 +101,22 @@ impl Engine {
         } else {
             self.decide(now, stranded)
         }
+    }
+
+    pub(in crate::engine) fn track_overdue(&mut self, now: Timestamp, changes: &OverdueChanges) {
+        let Some(coverage) = &mut self.delivery.coverage else { return };
+        let mut slots = Vec::new();
+        for &(id, entry) in &changes.removed {
+            coverage.overdue.0.remove(&(id, entry));
+            slots.extend(self.alerts.slot_of_id(id));
+        }
+        for &(id, entry, firing) in &changes.added {
+            if self.alerts.get_by_id(id).is_some_and(|stored| stored.changed.0 == firing) {
+                coverage.overdue.0.insert((id, entry));
+                slots.extend(self.alerts.slot_of_id(id));
+            }
+        }
+        self.decide(now, slots);
     }
 
     /// Called at startup. Resends are not retried after it, so an Alertmanager has no chance to

@@ -1,4 +1,4 @@
-//! Fallback: tocsin notifies the alerts that no Alertmanager has accepted.
+//! Fallback: tocsin notifies the alerts that no Alertmanager has accepted, or that are overdue.
 //!
 //! Every alert is grouped all the time. `Coverage` tracks which ones are *stranded*, from what the
 //! Alertmanagers have accepted and never from what they may have notified. The pipeline's
@@ -7,5 +7,6 @@
 
 pub(super) mod coverage;
 pub(super) mod events;
+pub(super) mod overdue;
 pub(super) mod policy;
 pub(super) mod timeouts;

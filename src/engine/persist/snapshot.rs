@@ -14,7 +14,7 @@
 //! - 4 to 11: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
-//! - 21 timeouts: see `timeouts_snapshot`.
+//! - 21 timeouts and 23 overdue alerts: see `fallback_snapshot`.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read as _};
@@ -32,7 +32,7 @@ use super::delivery_snapshot::SILENCE_OWNERS;
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
-use crate::engine::persist::timeouts_snapshot::{self, TIMEOUTS};
+use crate::engine::persist::fallback_snapshot::{self, OVERDUE, TIMEOUTS};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::Ledger;
 use crate::engine::store::ledger::state::{DURABLE, DestinationState};
@@ -91,7 +91,7 @@ impl Snapshot {
             (stored.clone(), flags)
         });
         let mut sections = delivery_snapshot::sections(delivery);
-        sections.extend(timeouts_snapshot::section(delivery));
+        sections.extend(fallback_snapshot::sections(delivery));
         Self {
             version: VERSION,
             swept_at: engine.swept_at,
@@ -195,7 +195,7 @@ impl Snapshot {
         while let Some((section, bytes)) = next_section(&mut input)? {
             let mut content = Reader::new(&bytes);
             match section {
-                TIMEOUTS => snapshot.delivery.push((section, bytes)),
+                TIMEOUTS | OVERDUE => snapshot.delivery.push((section, bytes)),
                 CLOCK => snapshot.read_clock(&mut content)?,
                 DESTINATIONS => snapshot.read_destinations(&mut content)?,
                 // Sending fails only if the receiver has stopped, and then that side reports the
@@ -295,7 +295,7 @@ impl Snapshot {
             snapshot_sequence: self.sequence,
             alertname_limit: count_alertnames(&limits, &alerts),
             ledger: Ledger::restore(destinations, self.gone, self.rejected),
-            delivery: timeouts_snapshot::restore(delivery, &self.delivery)?,
+            delivery: fallback_snapshot::restore(delivery, &self.delivery)?,
             alerts,
             ..Engine::new(limits)
         })

@@ -103,7 +103,14 @@ impl AlertmanagerEntry {
     }
 
     pub(crate) fn drops(&self, labels: &LabelSet) -> bool {
-        self.has_rules()
-            && !matches!(relabel(&self.rules, labels), Relabelled::Kept(labels) if !labels.is_empty())
+        self.has_rules() && self.relabel(labels).is_none()
+    }
+
+    /// The labels that its Alertmanagers receive, unless it drops the alert.
+    pub(crate) fn relabel(&self, labels: &LabelSet) -> Option<LabelSet> {
+        match relabel(&self.rules, labels) {
+            Relabelled::Kept(labels) if !labels.is_empty() => Some(labels),
+            _ => None,
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of the engine in virtual time.
 
+mod confirm;
 mod dispatcher;
 mod escalation;
 mod fallback;

@@ -132,7 +132,7 @@ fn sorted(mut notified: (u64, Vec<String>)) -> (u64, Vec<String>) {
     notified
 }
 
-fn interval(name: &str, hours: (u16, u16)) -> NamedTimeInterval {
+pub(super) fn interval(name: &str, hours: (u16, u16)) -> NamedTimeInterval {
     let times = Some(vec![TimeRange { start: hours.0 * 60, end: hours.1 * 60 }]);
     NamedTimeInterval {
         name: Arc::from(name),

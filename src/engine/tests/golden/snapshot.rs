@@ -26,8 +26,8 @@ use crate::engine::{
     StoredAlert, alert_hash, group_key,
 };
 use crate::model::{
-    Alert, Balance, DeliveryId, ForwardOutcome, NameValidation, NotificationReason, Outcome,
-    RelabelConfig, Timestamp,
+    Alert, AlertId, Balance, DeliveryId, ForwardOutcome, NameValidation, NotificationReason,
+    Outcome, RelabelConfig, Timestamp,
 };
 
 /// The length of `tocsin` and the version.
@@ -262,5 +262,7 @@ fn coverage() -> Coverage {
         "forced_until": at(45),
         "held_until": at(46),
     });
-    serde_json::from_value(fields).unwrap()
+    let mut coverage: Coverage = serde_json::from_value(fields).unwrap();
+    coverage.overdue.0.insert((AlertId(3), [1; 16]));
+    coverage
 }

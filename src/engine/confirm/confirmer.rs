@@ -1,0 +1,188 @@
+//! Runs the rounds of all entries.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use smol_str::SmolStr;
+
+use super::acceptances::Forwarded;
+use super::entry::{Clock, Entry};
+use super::source::{ListedAlert, Reading};
+use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::report::Report;
+use crate::model::{
+    AlertId, Confirmation, ConfirmationState, Destination, LabelSet, Regex, Timestamp,
+};
+
+#[derive(Debug, Clone)]
+pub struct ConfirmSettings {
+    /// `--delivery.fallback-after`
+    pub fallback_after: Duration,
+    /// `--delivery.confirm-only`
+    pub only: Option<Regex>,
+}
+
+/// Decides which alerts the Alertmanagers have delivered. A round calls, in order: [`Self::begin`],
+/// [`Self::read`] for each of [`Self::destinations`], [`Self::listed`] for each of
+/// [`Self::questions`], and [`Self::decide`].
+#[derive(Debug)]
+pub struct Confirmer {
+    only: Option<Regex>,
+    clock: Clock,
+    entries: BTreeMap<EntryHash, Entry>,
+    /// What the fallback treated as overdue when the round began.
+    overdue: Vec<(AlertId, EntryHash)>,
+    states: ConfirmationStates,
+}
+
+/// The result of a round.
+#[derive(Debug, Default)]
+pub struct Decision {
+    pub overdue: Option<OverdueChanges>,
+    pub reports: Vec<Report>,
+    /// From acceptance to notification, for each alert and integration that was confirmed.
+    pub latencies: Vec<Duration>,
+    pub counts: ConfirmationCounts,
+    /// Push URLs, each with the reason.
+    pub unreadable: Vec<(Arc<str>, Arc<str>)>,
+}
+
+/// The firing alerts, each counted under its worst state.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ConfirmationCounts {
+    pub confirmed: usize,
+    pub waiting: usize,
+    pub muted: usize,
+    pub overdue: usize,
+    pub unknown: usize,
+}
+
+/// The states of the firing alerts, by their labels in tocsin.
+#[derive(Debug, Clone, Default)]
+pub struct ConfirmationStates(Arc<HashMap<LabelSet, Vec<Confirmation>>>);
+
+impl ConfirmationStates {
+    #[must_use]
+    pub fn of(&self, labels: &LabelSet) -> &[Confirmation] {
+        self.0.get(labels).map_or(&[], Vec::as_slice)
+    }
+}
+
+impl Confirmer {
+    #[must_use]
+    pub fn new(settings: ConfirmSettings, started_at: Timestamp) -> Self {
+        let ConfirmSettings { fallback_after, only } = settings;
+        Self {
+            only,
+            clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
+            entries: BTreeMap::new(),
+            overdue: Vec::new(),
+            states: ConfirmationStates::default(),
+        }
+    }
+
+    /// Must precede the round's requests, so that they begin after every acceptance that counts.
+    pub fn begin(&mut self, now: Timestamp, forwarded: Forwarded) {
+        if now < self.clock.began_at {
+            // The clock was set back, so no remembered time holds.
+            self.entries.clear();
+            self.clock.running_since = now;
+        }
+        self.clock.began_at = now;
+        self.clock.running_since = self.clock.running_since.max(forwarded.running_since);
+        self.overdue = forwarded.overdue;
+        let mut old = std::mem::take(&mut self.entries);
+        for forwarded in forwarded.entries {
+            let set = forwarded.rules.set;
+            let entry = self.entries.entry(set).or_insert(old.remove(&set).unwrap_or_default());
+            entry.begin(now, forwarded);
+        }
+    }
+
+    #[must_use]
+    pub fn destinations(&self) -> Vec<Destination> {
+        let entries = self.entries.iter().flat_map(|(&set, entry)| {
+            entry.sources.keys().map(move |url| Destination { set, url: Arc::clone(url) })
+        });
+        entries.collect()
+    }
+
+    /// An error says why the Alertmanager cannot be read, and what to change.
+    pub fn read(&mut self, from: &Destination, reading: Result<Reading, Arc<str>>) {
+        if let Some(entry) = self.entries.get_mut(&from.set) {
+            entry.read(self.clock.began_at, &from.url, reading);
+        }
+    }
+
+    /// The `alertname`s whose groups each Alertmanager is to list. An alert without one has `""`.
+    pub fn questions(&mut self) -> Vec<(Destination, BTreeSet<SmolStr>)> {
+        let mut questions = Vec::new();
+        for (&set, entry) in &mut self.entries {
+            entry.ask(self.clock);
+            for (url, source) in entry.sources.iter().filter(|(_, source)| !source.asked.is_empty())
+            {
+                questions.push((Destination { set, url: Arc::clone(url) }, source.asked.clone()));
+            }
+        }
+        questions
+    }
+
+    pub fn listed(&mut self, from: &Destination, alerts: Result<Vec<ListedAlert>, Arc<str>>) {
+        let entry = self.entries.get_mut(&from.set);
+        if let Some(source) = entry.and_then(|entry| entry.sources.get_mut(&from.url)) {
+            source.listed(alerts);
+        }
+    }
+
+    pub fn decide(&mut self) -> Decision {
+        let mut decision = Decision::default();
+        let mut changes = OverdueChanges::default();
+        let mut states: HashMap<LabelSet, Vec<Confirmation>> = HashMap::new();
+        for (&set, entry) in &mut self.entries {
+            entry.decide(self.clock, self.only.as_ref(), &mut decision);
+            for (&id, firing) in &entry.alerts {
+                let Some(sequence) = firing.forwarded.firing else { continue };
+                match (firing.forwarded.is_overdue, firing.is_overdue()) {
+                    (false, Some(true)) => changes.added.push((id, set, sequence.0)),
+                    (true, Some(false)) => changes.removed.push((id, set)),
+                    _ => {}
+                }
+                let labels = firing.forwarded.alert.labels.clone();
+                states.entry(labels).or_default().extend_from_slice(&firing.states);
+            }
+        }
+        changes
+            .removed
+            .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
+        decision.overdue = changes.into_option();
+        states.values().for_each(|states| decision.counts.add(states));
+        self.states = ConfirmationStates(Arc::new(states));
+        decision
+    }
+
+    #[must_use]
+    pub fn states(&self) -> ConfirmationStates {
+        self.states.clone()
+    }
+}
+
+impl ConfirmationCounts {
+    fn add(&mut self, states: &[Confirmation]) {
+        let rank = |known: &Confirmation| match known.state {
+            ConfirmationState::Overdue { .. } => 0,
+            ConfirmationState::Unknown(_) => 1,
+            ConfirmationState::Waiting { .. } => 2,
+            ConfirmationState::Confirmed { .. } => 3,
+            ConfirmationState::Muted(_) | ConfirmationState::NoIntegrations => 4,
+            ConfirmationState::Excluded { .. } => 5,
+        };
+        *match states.iter().map(rank).min() {
+            Some(0) => &mut self.overdue,
+            Some(1) => &mut self.unknown,
+            Some(3) => &mut self.confirmed,
+            Some(4) => &mut self.muted,
+            _ => &mut self.waiting,
+        } += 1;
+    }
+}

@@ -1,0 +1,170 @@
+//! The rounds of one entry of `alertmanagers`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use smol_str::SmolStr;
+
+use super::acceptances::ForwardedEntry;
+use super::confirmer::Decision;
+use super::firing::Firing;
+use super::logs::Logs;
+use super::source::{Reading, Source, alertname};
+use super::tracked::Round;
+use crate::engine::report::Report;
+use crate::engine::routing::plan::Plan;
+use crate::model::{
+    AlertId, Confirmation, ConfirmationState, Regex, Timestamp, UpstreamNotification,
+};
+
+/// The times that all entries share in a round.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Clock {
+    pub(super) began_at: Timestamp,
+    /// tocsin's startup.
+    pub(super) running_since: Timestamp,
+    pub(super) fallback_after: Duration,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Entry {
+    /// By push URL.
+    pub(super) sources: BTreeMap<Arc<str>, Source>,
+    pub(super) alerts: BTreeMap<AlertId, Firing>,
+    /// The distinct configurations of the Alertmanagers. They differ during a rollout.
+    plans: Vec<Arc<Plan>>,
+    logs: Logs,
+    notifications: Vec<UpstreamNotification>,
+}
+
+impl Entry {
+    pub(super) fn begin(&mut self, now: Timestamp, forwarded: ForwardedEntry) {
+        let mut sources = std::mem::take(&mut self.sources);
+        for (url, accepted_at) in forwarded.alertmanagers {
+            let mut source = sources.remove(&url).unwrap_or_else(|| Source::new(now));
+            source.alive_at = source.alive_at.max(accepted_at);
+            source.begin();
+            self.sources.insert(url, source);
+        }
+        let mut alerts = std::mem::take(&mut self.alerts);
+        for alert in forwarded.alerts {
+            let id = alert.id;
+            let known = alerts
+                .remove(&id)
+                .filter(|known| alert.firing.is_none() || alert.firing == known.forwarded.firing);
+            let firing = match known {
+                Some(known) => Some(known.with(alert)),
+                None => forwarded
+                    .rules
+                    .relabel(&alert.alert.labels)
+                    .map(|labels| Firing::new(alert, labels)),
+            };
+            self.alerts.extend(firing.map(|firing| (id, firing)));
+        }
+    }
+
+    pub(super) fn read(
+        &mut self,
+        now: Timestamp,
+        url: &Arc<str>,
+        reading: Result<Reading, Arc<str>>,
+    ) {
+        let Some(source) = self.sources.get_mut(url) else { return };
+        match reading {
+            Ok(reading) => self.logs.add(url, source.read(now, reading)),
+            Err(reason) => source.error = Some(reason),
+        }
+    }
+
+    /// Applies the logs, and notes in each source which `alertname`s it is to be asked about.
+    pub(super) fn ask(&mut self, clock: Clock) {
+        let round = round(&self.sources, clock);
+        let plans = distinct_plans(&round);
+        let is_changed = !plans.is_empty() && plans != self.plans;
+        if is_changed {
+            self.plans = plans;
+        }
+        for firing in self.alerts.values_mut() {
+            if firing.is_firing() && (is_changed || firing.subjects.is_empty()) {
+                firing.route(&self.plans, clock.began_at);
+            }
+        }
+        if round.sources.iter().any(|(_, source)| source.error.is_none()) {
+            let firings = self.alerts.values_mut().collect();
+            self.notifications = self.logs.apply(firings, &self.plans, &round);
+        }
+        let mut names = BTreeSet::new();
+        for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
+            if firing.has_question(&round) {
+                names.insert(SmolStr::new(alertname(&firing.labels)));
+            }
+        }
+        for source in self.sources.values_mut().filter(|source| source.error.is_none()) {
+            source.asked.clone_from(&names);
+        }
+    }
+
+    pub(super) fn decide(&mut self, clock: Clock, only: Option<&Regex>, decision: &mut Decision) {
+        let notifications = self.notifications.drain(..).map(Box::new);
+        decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
+        let failures =
+            self.sources.iter().filter_map(|(url, source)| Some((url, source.failure()?)));
+        decision.unreadable.extend(failures.map(|(url, why)| (Arc::clone(url), Arc::clone(why))));
+        let round = round(&self.sources, clock);
+        let undiscovered = (Arc::from(""), Arc::from("no Alertmanager is discovered"));
+        let best = self.sources.iter().min_by_key(|(_, source)| source.error.is_some());
+        let whole = best.map_or((&undiscovered.0, Some(&undiscovered.1)), |(url, source)| {
+            (url, source.error.as_ref())
+        });
+        for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
+            let states = firing.conclude(&round, only, whole);
+            report_changes(firing, &states, decision);
+            firing.states = states;
+        }
+    }
+}
+
+fn round(sources: &BTreeMap<Arc<str>, Source>, clock: Clock) -> Round<'_> {
+    let Clock { began_at, running_since, fallback_after } = clock;
+    let sources: Vec<_> =
+        sources.iter().filter(|(_, source)| !source.is_down(began_at, fallback_after)).collect();
+    let startups =
+        sources.iter().filter_map(|(_, source)| Some(source.status.as_ref()?.started_at));
+    let running_since = running_since.max(startups.min().unwrap_or_default());
+    Round { began_at, running_since, fallback_after, sources }
+}
+
+fn distinct_plans(round: &Round<'_>) -> Vec<Arc<Plan>> {
+    let mut plans: Vec<Arc<Plan>> = Vec::new();
+    for status in round.sources.iter().filter_map(|(_, source)| source.status.as_ref()) {
+        if !plans.contains(&status.plan) {
+            plans.push(Arc::clone(&status.plan));
+        }
+    }
+    plans
+}
+
+/// A repeat, a later deadline and another peer's word for the same state are not changes.
+fn report_changes(firing: &Firing, states: &[Confirmation], decision: &mut Decision) {
+    use ConfirmationState::{Confirmed, Waiting};
+    let is_known = |new: &&Confirmation| {
+        let mut old = firing.states.iter().filter(|old| old.subject == new.subject);
+        old.any(|old| match (&old.state, &new.state) {
+            (Confirmed { .. }, Confirmed { .. }) | (Waiting { .. }, Waiting { .. }) => true,
+            (old, new) => old == new,
+        })
+    };
+    let changed: Vec<Confirmation> = states.iter().filter(|new| !is_known(new)).cloned().collect();
+    let accepted_at = firing.forwarded.accepted_at;
+    decision.latencies.extend(changed.iter().filter_map(|new| match new.state {
+        Confirmed { at } if !accepted_at.is_zero() && at >= accepted_at => {
+            Some(at.since(accepted_at))
+        }
+        _ => None,
+    }));
+    if !changed.is_empty() {
+        let alert = Arc::clone(&firing.forwarded.alert);
+        decision.reports.push(Report::Confirmations { alert, changed });
+    }
+}

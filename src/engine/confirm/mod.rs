@@ -1,0 +1,14 @@
+//! Confirmation: decides from the Alertmanagers' notification logs whether they delivered an alert.
+//!
+//! The caller reads the Alertmanagers in rounds and passes what they report to a `Confirmer`. That
+//! keeps no durable state, because the logs still hold the evidence after a restart. Only its
+//! conclusion that an alert is overdue reaches the engine, where the fallback strands the alert.
+
+pub(super) mod acceptances;
+pub(super) mod confirmer;
+mod entry;
+mod expectation;
+mod firing;
+mod logs;
+pub(super) mod source;
+mod tracked;

@@ -1,0 +1,203 @@
+//! One Alertmanager as a source of evidence: what it reported, and whether it is down.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use smol_str::SmolStr;
+
+use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSilence};
+use crate::engine::routing::plan::Plan;
+use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp, UpstreamMute};
+
+/// Beyond this, silences are not copied, and the Alertmanager is asked about their alerts.
+const MAX_SILENCE_BYTES: usize = 64 << 20;
+
+/// An Alertmanager's status and cluster state.
+#[derive(Debug, Clone)]
+pub struct Reading {
+    pub started_at: Timestamp,
+    /// The routes and receivers of its configuration.
+    pub plan: Arc<Plan>,
+    /// Whether its API has `mutedBy`.
+    pub reports_time_mutes: bool,
+    pub log: Vec<(LogKey, LogEntry)>,
+    pub silences: Vec<Arc<Silence>>,
+}
+
+/// An alert in one group of `/api/v2/alerts/groups`.
+#[derive(Debug, Clone)]
+pub struct ListedAlert {
+    pub labels: LabelSet,
+    pub group_receiver: Arc<str>,
+    /// The receivers of all the alert's routes.
+    pub receivers: Vec<Arc<str>>,
+    pub mute: Option<UpstreamMute>,
+}
+
+/// What one Alertmanager reports in this round about an alert at a receiver.
+#[derive(Debug)]
+pub(super) enum Finding {
+    Muted(UpstreamMute),
+    /// It is not muted, or not listed at all.
+    Unmuted,
+    Unknown(Arc<str>),
+}
+
+#[derive(Debug)]
+pub(super) struct Source {
+    /// When it was discovered, was last read, or last accepted a request.
+    pub(super) alive_at: Timestamp,
+    /// Of the last successful read.
+    pub(super) status: Option<Status>,
+    /// Why this round's read failed.
+    pub(super) error: Option<Arc<str>>,
+    silences: SilenceTable,
+    /// The `alertname`s that it is asked about in this round.
+    pub(super) asked: BTreeSet<SmolStr>,
+    listing: Result<HashMap<LabelSet, Vec<ListedAlert>>, Arc<str>>,
+}
+
+#[derive(Debug)]
+pub(super) struct Status {
+    pub(super) read_at: Timestamp,
+    pub(super) started_at: Timestamp,
+    pub(super) plan: Arc<Plan>,
+    reports_time_mutes: bool,
+}
+
+impl Source {
+    pub(super) fn new(now: Timestamp) -> Self {
+        Self {
+            alive_at: now,
+            status: None,
+            error: None,
+            silences: SilenceTable::default(),
+            asked: BTreeSet::new(),
+            listing: Ok(HashMap::new()),
+        }
+    }
+
+    /// Forgets the last round. Until a response arrives, nothing counts as read.
+    pub(super) fn begin(&mut self) {
+        let missing: Arc<str> = "it has not been read".into();
+        self.asked.clear();
+        (self.error, self.listing) = (Some(Arc::clone(&missing)), Err(missing));
+    }
+
+    /// Takes the status and the silences of a reading, and returns its log.
+    pub(super) fn read(&mut self, now: Timestamp, reading: Reading) -> Vec<(LogKey, LogEntry)> {
+        let Reading { started_at, plan, reports_time_mutes, log, silences } = reading;
+        let read_before = self.status.as_ref().map_or(now, |status| status.read_at);
+        self.copy_silences(&silences, read_before);
+        self.status = Some(Status { read_at: now, started_at, plan, reports_time_mutes });
+        (self.alive_at, self.error) = (now, None);
+        log
+    }
+
+    /// Keeps the silences that had not ended at `since`. Unchanged ones are not compiled again.
+    fn copy_silences(&mut self, silences: &[Arc<Silence>], since: Timestamp) {
+        let is_wanted =
+            |silence: &&Arc<Silence>| silence.ends_at >= since && !silence.is_acknowledgement();
+        let ids: HashSet<&str> =
+            silences.iter().filter(is_wanted).map(|silence| silence.id.as_str()).collect();
+        let known = self.silences.iter().map(|(silence, _)| &silence.id);
+        let gone: Vec<SmolStr> = known.filter(|id| !ids.contains(id.as_str())).cloned().collect();
+        gone.iter().for_each(|id| self.silences.forget(id));
+        for silence in silences.iter().filter(is_wanted) {
+            let version = |silence: &Silence| (silence.updated_at, silence.ends_at);
+            if self.silences.get(&silence.id).is_none_or(|old| version(old) != version(silence)) {
+                self.silences.forget(&silence.id);
+                if self.silences.bytes() < MAX_SILENCE_BYTES {
+                    self.silences.put(Silence::clone(silence), Timestamp::MAX);
+                }
+            }
+        }
+    }
+
+    pub(super) fn listed(&mut self, alerts: Result<Vec<ListedAlert>, Arc<str>>) {
+        self.listing = alerts.map(|alerts| {
+            let mut by_labels: HashMap<LabelSet, Vec<ListedAlert>> = HashMap::new();
+            for alert in alerts {
+                by_labels.entry(alert.labels.clone()).or_default().push(alert);
+            }
+            by_labels
+        });
+    }
+
+    /// Why it gave no evidence, or only part of it, in this round.
+    pub(super) fn failure(&self) -> Option<&Arc<str>> {
+        let listing = self.listing.as_ref().err().filter(|_| !self.asked.is_empty());
+        self.error.as_ref().or(listing)
+    }
+
+    /// One that accepts alerts is not down, even if it cannot be read: it may have notified.
+    pub(super) fn is_down(&self, now: Timestamp, after: Duration) -> bool {
+        self.error.is_some() && self.alive_at + after <= now
+    }
+
+    /// The matching silence that ends last, among those that were active since the previous read.
+    pub(super) fn silence(&self, labels: &LabelSet, now: Timestamp) -> Option<&Arc<Silence>> {
+        self.error.is_none().then_some(())?;
+        let has_begun = |stored: &StoredSilence| stored.silence().starts_at <= now;
+        let matching = self.silences.matching(labels, &MatchedSilences::default(), has_begun);
+        matching.into_iter().map(StoredSilence::silence).max_by_key(|silence| silence.ends_at)
+    }
+
+    /// `None` if it was read, but not asked about the alert.
+    pub(super) fn finding(&self, labels: &LabelSet, receiver: &str) -> Option<Finding> {
+        if let Some(error) = &self.error {
+            return Some(Finding::Unknown(Arc::clone(error)));
+        }
+        let status = self.status.as_ref().filter(|_| self.asked.contains(alertname(labels)))?;
+        Some(match &self.listing {
+            Ok(listing) => {
+                status.judge(labels, receiver, listing.get(labels).map_or(&[], Vec::as_slice))
+            }
+            Err(error) => Finding::Unknown(Arc::clone(error)),
+        })
+    }
+}
+
+impl Status {
+    /// `listed` has one item for each of the alert's groups.
+    fn judge(&self, labels: &LabelSet, receiver: &str, listed: &[ListedAlert]) -> Finding {
+        let routes = self.plan.routes.matching(labels).into_iter();
+        let routes: Vec<_> =
+            routes.filter_map(|index| Some(&self.plan.routes.get(index)?.options)).collect();
+        let computed: BTreeSet<&str> = routes.iter().map(|route| &*route.receiver).collect();
+        let differs = |alert: &ListedAlert| {
+            alert.receivers.iter().map(|name| &**name).collect::<BTreeSet<_>>() != computed
+        };
+        if listed.iter().any(differs) {
+            return Finding::Unknown(
+                "Alertmanager routes the alert to other receivers than the configuration in its \
+                 /api/v2/status does; check the matchers of its routes"
+                    .into(),
+            );
+        }
+        let groups = listed.iter().filter(|alert| &*alert.group_receiver == receiver);
+        let mutes: Option<Vec<&UpstreamMute>> = groups.map(|alert| alert.mute.as_ref()).collect();
+        if let Some(mute) = mutes.as_ref().and_then(|mutes| mutes.first()) {
+            return Finding::Muted(UpstreamMute::clone(mute));
+        }
+        let mut own = routes.iter().filter(|route| &*route.receiver == receiver).peekable();
+        if !self.reports_time_mutes
+            && own.peek().is_some()
+            && own.all(|route| {
+                !(route.mute_time_intervals.is_empty() && route.active_time_intervals.is_empty())
+            })
+        {
+            return Finding::Unknown(
+                "the alert's route has time intervals, and this Alertmanager does not report \
+                 whether they mute it; upgrade it to 0.28 or later"
+                    .into(),
+            );
+        }
+        Finding::Unmuted
+    }
+}
+
+pub(super) fn alertname(labels: &LabelSet) -> &str {
+    labels.get("alertname").unwrap_or_default()
+}

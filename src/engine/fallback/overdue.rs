@@ -1,0 +1,49 @@
+//! The alerts that an Alertmanager has accepted and not delivered in time.
+//!
+//! Records and snapshots store these types, so the order of their fields is part of the journal
+//! format.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::AlertId;
+
+/// The `ConfigHash` of an entry of `alertmanagers`.
+pub(in crate::engine) type EntryHash = [u8; 16];
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OverdueChanges {
+    /// Each with the sequence number of its firing, which may have ended while the logs were read.
+    pub(in crate::engine) added: Vec<(AlertId, EntryHash, u64)>,
+    pub(in crate::engine) removed: Vec<(AlertId, EntryHash)>,
+}
+
+impl OverdueChanges {
+    /// Returns `None` if nothing changes.
+    pub(in crate::engine) fn into_option(self) -> Option<Self> {
+        (self != Self::default()).then_some(self)
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Overdue(pub(in crate::engine) BTreeSet<(AlertId, EntryHash)>);
+
+impl Overdue {
+    pub(in crate::engine) fn iter(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
+        self.0.iter().copied()
+    }
+
+    pub(in crate::engine) fn is_at(&self, id: AlertId, entry: EntryHash) -> bool {
+        self.0.contains(&(id, entry))
+    }
+
+    /// Returns true if the alert is overdue at any entry.
+    pub(super) fn contains(&self, id: AlertId) -> bool {
+        self.0.range((id, [0; 16])..=(id, [u8::MAX; 16])).next().is_some()
+    }
+
+    pub(super) fn forget(&mut self, id: AlertId) {
+        self.0.extract_if((id, [0; 16])..=(id, [u8::MAX; 16]), |_| true).for_each(drop);
+    }
+}

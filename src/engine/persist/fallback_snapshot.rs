@@ -1,0 +1,40 @@
+//! The snapshot sections of the fallback's timeouts and overdue alerts. Each is one value, and is
+//! absent while that is empty.
+
+use serde::Serialize;
+
+use super::codec::{DecodeError, Reader, Writer};
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+
+pub(super) const TIMEOUTS: u8 = 21;
+pub(super) const OVERDUE: u8 = 23;
+
+pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
+    let sections = delivery.coverage.iter().flat_map(|coverage| {
+        [section(TIMEOUTS, &coverage.timeouts), section(OVERDUE, &coverage.overdue)]
+    });
+    sections.flatten()
+}
+
+fn section<T: Serialize + Default + PartialEq>(number: u8, value: &T) -> Option<(u8, Vec<u8>)> {
+    (*value != T::default()).then(|| {
+        let mut writer = Writer::default();
+        writer.value(value);
+        (number, writer.bytes)
+    })
+}
+
+pub(super) fn restore(
+    mut delivery: LocalDelivery,
+    sections: &[(u8, Vec<u8>)],
+) -> Result<LocalDelivery, DecodeError> {
+    let Some(coverage) = &mut delivery.coverage else { return Ok(delivery) };
+    for (number, content) in sections {
+        match *number {
+            TIMEOUTS => coverage.timeouts = Reader::new(content).value("timeouts")?,
+            OVERDUE => coverage.overdue = Reader::new(content).value("overdue alerts")?,
+            _ => {}
+        }
+    }
+    Ok(delivery)
+}

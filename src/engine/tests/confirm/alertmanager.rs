@@ -1,0 +1,135 @@
+//! An Alertmanager, played by a standalone engine, and the links to it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use smol_str::SmolStr;
+
+use crate::engine::tests::sim::Sim;
+use crate::engine::{Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Reading};
+use crate::model::{Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute};
+
+pub(super) const ENTRY: [u8; 16] = [1; 16];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Link {
+    Push,
+    ClusterPort,
+    Groups,
+    Gossip,
+}
+
+pub(super) struct Alertmanager {
+    pub(super) sim: Sim,
+    pub(super) destination: Destination,
+    /// `None` while it is down.
+    pub(super) started_at: Option<Timestamp>,
+    pub(super) broken: BTreeSet<Link>,
+    pub(super) reports_time_mutes: bool,
+}
+
+impl Alertmanager {
+    pub(super) fn new(definition: PlanDefinition, position: u32, now: Timestamp) -> Self {
+        let cluster = Cluster { position, ..Cluster::default() };
+        let url = format!("http://am{position}/api/v2/alerts").into();
+        Self {
+            sim: Sim::starting(definition, cluster, now),
+            destination: Destination { set: ENTRY, url },
+            started_at: Some(now),
+            broken: BTreeSet::new(),
+            reports_time_mutes: true,
+        }
+    }
+
+    pub(super) fn has(&self, link: Link) -> bool {
+        self.started_at.is_some() && !self.broken.contains(&link)
+    }
+
+    pub(super) fn definition(&self) -> PlanDefinition {
+        self.sim.engine.delivery().plan().unwrap().definition().clone()
+    }
+
+    /// Starts with its log and silences. Alertmanager does not store alerts.
+    pub(super) fn restart(&mut self, now: Timestamp) {
+        let (state, mut sim) =
+            (self.state(), Sim::starting(self.definition(), self.sim.cluster, now));
+        sim.answers = std::mem::take(&mut self.sim.answers);
+        sim.sent = std::mem::take(&mut self.sim.sent);
+        state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));
+        (self.sim, self.started_at) = (sim, Some(now));
+    }
+
+    fn log(&self) -> Vec<(LogKey, LogEntry)> {
+        let entries = self.sim.engine.delivery().nflog().sorted().into_iter();
+        entries.map(|(key, entry)| (key, entry.clone())).collect()
+    }
+
+    fn silences(&self) -> Vec<Arc<Silence>> {
+        self.sim
+            .engine
+            .delivery()
+            .silences()
+            .iter()
+            .map(|(silence, _)| Arc::clone(silence))
+            .collect()
+    }
+
+    /// All that a push/pull gives a peer.
+    pub(super) fn state(&self) -> Vec<DeliveryEvent> {
+        let silences = self.silences().into_iter().map(|silence| DeliveryEvent::PeerSilence {
+            silence: Box::new(Arc::unwrap_or_clone(silence)),
+            expires_at: Timestamp::MAX,
+        });
+        self.log().into_iter().map(|(key, entry)| from_peer(key, entry)).chain(silences).collect()
+    }
+
+    /// The log entries that it has broadcast since the last call.
+    pub(super) fn broadcasts(&mut self) -> Vec<DeliveryEvent> {
+        self.sim.records.clear();
+        let entries = self.sim.gossip.drain(..).filter_map(|action| match action {
+            Action::GossipEntry(key, entry) => Some(from_peer(key, entry)),
+            _ => None,
+        });
+        entries.collect()
+    }
+
+    pub(super) fn read(&self) -> Result<Reading, Arc<str>> {
+        let started_at = self.started_at.filter(|_| self.has(Link::ClusterPort));
+        Ok(Reading {
+            started_at: started_at.ok_or("the cluster port is unreachable")?,
+            plan: Arc::clone(self.sim.engine.delivery().plan().unwrap()),
+            reports_time_mutes: self.reports_time_mutes,
+            log: self.log(),
+            silences: self.silences(),
+        })
+    }
+
+    pub(super) fn list(&self, names: &BTreeSet<SmolStr>) -> Result<Vec<ListedAlert>, Arc<str>> {
+        self.has(Link::Groups).then_some(()).ok_or("the request timed out")?;
+        let (delivery, now) = (self.sim.engine.delivery(), self.sim.now);
+        let (view, mut listed) = (delivery.view().unwrap(), Vec::new());
+        for group in delivery.groups() {
+            let by_time = view.muted_by(&group.options, now).filter(|_| self.reports_time_mutes);
+            let alerts = group.alerts.iter().map(|member| &member.alert);
+            for alert in
+                alerts.filter(|alert| !alert.is_resolved_at(now) && names.contains(alert.name()))
+            {
+                let status = delivery.status(&alert.labels, now);
+                let silence = status.silenced_by.first().cloned().map(UpstreamMute::Silence);
+                let source = status.inhibited_by.first().map(|source| source.to_string().into());
+                let time = by_time.as_ref().map(|names| UpstreamMute::Time((*names[0]).into()));
+                listed.push(ListedAlert {
+                    labels: alert.labels.clone(),
+                    group_receiver: Arc::clone(&group.receiver),
+                    receivers: view.receivers(&alert.labels),
+                    mute: silence.or_else(|| source.map(UpstreamMute::Inhibition)).or(time),
+                });
+            }
+        }
+        Ok(listed)
+    }
+}
+
+fn from_peer(key: LogKey, entry: LogEntry) -> DeliveryEvent {
+    DeliveryEvent::PeerEntry { key, entry: LogEntry { by: NotifiedBy::Peer, ..entry } }
+}

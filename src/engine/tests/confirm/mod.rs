@@ -1,0 +1,9 @@
+//! Confirmation in virtual time, with default timers: the deadline is 7m30s, and the logs are read
+//! every minute.
+
+mod alertmanager;
+mod checker;
+mod rules;
+mod scenarios;
+mod simulation;
+mod world;

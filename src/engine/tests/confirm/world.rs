@@ -1,0 +1,270 @@
+//! A rule engine, its sidecar in fallback mode with confirmation, and the Alertmanagers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::alertmanager::{Alertmanager, ENTRY, Link};
+use crate::engine::tests::sim::{Answer, START, Sim, labels, plan, root, secs};
+use crate::engine::tests::stages::silence;
+use crate::engine::{
+    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, PlanDefinition,
+    Report,
+};
+use crate::model::{
+    Alert, ConfirmationState, ForwardOutcome, LabelSet, NameValidation, Outcome, Regex,
+    RelabelConfig, Timestamp,
+};
+
+pub(super) const STEP: u64 = 5;
+pub(super) const MINUTE: u64 = 60;
+pub(super) const FALLBACK_AFTER: u64 = 2 * MINUTE;
+pub(super) const DEADLINE: u64 = 7 * MINUTE + 30;
+
+pub(super) struct World {
+    pub(super) sidecar: Sim,
+    pub(super) confirmer: Confirmer,
+    pub(super) alertmanagers: Vec<Alertmanager>,
+    /// What the rule engine resends every minute, and since when it fires.
+    pub(super) firing: BTreeMap<&'static str, Timestamp>,
+    /// The second of each minute at which the logs are read.
+    pub(super) read_phase: u64,
+    pub(super) only: Option<Regex>,
+    pub(super) relabel: Vec<RelabelConfig>,
+    pub(super) reports: Vec<Report>,
+    /// How many `alertname`s the Alertmanagers were asked about.
+    pub(super) questions: usize,
+}
+
+pub(super) fn labels_of(name: &str) -> LabelSet {
+    labels(&[("alertname", name), ("name", name)])
+}
+
+/// The Alertmanagers' configuration: one group for all alerts.
+pub(super) fn upstream() -> PlanDefinition {
+    plan(vec![root(&[])])
+}
+
+/// Each alert has its own group, so that no page waits for `group_interval`.
+fn sidecar(now: Timestamp) -> Sim {
+    let options = Options {
+        fallback_after: Some(secs(FALLBACK_AFTER)),
+        fallback_name: Some("eu".into()),
+        ..Options::default()
+    };
+    Sim::starting(
+        PlanDefinition { options, ..plan(vec![root(&["name"])]) },
+        Default::default(),
+        now,
+    )
+}
+
+fn confirmer(only: Option<Regex>, now: Timestamp) -> Confirmer {
+    Confirmer::new(ConfirmSettings { fallback_after: secs(FALLBACK_AFTER), only }, now)
+}
+
+impl World {
+    pub(super) fn new(definition: &PlanDefinition, replicas: u32) -> Self {
+        let alertmanagers =
+            (0..replicas).map(|position| Alertmanager::new(definition.clone(), position, START));
+        let mut world = Self {
+            sidecar: sidecar(START),
+            confirmer: confirmer(None, START),
+            alertmanagers: alertmanagers.collect(),
+            firing: BTreeMap::new(),
+            read_phase: 0,
+            only: None,
+            relabel: Vec::new(),
+            reports: Vec::new(),
+            questions: 0,
+        };
+        world.start();
+        world
+    }
+
+    /// Applies the sidecar's flags and `prometheus.yml`.
+    pub(super) fn start(&mut self) {
+        self.confirmer = confirmer(self.only.clone(), self.sidecar.now);
+        let entry = EntryDefinition::new(ENTRY, &self.relabel, NameValidation::Utf8);
+        self.sidecar.engine.track_acceptances(&[entry]);
+        let destinations = self.alertmanagers.iter().map(|it| it.destination.clone());
+        self.sidecar.handle(Event::Destinations(destinations.collect()));
+        self.forward();
+    }
+
+    pub(super) fn kill_sidecar(&mut self) {
+        self.sidecar.kill();
+        self.start();
+    }
+
+    pub(super) fn start_without_data(&mut self) {
+        self.sidecar = sidecar(self.sidecar.now);
+        self.start();
+    }
+
+    pub(super) fn elapsed(&self) -> u64 {
+        self.sidecar.now.since(START).as_secs()
+    }
+
+    pub(super) fn fire(&mut self, name: &'static str) {
+        let now = self.sidecar.now;
+        let starts_at = *self.firing.entry(name).or_insert(now);
+        self.push(name, starts_at, now + secs(4 * MINUTE));
+    }
+
+    pub(super) fn resolve(&mut self, name: &'static str) {
+        let starts_at = self.firing.remove(name).unwrap();
+        self.push(name, starts_at, self.sidecar.now);
+    }
+
+    fn push(&mut self, name: &str, starts_at: Timestamp, ends_at: Timestamp) {
+        self.sidecar.push(&[("alertname", name), ("name", name)], starts_at, ends_at);
+        self.forward();
+    }
+
+    /// Silences an alert at every Alertmanager that is up, from now until `second`.
+    pub(super) fn silence(&mut self, name: &str, second: u64) {
+        let mut silence = Box::new(silence(&[&format!("name={name}")], second));
+        silence.id = format!("{name}-{second}").into();
+        (silence.starts_at, silence.updated_at) = (self.sidecar.now, self.sidecar.now);
+        let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
+        for alertmanager in &mut self.alertmanagers {
+            alertmanager.sim.handle(Event::Delivery(event.clone()));
+        }
+    }
+
+    /// Sets how a receiver or an integration responds to every Alertmanager.
+    pub(super) fn answer(&mut self, target: &str, answer: Answer) {
+        for alertmanager in &mut self.alertmanagers {
+            alertmanager.sim.answers.insert(target.to_owned(), answer);
+        }
+    }
+
+    pub(super) fn reload(&mut self, definition: &PlanDefinition) {
+        self.alertmanagers.iter_mut().for_each(|it| it.sim.apply(definition.clone()));
+    }
+
+    /// Makes one request to each Alertmanager, as the forwarder does: what is pending, or a probe.
+    fn forward(&mut self) {
+        let entry = EntryDefinition::new(ENTRY, &self.relabel, NameValidation::Utf8);
+        let entry = entry.compile().unwrap();
+        for alertmanager in &mut self.alertmanagers {
+            let (destination, now) = (alertmanager.destination.clone(), self.sidecar.now);
+            let accepted = alertmanager.has(Link::Push);
+            let engine = &mut self.sidecar.engine;
+            let ids = engine.backlog(now, &destination, Timestamp::ZERO, false, usize::MAX).ids;
+            if accepted && !ids.is_empty() {
+                let states = engine.batch(now, &destination, &ids, Timestamp::ZERO);
+                let alerts = states.iter().map(|state| Alert {
+                    labels: entry.relabel(&state.alert.labels).unwrap(),
+                    ..Alert::clone(&state.alert)
+                });
+                alertmanager.sim.handle(Event::Alerts { alerts: alerts.collect(), path: None });
+                let outcomes = states.iter().map(|state| ForwardOutcome {
+                    id: state.id,
+                    sequence: state.sequence,
+                    change: state.change,
+                    outcome: Outcome::Delivered,
+                });
+                let (destination, outcomes) = (destination.clone(), outcomes.collect());
+                self.sidecar.handle(Event::Outcomes { destination, outcomes, notifies: true });
+            }
+            self.sidecar.handle(Event::Attempted { destination, accepted });
+        }
+    }
+
+    fn gossip(&mut self) {
+        let is_push_pull = self.elapsed().is_multiple_of(MINUTE);
+        for from in 0..self.alertmanagers.len() {
+            let sender = &mut self.alertmanagers[from];
+            let mut events = sender.broadcasts();
+            if !sender.has(Link::Gossip) {
+                continue;
+            }
+            events.extend(is_push_pull.then(|| sender.state()).into_iter().flatten());
+            for (to, peer) in self.alertmanagers.iter_mut().enumerate() {
+                if to != from && peer.has(Link::Gossip) {
+                    events
+                        .iter()
+                        .for_each(|event| drop(peer.sim.handle(Event::Delivery(event.clone()))));
+                }
+            }
+        }
+    }
+
+    fn confirm(&mut self) {
+        let now = self.sidecar.now;
+        self.confirmer.begin(now, self.sidecar.engine.forwarded(now));
+        let find = |url: &Arc<str>| self.alertmanagers.iter().find(|it| it.destination.url == *url);
+        for destination in self.confirmer.destinations() {
+            self.confirmer.read(&destination, find(&destination.url).unwrap().read());
+        }
+        for (destination, names) in self.confirmer.questions() {
+            self.questions += names.len();
+            self.confirmer.listed(&destination, find(&destination.url).unwrap().list(&names));
+        }
+        let decision = self.confirmer.decide();
+        self.reports.extend(decision.reports);
+        if let Some(changes) = decision.overdue {
+            self.sidecar.handle(Event::Delivery(DeliveryEvent::Overdue(changes)));
+        }
+    }
+
+    pub(super) fn step(&mut self) {
+        self.sidecar.advance(secs(STEP));
+        let running = self.alertmanagers.iter_mut().filter(|it| it.started_at.is_some());
+        running.for_each(|alertmanager| alertmanager.sim.advance(secs(STEP)));
+        self.gossip();
+        if self.elapsed().is_multiple_of(MINUTE) {
+            self.firing.clone().into_keys().for_each(|name| self.fire(name));
+        }
+        if self.elapsed().is_multiple_of(2 * STEP) {
+            self.forward();
+        }
+        if self.elapsed() % MINUTE == self.read_phase {
+            self.confirm();
+        }
+    }
+
+    /// Runs until `minute`, and checks that the journal and a snapshot restore the same state.
+    pub(super) fn run(&mut self, minute: u64) {
+        while self.elapsed() < minute * MINUTE {
+            self.step();
+        }
+        for _ in 0..2 {
+            let mut recovered = self.sidecar.recovered();
+            recovered.poll(self.sidecar.now);
+            assert!(recovered.delivery().coverage == self.sidecar.engine.delivery().coverage);
+            self.sidecar.checkpoint();
+        }
+    }
+
+    /// The fallback's notifications since the last call, such as `8:00 a` and `15:30 -a`.
+    pub(super) fn pages(&mut self) -> Vec<String> {
+        let line = |(at, names): (u64, Vec<String>)| {
+            format!("{} {}", clock(START + secs(at)), names.join(" "))
+        };
+        self.sidecar.take_sent().into_iter().map(line).collect()
+    }
+
+    /// The alert's state at each integration.
+    pub(super) fn states(&self, name: &str) -> Vec<String> {
+        let states = self.confirmer.states();
+        let describe = |state: &ConfirmationState| match state {
+            ConfirmationState::Waiting { deadline, .. } => {
+                format!("waiting until {}", clock(*deadline))
+            }
+            ConfirmationState::Confirmed { at } => format!("confirmed at {}", clock(*at)),
+            ConfirmationState::Overdue { .. } => "overdue".to_owned(),
+            ConfirmationState::Excluded { .. } => "excluded".to_owned(),
+            ConfirmationState::Muted(mute) => format!("{mute:?}"),
+            ConfirmationState::NoIntegrations => "no integrations".to_owned(),
+            ConfirmationState::Unknown(reason) => format!("unknown: {reason}"),
+        };
+        states.of(&labels_of(name)).iter().map(|known| describe(&known.state)).collect()
+    }
+}
+
+fn clock(at: Timestamp) -> String {
+    let seconds = at.since(START).as_secs();
+    format!("{}:{:02}", seconds / MINUTE, seconds % MINUTE)
+}
