@@ -1,8 +1,10 @@
 //! Keeps the history out of the free space that the journal needs.
 
 use std::path::Path;
+use std::time::Duration;
 
 use rusqlite::Connection;
+use tokio::time::Instant;
 
 use super::retention::{pragma, shrink};
 use crate::history::error::FileError;
@@ -15,9 +17,13 @@ const MIN_GROWTH_BYTES: u64 = 128 << 10;
 /// the write-ahead log.
 const MIN_HEADROOM_BYTES: u64 = 4 * MIN_GROWTH_BYTES;
 const MAX_HEADROOM_BYTES: u64 = 32 << 20;
+/// How often the free space is measured, at least.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// With less room to grow, the free space is measured before every transaction.
+const AMPLE_GROWTH_BYTES: u64 = 2 * MAX_HEADROOM_BYTES;
 
 /// The history's share of the volume, in bytes.
-struct Room {
+pub(super) struct Room {
     /// The size to which the file shrinks.
     limit: u64,
     /// How much the next transaction may add.
@@ -26,7 +32,7 @@ struct Room {
 }
 
 impl Room {
-    fn measure(connection: &Connection, path: &Path) -> rusqlite::Result<Self> {
+    pub(super) fn measure(connection: &Connection, path: &Path) -> rusqlite::Result<Self> {
         let Some(usage) = path.parent().and_then(Usage::in_storage) else {
             return Ok(Self { limit: u64::MAX, growth: u64::MAX, is_low: false });
         };
@@ -40,28 +46,41 @@ impl Room {
         let growth = usage.free.saturating_sub(usage.reserve() + pages.saturating_sub(file)) / 2;
         Ok(Self { limit: share.saturating_sub(headroom), growth, is_low: growth < headroom / 4 })
     }
-}
 
-/// Removes the oldest rows if space is low. Returns true if it removed any.
-pub(super) fn make_room(connection: &Connection, path: &Path, now: i64) -> rusqlite::Result<bool> {
-    let room = Room::measure(connection, path)?;
-    if !room.is_low {
-        return Ok(false);
+    /// Removes the oldest rows if space is low. Returns true if it removed any.
+    pub(super) fn make(
+        &mut self,
+        connection: &Connection,
+        path: &Path,
+        now: i64,
+    ) -> rusqlite::Result<bool> {
+        if !self.is_low {
+            return Ok(false);
+        }
+        let has_removed = shrink(connection, self.limit, now)?;
+        file::checkpoint(connection)?;
+        *self = Self::measure(connection, path)?;
+        Ok(has_removed)
     }
-    let has_removed = shrink(connection, room.limit, now)?;
-    file::checkpoint(connection)?;
-    Ok(has_removed)
-}
 
-/// Makes SQLite fail a transaction that does not fit, before it fills the volume.
-pub(super) fn limit_growth(connection: &Connection, path: &Path) -> Result<(), FileError> {
-    let growth = Room::measure(connection, path)?.growth;
-    if growth < MIN_GROWTH_BYTES {
-        return Err(FileError::NoSpace);
+    /// Makes SQLite fail a transaction that does not fit, before it fills the volume. Returns until
+    /// when that limit also holds for later transactions.
+    pub(super) fn limit_growth(
+        &self,
+        connection: &Connection,
+    ) -> Result<Option<Instant>, FileError> {
+        if self.growth < MIN_GROWTH_BYTES {
+            return Err(FileError::NoSpace);
+        }
+        let pages =
+            pragma(connection, "page_count")? + self.growth / pragma(connection, "page_size")?;
+        connection.pragma_update(
+            None,
+            "max_page_count",
+            u32::try_from(pages).unwrap_or(u32::MAX),
+        )?;
+        Ok((self.growth >= AMPLE_GROWTH_BYTES).then(|| Instant::now() + CHECK_INTERVAL))
     }
-    let pages = pragma(connection, "page_count")? + growth / pragma(connection, "page_size")?;
-    let pages = u32::try_from(pages).unwrap_or(u32::MAX);
-    Ok(connection.pragma_update(None, "max_page_count", pages)?)
 }
 
 /// Whether only deleting the file can free space: SQLite needs some even to remove rows.

@@ -11,7 +11,7 @@ use super::cache::RowCache;
 use super::insert::RowWriter;
 use super::queue::Queue;
 use super::retention::Retention;
-use super::room;
+use super::room::{self, Room};
 use crate::engine::{Plan, Report};
 use crate::history::error::FileError;
 use crate::history::event::HistoryEvent;
@@ -24,8 +24,6 @@ use crate::history::types::Settings;
 use crate::model::{HashedMap, Timestamp};
 
 const RETENTION_INTERVAL: Duration = Duration::from_mins(1);
-/// How often an idle writer checks whether the journal needs space.
-const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The write-ahead log grows while another program reads the file. Writing pauses beyond this size.
 const MAX_WAL_BYTES: u64 = 64 << 20;
@@ -54,6 +52,8 @@ pub(crate) struct Writer {
     is_behind: bool,
     /// When the file was deleted to free space, until the new file has that gap.
     deleted_at: Option<Timestamp>,
+    /// Until when the connection's size limit holds without measuring the free space again.
+    has_room_until: Option<Instant>,
     has_warned_of_space: bool,
 }
 
@@ -84,6 +84,7 @@ impl Writer {
             cache: RowCache::new(HashedMap::default()),
             is_behind,
             deleted_at: None,
+            has_room_until: None,
             has_warned_of_space: false,
         }
     }
@@ -100,7 +101,7 @@ impl Writer {
         // Create the tables at once, so that early queries find them.
         self.write_until_done(Vec::new(), 0);
         let mut enforced_at = Instant::now();
-        while let Some((events, dropped)) = self.queue.next_batch(SPACE_CHECK_INTERVAL) {
+        while let Some((events, dropped)) = self.queue.next_batch(room::CHECK_INTERVAL) {
             self.write_until_done(events, dropped);
             if enforced_at.elapsed() >= RETENTION_INTERVAL {
                 enforced_at = Instant::now();
@@ -186,6 +187,7 @@ impl Writer {
 
     fn disconnect(&mut self) {
         self.connection = None;
+        self.has_room_until = None;
         self.cache = RowCache::new(HashedMap::default());
     }
 
@@ -276,7 +278,7 @@ impl Writer {
     fn commit(&mut self, events: &mut Batch, dropped: u64) -> Result<(), FileError> {
         let mut limit = usize::MAX;
         loop {
-            self.prepare()?;
+            let is_measured = self.prepare()?;
             let count = events.len().min(limit);
             let is_last = count == events.len();
             let part = &events[..count];
@@ -284,6 +286,11 @@ impl Writer {
             let last = part.iter().flatten().next_back().map(|event| event.at);
             let size = part.iter().map(Vec::len).sum::<usize>();
             match self.transact(part, last, if is_last { dropped } else { 0 }) {
+                // Earlier transactions may have used up the limit, or the volume may have filled.
+                Err(error) if error.is_full() && !is_measured => {
+                    self.has_room_until = None;
+                    continue;
+                }
                 Err(error) if error.is_full() && size > 1 => {
                     *events = events.drain(..).flatten().map(|event| vec![event]).collect();
                     limit = size / 2;
@@ -303,11 +310,16 @@ impl Writer {
         }
     }
 
-    /// Makes room for the next transaction, and limits its size.
-    fn prepare(&mut self) -> Result<(), FileError> {
-        let Some(connection) = &self.connection else { return Ok(()) };
+    /// Makes room for the next transaction, and limits its size. Returns false if the previous
+    /// limit still holds.
+    fn prepare(&mut self) -> Result<bool, FileError> {
+        let Some(connection) = &self.connection else { return Ok(false) };
         check_wal_size(connection, &self.path)?;
-        let has_removed = room::make_room(connection, &self.path, millis((self.settings.clock)()));
+        if self.has_room_until.is_some_and(|until| Instant::now() < until) {
+            return Ok(false);
+        }
+        let mut room = Room::measure(connection, &self.path)?;
+        let has_removed = room.make(connection, &self.path, millis((self.settings.clock)()));
         if !matches!(has_removed, Ok(false)) {
             self.cache.forget_old_rows();
         }
@@ -319,7 +331,8 @@ impl Writer {
                  the journal. Enlarge the volume, or lower --history.retention.size"
             );
         }
-        room::limit_growth(connection, &self.path)
+        self.has_room_until = room.limit_growth(connection)?;
+        Ok(true)
     }
 
     /// Writes `events` in one transaction, with a gap for the `dropped` events after `since`.
