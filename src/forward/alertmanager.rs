@@ -122,6 +122,7 @@ impl Alertmanager {
         destination: Destination,
         capacity: usize,
         started_at: Option<Timestamp>,
+        observed: Observed,
         now: Timestamp,
     ) -> Self {
         Self {
@@ -129,7 +130,7 @@ impl Alertmanager {
             queue: Queue::new(capacity),
             in_flight: None,
             started_at,
-            observed: Observed::default(),
+            observed,
             healthy_since: now,
             needs_handshake: true,
             has_new_process: false,

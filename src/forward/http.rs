@@ -88,6 +88,7 @@ impl Post for HttpPost {
                 retry_after: response.retry_after(clock()),
                 body: String::from_utf8_lossy(&response.body).into_owned(),
                 is_web_page: response.is_web_page(),
+                has_html_type: response.has_html_type(),
                 tocsin: PeerInfo::of(&response.headers),
             })
         })

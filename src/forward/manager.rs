@@ -181,7 +181,7 @@ impl Manager {
     pub async fn run(&self, mut targets: mpsc::Receiver<TargetSets>) {
         let receiver = self.0.more_receiver.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(mut more) = receiver else { return };
-        let mut state = State::new(self.0.options.seed);
+        let mut state = State::new(self.0.options.seed, self.0.store.known_targets().await);
         let mut stopping = self.0.stopping.subscribe();
         let mut discovering = true;
         while !*stopping.borrow_and_update() {
@@ -445,7 +445,7 @@ impl Manager {
             PostError::NoConnection => "no connection is open".to_owned(),
             PostError::Failed(reason) => reason,
         });
-        let verdict = PostVerdict::of(&response, to.observed.is_replaced());
+        let verdict = PostVerdict::of(&response, to.observed.trust());
         SendResult::Responded {
             verdict,
             tocsin: response.ok().and_then(|response| response.tocsin),

@@ -13,6 +13,7 @@ mod chain;
 mod config;
 mod http;
 mod json;
+mod known_targets;
 mod manager;
 mod metrics;
 mod observed;
@@ -26,6 +27,7 @@ mod view;
 pub use chain::{PeerInfo, TOCSIN_ID, TOCSIN_PATH, leads_through, tocsin_path};
 pub use config::SetConfig;
 pub use http::HttpPost;
+pub use known_targets::KnownTargets;
 pub use manager::Manager;
 pub use metrics::Metrics;
 #[cfg(test)]

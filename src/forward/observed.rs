@@ -7,19 +7,21 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::post::{Api, StatusResponse};
+use super::post::{Api, StatusResponse, Trust};
 use crate::model::format_duration;
 
 /// Alerts are valid for minutes, so a larger difference can end them on arrival.
 const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
 
 /// Shared between the manager and the one task that runs for the target.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(super) struct Observed(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
     requested_at: Option<Instant>,
+    /// Whether it, or a target that it replaces, has served API v2.
+    expects_api: bool,
     lacks_api: bool,
     is_replaced: bool,
     /// How many seconds its clock is ahead, if the difference is too large.
@@ -27,17 +29,22 @@ struct State {
 }
 
 impl Observed {
+    pub(super) fn new(expects_api: bool) -> Self {
+        Self(Arc::new(Mutex::new(State { expects_api, ..State::default() })))
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records a status request to `url`. `served_api` is true if it has ever served API v2.
-    pub(super) fn record(&self, url: &str, status: StatusResponse, served_api: bool) {
+    /// Records a status request to `url`.
+    pub(super) fn record(&self, url: &str, status: StatusResponse) {
         let mut state = self.state();
         state.requested_at = Some(Instant::now());
+        state.expects_api |= matches!(status.api, Api::V2 { .. });
         (state.lacks_api, state.is_replaced) = match status.api {
             Api::V2 { .. } => (false, false),
-            Api::Other => (true, served_api),
+            Api::Other => (true, state.expects_api),
             Api::Missing => (true, false),
             Api::Unknown => return,
         };
@@ -56,9 +63,15 @@ impl Observed {
         state.is_replaced || state.requested_at.is_none_or(|at| at.elapsed() >= interval)
     }
 
-    /// Whether something else responds with 2xx in place of a former API v2 target.
-    pub(super) fn is_replaced(&self) -> bool {
-        self.state().is_replaced
+    pub(super) fn trust(&self) -> Trust {
+        let state = self.state();
+        if state.is_replaced {
+            Trust::Replaced
+        } else if state.expects_api && !state.lacks_api {
+            Trust::ServesApi
+        } else {
+            Trust::Unverified
+        }
     }
 
     /// The problems that do not make requests fail.

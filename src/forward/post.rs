@@ -42,6 +42,8 @@ pub struct PostResponse {
     pub body: String,
     /// No alert API responds with a web page.
     pub is_web_page: bool,
+    /// Whether the `Content-Type` is HTML.
+    pub has_html_type: bool,
     /// Set if the target identified itself as a tocsin.
     pub tocsin: Option<PeerInfo>,
 }
@@ -66,6 +68,16 @@ pub enum Api {
     /// The request was skipped or failed.
     #[default]
     Unknown,
+}
+
+/// What the status requests have shown about a target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trust {
+    ServesApi,
+    /// Nothing shows that it is an Alertmanager.
+    Unverified,
+    /// Something else responds with 2xx in place of a former API v2 target.
+    Replaced,
 }
 
 /// Why a request got no response.
@@ -111,9 +123,9 @@ pub(super) enum PostVerdict {
 
 impl PostVerdict {
     /// Classifies a response. The client does not follow redirects 301 to 303, which would turn the
-    /// POST into a GET without the alerts, so those are failures. So is a 2xx if the target
-    /// `is_replaced` by something that is not an Alertmanager.
-    pub(super) fn of(response: &Result<PostResponse, String>, is_replaced: bool) -> Self {
+    /// POST into a GET without the alerts, so those are failures. So is a 2xx from something
+    /// that is not an Alertmanager.
+    pub(super) fn of(response: &Result<PostResponse, String>, trust: Trust) -> Self {
         let response = match response {
             Ok(response) => response,
             Err(reason) => {
@@ -128,13 +140,18 @@ impl PostVerdict {
         if response.status == 404 {
             reason.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
         }
+        // A proxy may add a default type to an Alertmanager's empty response. A 204 has no content
+        // for the type to describe.
+        let is_web_page = response.is_web_page
+            || (response.has_html_type && response.status != 204 && trust == Trust::Unverified);
         match response.status {
-            200..300 if response.is_web_page || is_replaced => {
-                let reason = if response.is_web_page {
+            200..300 if is_web_page || trust == Trust::Replaced => {
+                let reason = if is_web_page {
                     "the response is a web page; is a proxy asking for a login?"
                 } else {
                     "the target has stopped serving /api/v2/status; is a proxy responding in its \
-                     place?"
+                     place? If you replaced the Alertmanager, stop tocsin and delete targets.json \
+                     in --storage.path"
                 };
                 Self::Failed {
                     reason: reason.to_owned(),

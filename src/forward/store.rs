@@ -5,7 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
+
 use super::config::SetConfig;
+use super::known_targets::KnownTargets;
 use super::post::{BoxFuture, Post};
 use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Timestamp};
 
@@ -16,6 +19,10 @@ pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 ///
 /// Consecutive calls by one caller must take effect in order.
 pub trait Store: Send + Sync {
+    /// Called once, at startup. Returns the stored targets. The store saves each change to them.
+    fn known_targets(&self) -> BoxFuture<watch::Sender<KnownTargets>> {
+        Box::pin(async { watch::Sender::default() })
+    }
     /// Called after a successful handshake and before alerts are sent. The store can hand over what
     /// the Alertmanager needs before it notifies, such as silences.
     fn before_first_send(&self, _destination: Destination) -> BoxFuture<()> {

@@ -3,20 +3,31 @@
 //! The task fails to respond only during shutdown. Empty results are safe then, because pending
 //! changes are in the journal.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use tokio::sync::watch;
+
 use super::mailbox::EngineHandle;
+use crate::daemon::storage::known_targets;
 use crate::daemon::upstream::Upstream;
 use crate::engine::Event;
-use crate::forward::{BoxFuture, Store};
+use crate::forward::{BoxFuture, KnownTargets, Store};
 use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Timestamp};
 
 pub(crate) struct ForwardStore {
     pub(crate) engine: EngineHandle,
     pub(crate) upstream: Arc<Upstream>,
+    /// `--storage.path`
+    pub(crate) storage: PathBuf,
 }
 
 impl Store for ForwardStore {
+    fn known_targets(&self) -> BoxFuture<watch::Sender<KnownTargets>> {
+        let storage = self.storage.clone();
+        Box::pin(async move { known_targets::open(&storage).await })
+    }
+
     fn before_first_send(&self, destination: Destination) -> BoxFuture<()> {
         let upstream = Arc::clone(&self.upstream);
         Box::pin(async move { upstream.hand_over_before_alerts(&destination).await })

@@ -79,7 +79,11 @@ impl Wiring {
         let delivery = delivery::subscribe(&mut coordinator, options.clone(), external_url.into());
         let manager = forward::Manager::new(
             forward_options(options, Arc::clone(&id), listeners.clone()),
-            Arc::new(ForwardStore { engine: engine.clone(), upstream: Arc::clone(&upstream) }),
+            Arc::new(ForwardStore {
+                engine: engine.clone(),
+                upstream: Arc::clone(&upstream),
+                storage: options.storage_path.clone(),
+            }),
             forward::Metrics::new(registry)?,
         );
         let (discovery_manager, discovery, targets) =

@@ -65,6 +65,10 @@ impl Manager {
             drop_self(state, &destination);
             self.0.metrics.remove(&destination.url);
         }
+        // The first status of a target also counts as a restart.
+        if matches!(sent, SendResult::Restarted(_)) {
+            state.update_known(|known| known.set_served_api(&destination.url));
+        }
         let jitter = state.random.f64();
         let Some(alertmanager) = state.find(&destination) else { return };
         alertmanager.in_flight = None;

@@ -10,6 +10,7 @@ use super::state::State;
 use crate::config::ConfigHash;
 use crate::discovery::TargetGroup;
 use crate::forward::alertmanager::Alertmanager;
+use crate::forward::observed::Observed;
 use crate::forward::set::AlertmanagerSet;
 use crate::forward::store::Prepared;
 use crate::model::Destination;
@@ -35,13 +36,25 @@ impl Manager {
         }
         let removed: Vec<Alertmanager> =
             synced.disappeared.iter().filter_map(|url| set.remove(url)).collect();
+        if !synced.appeared.is_empty() {
+            state.update_known(|known| {
+                known.add(hash, &synced.appeared);
+                known.prune(|url| {
+                    synced.appeared.iter().any(|new| **new == *url)
+                        || state.active().any(|am| *am.destination.url == *url)
+                });
+            });
+        }
         for url in synced.appeared {
+            let observed = Observed::new(state.known.borrow().expects_api(&url));
             self.0.metrics.add(&url, self.0.options.queue_capacity);
             let started_at = state.started.get(&url).copied();
             let destination = Destination { set: *hash.as_bytes(), url };
             let options = &self.0.options;
             let now = (options.clock)();
-            set.insert(Alertmanager::new(destination, options.queue_capacity, started_at, now));
+            let alertmanager =
+                Alertmanager::new(destination, options.queue_capacity, started_at, observed, now);
+            state.sets.entry(hash).and_modify(|set| set.insert(alertmanager));
         }
         removed.into_iter().for_each(|alertmanager| self.retire(state, alertmanager));
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::task::{self, JoinSet};
 use tokio::time::Instant;
 
@@ -11,6 +12,7 @@ use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
 use crate::forward::alertmanager::{Alertmanager, Batch};
 use crate::forward::chain::PeerInfo;
+use crate::forward::known_targets::KnownTargets;
 use crate::forward::observed::Observed;
 use crate::forward::post::{Api, PostVerdict};
 use crate::forward::set::{AlertmanagerSet, Entry};
@@ -25,6 +27,7 @@ pub(super) struct State {
     pub(super) leaving: HashMap<task::Id, Destination>,
     /// Start times of removed Alertmanagers, which may reappear in another entry.
     pub(super) started: BTreeMap<Arc<str>, Timestamp>,
+    pub(super) known: watch::Sender<KnownTargets>,
     pub(super) targets: TargetSets,
     pub(super) tasks: JoinSet<TaskResult>,
     pub(super) random: fastrand::Rng,
@@ -52,7 +55,7 @@ impl Recipient {
     async fn has_restarted(&self) -> Result<Option<Timestamp>, String> {
         let url = Arc::clone(&self.destination.url);
         let status = self.entry.client.status(url, self.entry.config.timeout).await?;
-        self.observed.record(&self.destination.url, status, self.started_at.is_some());
+        self.observed.record(&self.destination.url, status);
         let Api::V2 { started_at } = status.api else { return Ok(None) };
         Ok(self.started_at.is_none_or(|known| started_at > known).then_some(started_at))
     }
@@ -132,11 +135,12 @@ pub(super) enum SendResult {
 }
 
 impl State {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u64, known: watch::Sender<KnownTargets>) -> Self {
         Self {
             sets: BTreeMap::new(),
             leaving: HashMap::new(),
             started: BTreeMap::new(),
+            known,
             targets: TargetSets::new(),
             tasks: JoinSet::new(),
             random: fastrand::Rng::with_seed(seed),
@@ -150,6 +154,15 @@ impl State {
 
     pub(super) fn active_mut(&mut self) -> impl Iterator<Item = &mut Alertmanager> {
         self.sets.values_mut().flat_map(AlertmanagerSet::active_mut)
+    }
+
+    /// Changes the known targets. The store saves them only if that makes a difference.
+    pub(super) fn update_known(&self, change: impl FnOnce(&mut KnownTargets)) {
+        self.known.send_if_modified(|known| {
+            let before = known.clone();
+            change(known);
+            *known != before
+        });
     }
 
     pub(super) fn find(&mut self, destination: &Destination) -> Option<&mut Alertmanager> {

@@ -101,17 +101,20 @@ impl Response {
         HTML_TAGS.iter().any(|tag| start.contains(tag))
     }
 
+    /// Whether the `Content-Type` is that of a web page.
+    #[must_use]
+    pub fn has_html_type(&self) -> bool {
+        let value = self.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        let media_type = value.and_then(|value| value.split(';').next()).unwrap_or_default().trim();
+        ["text/html", "application/xhtml+xml"].iter().any(|it| media_type.eq_ignore_ascii_case(it))
+    }
+
     /// Whether the body or its `Content-Type` is that of a web page. An empty body is none: some
     /// proxies add a default type to every response.
     #[must_use]
     pub fn is_web_page(&self) -> bool {
-        let value = self.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-        let media_type = value.and_then(|value| value.split(';').next()).unwrap_or_default().trim();
-        let is_html = ["text/html", "application/xhtml+xml"]
-            .iter()
-            .any(|it| media_type.eq_ignore_ascii_case(it));
         let is_empty = !self.truncated && self.body.trim_ascii().is_empty();
-        (is_html && !is_empty) || self.has_html_body()
+        (self.has_html_type() && !is_empty) || self.has_html_body()
     }
 
     /// The status as Go prints it: `503 Service Unavailable`.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::setup::{STATUS, wait_for_readiness};
 use super::{AFTER, FALLBACK, Pager, alertmanager_yml, fire, sidecar};
-use crate::harness::{MockServer, TocsinBuilder, ok};
+use crate::harness::{MockServer, TocsinBuilder, eventually, ok};
 
 #[tokio::test]
 async fn no_kind_of_web_page_covers_an_alert() {
@@ -15,6 +15,7 @@ async fn no_kind_of_web_page_covers_an_alert() {
         ("text/plain", "\u{feff}<!DOCTYPE html>"),
         ("text/xml", "<?xml version=\"1.0\"?><html></html>"),
         ("Text/HTML; charset=utf-8", "Back soon"),
+        ("text/html", ""),
     ] {
         let headers = vec![("content-type", content_type.to_owned())];
         proxies.push(MockServer::start(move |_| (200, headers.clone(), page.to_owned())).await);
@@ -65,9 +66,56 @@ async fn a_target_that_stops_serving_the_api_is_distrusted_until_it_serves_it_ag
 }
 
 #[tokio::test]
+async fn distrust_survives_a_restart_until_the_file_is_deleted() {
+    let is_gone = Arc::new(AtomicBool::new(false));
+    let state = Arc::clone(&is_gone);
+    let proxy = MockServer::start(move |request| match request.uri.path() {
+        "/api/v2/status" if !state.load(Ordering::Relaxed) => ok(STATUS),
+        _ => ok(""),
+    })
+    .await;
+    let pager = Pager::start().await;
+    let mut tocsin = sidecar(&proxy.address(), &alertmanager_yml(&pager), "1s").start().await;
+    let file = tocsin.directory().join("data/targets.json");
+    eventually("the target is stored", || async {
+        std::fs::read_to_string(&file).ok().filter(|text| text.contains("true"))
+    })
+    .await;
+    tocsin.kill().await;
+
+    is_gone.store(true, Ordering::Relaxed);
+    tocsin.start().await;
+    wait_for_readiness(&tocsin, "has stopped serving /api/v2/status").await;
+    fire(&tocsin, &["A"]).await;
+    pager.wait_for_open(&[(FALLBACK, "A")]).await;
+
+    tocsin.stop().await;
+    std::fs::remove_file(&file).expect("the file");
+    tocsin.start().await;
+    fire(&tocsin, &["A"]).await;
+    wait_for_readiness(&tocsin, "The target does not serve").await;
+    wait_for_readiness(&tocsin, "fallback: idle").await;
+}
+
+/// Some proxies add a default type to every response.
+#[tokio::test]
+async fn an_empty_html_response_is_accepted_from_an_alertmanager_or_with_204() {
+    for (status, api) in [(200, STATUS), (204, "")] {
+        let target = MockServer::start(move |request| match request.uri.path() {
+            "/api/v2/status" => ok(api),
+            _ => (status, vec![("content-type", "text/html".to_owned())], String::new()),
+        })
+        .await;
+        let tocsin = TocsinBuilder::forwarding_to(&[target.address()]).start().await;
+        fire(&tocsin, &["A"]).await;
+        tocsin.wait_for_metric("prometheus_notifications_sent_total", 1.0).await;
+    }
+}
+
+#[tokio::test]
 async fn any_other_2xx_is_accepted_and_readiness_names_the_target() {
     for (status, content_type, body) in
-        [(404, "text/html", ""), (200, "text/plain", "ok"), (200, "application/json", "{}")]
+        [(404, "text/plain", ""), (200, "text/plain", "ok"), (200, "application/json", "{}")]
     {
         let target = MockServer::start(move |request| {
             let status = if request.method == "POST" { 200 } else { status };
