@@ -100,6 +100,9 @@ pub(crate) struct IntegrationRun {
     pub(crate) unconfirmed: bool,
     /// The timestamp of the log entry that the dedup stage compared against.
     pub(crate) logged_at: Timestamp,
+    /// When the last attempt began that ended unconfirmed. Journals before version 4 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unconfirmed_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,6 +133,7 @@ impl IntegrationRun {
             last_error: None,
             unconfirmed: false,
             logged_at: Timestamp::ZERO,
+            unconfirmed_at: None,
         }
     }
 
@@ -144,6 +148,16 @@ impl IntegrationRun {
     /// Returns true if a request may have arrived although no success was reported.
     pub(super) fn is_unconfirmed(&self) -> bool {
         self.state == RunState::InFlight || (self.unconfirmed && !self.succeeded())
+    }
+
+    /// Notes that the last attempt may have arrived although it did not succeed.
+    pub(super) fn set_unconfirmed(&mut self) {
+        (self.unconfirmed, self.unconfirmed_at) = (true, Some(self.started));
+    }
+
+    /// When the last request began that may have arrived. A rejected one has changed nothing.
+    pub(super) fn last_unconfirmed(&self) -> Timestamp {
+        self.unconfirmed_at.filter(|_| self.state != RunState::InFlight).unwrap_or(self.started)
     }
 
     /// Returns true if the integration's notification contains the alert, unless it is muted.

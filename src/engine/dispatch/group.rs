@@ -281,7 +281,7 @@ impl AggregationGroup {
         }
         let failing = self.failing;
         for run in flush.runs.iter().filter(|run| run.is_unconfirmed()) {
-            self.unconfirmed_at = self.unconfirmed_at.max(run.started);
+            self.unconfirmed_at = self.unconfirmed_at.max(run.last_unconfirmed());
             for alert in run.alerts(&flush.batch) {
                 if let Some(member) = self.member_mut(alert.id) {
                     member.unconfirmed.insert(run.bit);

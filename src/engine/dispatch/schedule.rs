@@ -113,6 +113,7 @@ impl Dispatcher {
                 }
                 for run in &mut flush.runs {
                     run.started = run.started - by;
+                    run.unconfirmed_at = run.unconfirmed_at.map(|at| at - by);
                     if let RunState::BackOff(at) | RunState::Queued(at) = &mut run.state {
                         *at = *at - by;
                     }

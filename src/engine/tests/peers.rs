@@ -237,3 +237,26 @@ fn a_reload_during_the_wait_gossips_no_entry_for_the_old_group() {
     let is_of_old = |action: &Action| matches!(action, Action::GossipEntry(key, _) if &*key.group_key == "{}:{}");
     assert!(!sim.gossip.iter().any(is_of_old), "{:?}", sim.gossip);
 }
+
+/// The retries after the peer's notification are rejected, so they change nothing at the receiver.
+#[test]
+fn a_peer_supersedes_a_lost_request_although_later_retries_were_rejected() {
+    for restarts in [false, true] {
+        let mut sim = second_peer();
+        sim.answers.insert("team".to_owned(), Answer::Lost);
+        sim.fire(&[("name", "a")]);
+        sim.advance(secs(50));
+        assert_ne!(sim.take_sent(), []);
+        sim.answers.insert("team".to_owned(), Answer::Retry);
+        sim.advance(secs(1));
+        a_peer_notified(&mut sim, &["a"], &[]);
+        sim.advance(secs(if restarts { 100 } else { 400 }));
+        sim.answers.clear();
+        if restarts {
+            sim.checkpoint();
+            sim.kill();
+        }
+        sim.advance(secs(1000));
+        assert_eq!(sim.take_sent(), [], "restarts: {restarts}");
+    }
+}

@@ -148,7 +148,9 @@ pub(super) fn attempt_ended(
             (error, reason, unconfirmed, None)
         }
     };
-    run.unconfirmed |= unconfirmed;
+    if unconfirmed {
+        run.set_unconfirmed();
+    }
     let is_new_error = run.last_error.as_ref().is_none_or(|(last, _)| *last != error);
     run.last_error = Some((error.clone(), reason));
     let is_abandoned = unconfirmed
@@ -212,7 +214,7 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
                 continue;
             }
             context.outbox.forget(run.delivery);
-            run.unconfirmed = true;
+            run.set_unconfirmed();
             let error = "no response in time".to_owned();
             context.counts_of(&run.integration).add_request(Some(&error), now);
             let status = RequestStatus::Failed { error, is_retried: false, unconfirmed: true };

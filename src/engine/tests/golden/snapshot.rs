@@ -249,6 +249,7 @@ fn run(number: usize) -> IntegrationRun {
         last_error: Some(("503".into(), nth(&values::failure_reasons(), number))),
         unconfirmed: number == 1,
         logged_at: at(40),
+        unconfirmed_at: None,
     }
 }
 
