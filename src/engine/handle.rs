@@ -130,6 +130,15 @@ impl Engine {
             DeliveryEvent::Gap(length) => reports.note(now, || Report::Downtime(now - length)),
             _ => {}
         }
+        let stop = match *event {
+            DeliveryEvent::Started { stopped_at, .. } => Some(stopped_at),
+            DeliveryEvent::Gap(length) => Some(now - length),
+            _ => None,
+        };
+        if let Some(stop) = stop {
+            let alerts = self.alerts.iter().map(|stored| &*stored.alert);
+            self.delivery.grace.exclude_timed_out(alerts, stop);
+        }
         match event {
             DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {
                 self.ledger.forget_resends();

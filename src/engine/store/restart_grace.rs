@@ -19,7 +19,7 @@ pub(in crate::engine) const GRACE_PERIOD: Duration = Duration::from_mins(15);
 /// When tocsin last stopped and started. With the default value, no alert is restored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestartGrace {
-    /// The earliest stop whose restored alerts are still in their grace period.
+    /// An alert from before the previous run keeps firing if it was firing at this time.
     pub(in crate::engine) stopped_at: Timestamp,
     /// The start and end of the previous run. An alert pushed during it keeps firing if it was
     /// firing at its end.
@@ -33,6 +33,20 @@ impl RestartGrace {
         let previous_run = (self.started_at, stopped_at);
         let stopped_at = if stopped_at < self.ends_at() { self.stopped_at } else { stopped_at };
         Self { stopped_at, previous_run, started_at }
+    }
+
+    /// Called before [`Self::after`]. From then on, `stopped_at` also decides on the alerts of the
+    /// previous run, and would revive those that timed out during it. So it moves as close to
+    /// `stop` as the alerts that are still restored allow.
+    pub(in crate::engine) fn exclude_timed_out<'a>(
+        &mut self,
+        alerts: impl Iterator<Item = &'a Alert>,
+        stop: Timestamp,
+    ) {
+        let restored =
+            alerts.filter(|alert| alert.is_resolved_at(stop) && self.is_firing(alert, stop));
+        let limits = restored.map(|alert| alert.ends_at - Duration::from_nanos(1));
+        self.stopped_at = limits.fold(stop, Timestamp::min);
     }
 
     /// The end of the grace period. From then on, every alert's own `endsAt` applies.

@@ -44,3 +44,20 @@ fn a_resolve_without_a_response_is_repeated_at_startup() {
     sim.advance(secs(1));
     assert_eq!(sim.take_sent(), [sent(340, &["-a"])]);
 }
+
+#[test]
+fn only_an_alert_that_fired_at_the_stop_is_restored_by_repeated_restarts() {
+    let mut sim = Sim::new(plan(vec![root(&[])]));
+    sim.push(&[("name", "timed out")], sim.now, sim.now + secs(40));
+    sim.push(&[("name", "restored")], sim.now, sim.now + secs(70));
+    for _ in 0..4 {
+        sim.advance(secs(60));
+        sim.checkpoint();
+        sim.kill();
+        let grace = sim.engine.delivery.grace;
+        let alerts = sim.engine.alerts().iter().map(|stored| &stored.alert);
+        let firing = alerts.filter(|alert| grace.is_firing(alert, sim.now));
+        let names: Vec<_> = firing.filter_map(|alert| alert.labels.get("name")).collect();
+        assert_eq!(names, ["restored"]);
+    }
+}
