@@ -23,6 +23,9 @@ impl LocalDelivery {
         cluster: Cluster,
     ) {
         self.cluster = cluster;
+        // No timer fires at a startup, so a run that was killed at once seems to have ended before it
+        // began. The downtime before that run would count twice.
+        let stopped_at = stopped_at.max(self.grace.started_at);
         self.begin_grace(stopped_at, now);
         let mut members = self.dispatcher.groups.iter().flatten().flat_map(|group| &group.members);
         if self.firings.is_tracking()

@@ -55,8 +55,11 @@ impl Engine {
         // on purpose.
         self.ledger.set_unaccepted(put.slot);
         if policy.is_trigger(&stored.alert.labels) {
+            // A restored trigger fires for the whole grace period, until it is pushed again.
+            let previous_end = put.previous.as_ref().map(|alert| self.delivery.grace.end_of(alert));
+            let is_extended = is_firing && previous_end <= Some(stored.alert.ends_at);
             match &mut coverage.forced_until {
-                Some(until) if is_firing => *until = stored.alert.ends_at.max(*until),
+                Some(until) if is_extended => *until = stored.alert.ends_at.max(*until),
                 _ => return self.decide_all(now),
             }
         }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::engine::DeliveryRole;
+use crate::engine::tests::sim::matcher;
 
 #[test]
 fn time_adds_up_across_restarts_and_does_not_count_between_them() {
@@ -229,4 +230,36 @@ fn a_clock_that_is_set_back_moves_the_timers() {
     site.sim.set_clock_back(secs(10 * MINUTE));
     site.run(5 * MINUTE);
     assert_eq!(site.sent(), ["2:00 +a"]);
+}
+
+#[test]
+fn a_kill_right_after_a_startup_does_not_count_the_downtime_twice() {
+    let mut site = site();
+    site.links[0].is_up = false;
+    site.fire("a");
+    site.run(MINUTE);
+    site.sim.checkpoint();
+    site.sim.now = site.sim.now + secs(10 * MINUTE);
+    site.sim.kill();
+    site.sim.kill();
+    site.fire("a");
+    site.run(15 * MINUTE);
+    assert_eq!(site.sent(), ["12:00 +a"]);
+}
+
+#[test]
+fn a_restored_trigger_that_is_resent_times_out_at_its_own_end() {
+    let mut definition = fallback_plan("eu");
+    definition.options.fallback_on = vec![vec![matcher("name=failing")]];
+    let mut site = Site::new(definition, vec![Link::new(1, "am")]);
+    site.fire("a");
+    site.fire("failing");
+    site.run(MINUTE);
+    site.restart(10);
+    site.run(2 * MINUTE);
+    site.firing.remove("failing");
+    site.run(5 * MINUTE);
+    assert_eq!(site.sim.engine.delivery().stranded(), 2);
+    site.run(6 * MINUTE);
+    assert_eq!(site.sim.engine.delivery().stranded(), 0);
 }
