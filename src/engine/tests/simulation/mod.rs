@@ -16,6 +16,7 @@ mod world;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use proptest::prelude::*;
@@ -248,6 +249,13 @@ fn simulate(setting: Setting, config: ProptestConfig) -> Total {
 /// The same scenarios every time, regardless of environment variables.
 fn fixed_seed(cases: u32) -> ProptestConfig {
     ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..seeded_config() }
+}
+
+/// The seeds of a long run. `TOCSIN_SEEDS=17..18` selects others.
+fn long_seeds() -> Range<u64> {
+    let Ok(range) = std::env::var("TOCSIN_SEEDS") else { return 0..10_000 };
+    let (start, end) = range.split_once("..").unwrap();
+    start.parse().unwrap()..end.parse().unwrap()
 }
 
 /// Defines two tests for each setting. The default one compares the exact violation counts of

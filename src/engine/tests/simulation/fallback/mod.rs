@@ -23,7 +23,7 @@ use self::network::Condition;
 use self::world::World;
 use super::super::sim::{Answer, START};
 use super::notifier::{Downtime, Message};
-use super::{ALERTS, NAMES, fixed_seed};
+use super::{ALERTS, NAMES, fixed_seed, long_seeds};
 use crate::model::{Alert, Timestamp};
 
 const FALLBACK_AFTER: Duration = Duration::from_secs(20);
@@ -335,11 +335,8 @@ fn stranded_alerts_have_an_open_incident() {
     assert!(!counts.contains(&0), "the scenarios test nothing: {total:?}");
 }
 
-/// `TOCSIN_SEEDS=17..18` selects other runs.
 #[test]
 #[ignore = "long"]
 fn long_stranded_alerts_have_an_open_incident() {
-    let seeds = std::env::var("TOCSIN_SEEDS").unwrap_or_else(|_| "0..10000".to_owned());
-    let (start, end) = seeds.split_once("..").unwrap();
-    simulate(start.parse().unwrap()..end.parse().unwrap());
+    simulate(long_seeds());
 }

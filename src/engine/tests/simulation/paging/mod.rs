@@ -59,31 +59,25 @@ fn a_cluster_with_an_alertmanager() {
     assert!(simulate(Setup::MixedCluster, 0..40) <= 251, "more duplicates than before");
 }
 
-/// `TOCSIN_SEEDS=17..18` selects other runs.
 mod long_runs {
+    use super::super::long_seeds;
     use super::*;
-
-    fn seeds() -> std::ops::Range<u64> {
-        let Ok(range) = std::env::var("TOCSIN_SEEDS") else { return 0..10_000 };
-        let (start, end) = range.split_once("..").unwrap();
-        start.parse().unwrap()..end.parse().unwrap()
-    }
 
     #[test]
     #[ignore = "long"]
     fn standalone() {
-        simulate(Setup::Standalone, seeds());
+        simulate(Setup::Standalone, long_seeds());
     }
 
     #[test]
     #[ignore = "long"]
     fn a_cluster_of_three() {
-        simulate(Setup::ClusterOfThree, seeds());
+        simulate(Setup::ClusterOfThree, long_seeds());
     }
 
     #[test]
     #[ignore = "long"]
     fn a_cluster_with_an_alertmanager() {
-        simulate(Setup::MixedCluster, seeds());
+        simulate(Setup::MixedCluster, long_seeds());
     }
 }
