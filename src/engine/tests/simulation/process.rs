@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use prometheus::Registry;
 use tokio::runtime::{Builder, Runtime};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
@@ -14,7 +14,9 @@ use super::notifier::{Downtime, Notifier};
 use crate::config::ConfigHash;
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{Event, probe_interval};
-use crate::forward::{BoxFuture, Manager, Metrics, Options, Post, Prepared, SetConfig, Store};
+use crate::forward::{
+    BoxFuture, KnownTargets, Manager, Metrics, Options, Post, Prepared, SetConfig, Store,
+};
 use crate::model::{
     Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, PendingAlerts, Timestamp,
 };
@@ -57,6 +59,7 @@ impl RunningFlag {
 #[derive(Clone)]
 pub(super) struct Process {
     sim: Arc<Mutex<Sim>>,
+    known_targets: watch::Sender<KnownTargets>,
     origin: Instant,
     flag: Arc<RunningFlag>,
 }
@@ -96,6 +99,10 @@ fn advance(sim: &mut Sim, to: Timestamp) {
 }
 
 impl Store for Process {
+    fn known_targets(&self) -> BoxFuture<watch::Sender<KnownTargets>> {
+        Box::pin(std::future::ready(self.known_targets.clone()))
+    }
+
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()> {
         self.handle(Event::Destinations(active))
     }
@@ -157,13 +164,19 @@ pub(super) fn set_config(number: u8) -> SetConfig {
 /// A tocsin across restarts.
 pub(super) struct Daemon {
     sim: Arc<Mutex<Sim>>,
+    known_targets: watch::Sender<KnownTargets>,
     time: Arc<Time>,
     forwarder: Option<(Manager, JoinHandle<()>, Arc<RunningFlag>)>,
 }
 
 impl Daemon {
     pub(super) fn new(time: &Arc<Time>, sim: Sim) -> Self {
-        Self { sim: Arc::new(Mutex::new(sim)), time: Arc::clone(time), forwarder: None }
+        Self {
+            sim: Arc::new(Mutex::new(sim)),
+            known_targets: watch::Sender::default(),
+            time: Arc::clone(time),
+            forwarder: None,
+        }
     }
 
     pub(super) fn sim(&self) -> MutexGuard<'_, Sim> {
@@ -183,6 +196,7 @@ impl Daemon {
         let flag = Arc::new(RunningFlag { is_running: Mutex::new(true), changed: Notify::new() });
         let process = Process {
             sim: Arc::clone(&self.sim),
+            known_targets: self.known_targets.clone(),
             origin: self.time.origin,
             flag: Arc::clone(&flag),
         };

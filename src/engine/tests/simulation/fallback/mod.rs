@@ -170,7 +170,7 @@ enum Observation {
         sidecar: usize,
         pushes: Vec<Push>,
     },
-    /// A sidecar received a 200 from an Alertmanager.
+    /// A sidecar received a 200 from an Alertmanager that it has no reason to distrust.
     Accepted {
         sidecar: usize,
         alertmanager: usize,

@@ -35,11 +35,19 @@ pub(super) struct Upstream {
     started_at: Timestamp,
     /// For each sidecar, what is wrong with its link and until when.
     pub(super) links: [Option<(Condition, Timestamp)>; 2],
+    /// For each sidecar, whether it has ever received this Alertmanager's status.
+    has_served_api: [bool; 2],
 }
 
 impl Upstream {
     pub(super) fn new(alertmanager: Alertmanager) -> Self {
-        Self { alertmanager, down_until: None, started_at: START, links: [None; 2] }
+        Self {
+            alertmanager,
+            down_until: None,
+            started_at: START,
+            links: [None; 2],
+            has_served_api: [false; 2],
+        }
     }
 
     fn condition(&self, sidecar: usize, now: Timestamp) -> Option<Condition> {
@@ -101,11 +109,14 @@ pub(super) struct Client {
     network: Arc<Mutex<Network>>,
     /// For each Alertmanager, the start time of the process that a connection is open to.
     connections: Arc<Mutex<[Option<Timestamp>; 2]>>,
+    /// For each Alertmanager, whether a login page has taken the place of its status. No response
+    /// is an acceptance until the status returns.
+    is_replaced: Arc<Mutex<[bool; 2]>>,
 }
 
 impl Client {
     pub(super) fn new(sidecar: usize, process: Process, network: Arc<Mutex<Network>>) -> Self {
-        Self { sidecar, process, network, connections: Arc::default() }
+        Self { sidecar, process, network, connections: Arc::default(), is_replaced: Arc::default() }
     }
 
     /// The condition of the link to an Alertmanager, and its start time unless it is down.
@@ -113,6 +124,15 @@ impl Client {
         let upstream = &self.network.lock().unwrap().upstreams[index];
         let started_at = upstream.down_until.is_none().then_some(upstream.started_at);
         (upstream.condition(self.sidecar, self.process.now()), started_at)
+    }
+
+    fn note_status(&self, index: usize, api: Api) {
+        let upstream = &mut self.network.lock().unwrap().upstreams[index];
+        let has_served_api = &mut upstream.has_served_api[self.sidecar];
+        *has_served_api |= matches!(api, Api::V2 { .. });
+        if api != Api::Unknown {
+            self.is_replaced.lock().unwrap()[index] = *has_served_api && api == Api::Other;
+        }
     }
 
     async fn wait(&self, length: Duration) {
@@ -155,7 +175,7 @@ impl Client {
             self.wait(secs(2)).await;
         }
         self.connections.lock().unwrap()[index] = started_at;
-        if status == 200 {
+        if status == 200 && !self.is_replaced.lock().unwrap()[index] {
             let observation =
                 Observation::Accepted { sidecar: self.sidecar, alertmanager: index, pushes };
             self.network.lock().unwrap().observations.push((self.process.now(), observation));
@@ -187,6 +207,7 @@ impl Post for Client {
                 (_, None) => return Err("connection refused".to_owned()),
                 (_, Some(started_at)) => Api::V2 { started_at },
             };
+            this.note_status(index_of(&url), api);
             Ok(StatusResponse { api, clock_offset: None })
         })
     }
