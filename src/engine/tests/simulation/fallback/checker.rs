@@ -165,6 +165,7 @@ impl<'a> Checker<'a> {
                 }
             }
             Observation::Stopped(sidecar) => self.sidecars[*sidecar].coverage.stop(now),
+            Observation::Killed(sidecar) => self.sidecars[*sidecar].coverage.kill(now),
             Observation::Pushed { sidecar, pushes } => {
                 for push in pushes {
                     self.sidecars[*sidecar].coverage.push(*push, now);
@@ -262,7 +263,7 @@ impl<'a> Checker<'a> {
             let peer_wait = if is_second_peer { PEER_TIMEOUT } else { Duration::ZERO };
             for (alert, name) in NAMES.iter().enumerate() {
                 let is_stranded = sidecar.coverage.is_stranded(alert, now);
-                if is_stranded {
+                if is_stranded || sidecar.coverage.may_be_forced(alert, now) {
                     sidecar.last_stranded[alert] = Some(now);
                 }
                 let is_waiting = is_stranded

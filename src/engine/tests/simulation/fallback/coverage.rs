@@ -8,6 +8,8 @@ use crate::model::Timestamp;
 
 /// How long a restored alert keeps firing if no rule engine resends it.
 const RESTORED_FOR: Duration = Duration::from_mins(15);
+/// How much of the journal a kill loses.
+const LOST_BY_KILL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct Pushes {
@@ -40,6 +42,8 @@ pub(super) struct Coverage {
     past_uptime: Duration,
     /// For each Alertmanager, the uptime at which it last accepted a request.
     accepted_at: [Duration; 2],
+    /// Until when the trigger may count as restored, because it timed out just before a kill.
+    may_be_forced_until: Timestamp,
     alerts: [Pushes; ALERTS],
 }
 
@@ -51,6 +55,7 @@ impl Coverage {
             stopped_at: Timestamp::ZERO,
             past_uptime: Duration::ZERO,
             accepted_at: Default::default(),
+            may_be_forced_until: Timestamp::ZERO,
             alerts: Default::default(),
         }
     }
@@ -62,6 +67,9 @@ impl Coverage {
 
     pub(super) fn start(&mut self, now: Timestamp) {
         self.running_since = Some(now);
+        if self.may_be_forced_until > self.stopped_at {
+            self.may_be_forced_until = now + RESTORED_FOR;
+        }
         for pushes in self.alerts.iter_mut().filter(|pushes| pushes.firing_until > self.stopped_at)
         {
             pushes.firing_until = now + RESTORED_FOR;
@@ -69,6 +77,16 @@ impl Coverage {
             if was_accepted && pushes.is_young(pushes.excused, self.past_uptime) {
                 pushes.excused = pushes.unaccepted.len();
             }
+        }
+    }
+
+    pub(super) fn kill(&mut self, now: Timestamp) {
+        let trigger = &self.alerts[TRIGGER];
+        if self.deployment.has_trigger
+            && trigger.latest.is_some_and(|latest| latest.is_firing)
+            && trigger.firing_until + LOST_BY_KILL >= now
+        {
+            self.may_be_forced_until = now + RESTORED_FOR;
         }
     }
 
@@ -81,6 +99,9 @@ impl Coverage {
 
     pub(super) fn push(&mut self, push: Push, now: Timestamp) {
         let uptime = self.uptime(now);
+        if push.alert == TRIGGER {
+            self.may_be_forced_until = Timestamp::ZERO;
+        }
         let pushes = &mut self.alerts[push.alert];
         // An alert that has timed out is never sent, so its pushes are not waiting to be accepted.
         if pushes.latest.is_some_and(|latest| latest.is_firing) && pushes.firing_until <= now {
@@ -118,6 +139,15 @@ impl Coverage {
 
     pub(super) fn is_stranded(&self, alert: usize, now: Timestamp) -> bool {
         self.is_stranded_without(0, alert, now)
+    }
+
+    /// Whether a trigger that tocsin could not see time out strands the alert.
+    pub(super) fn may_be_forced(&self, alert: usize, now: Timestamp) -> bool {
+        self.is_running()
+            && now < self.may_be_forced_until
+            && (alert == TRIGGER || now < self.alerts[alert].firing_until)
+            && (0..self.deployment.alertmanager_count())
+                .any(|alertmanager| !self.deployment.dropped(alertmanager).contains(&alert))
     }
 
     /// Whether the alert is stranded only by resends from before a restart. tocsin excuses those

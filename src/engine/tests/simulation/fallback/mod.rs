@@ -166,6 +166,8 @@ fn index_of(name: &str) -> usize {
 enum Observation {
     Started(usize),
     Stopped(usize),
+    /// The stop that follows loses the journal's last second.
+    Killed(usize),
     Pushed {
         sidecar: usize,
         pushes: Vec<Push>,

@@ -353,6 +353,9 @@ impl World {
             how == Downtime::Kill && self.network().observations.iter().any(is_recent_response);
         let how = if must_sync { Downtime::Stop } else { how };
         self.gossip();
+        if how == Downtime::Kill {
+            self.record(Observation::Killed(index));
+        }
         self.record(Observation::Stopped(index));
         self.sidecars[index].daemon.go_down(how);
         self.sidecars[index].down = Some((how, until));
