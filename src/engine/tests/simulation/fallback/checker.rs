@@ -42,15 +42,25 @@ impl<'a> Pager<'a> {
         let mut pager = Self::default();
         for (_, observation) in observations {
             if let Observation::Notified { sidecar, message } = observation {
-                pager.receive(*sidecar, message);
+                pager.receive(*sidecar, message, |_| false);
             }
         }
         pager
     }
 
-    /// Returns the previous state of the incident.
-    fn receive(&mut self, sidecar: Option<usize>, message: &'a Message) -> Option<Incident> {
-        let mut firing = [false; ALERTS];
+    /// Returns the previous state of the incident. A message that leaves it open does not remove
+    /// the alerts that its sender `awaits`.
+    fn receive(
+        &mut self,
+        sidecar: Option<usize>,
+        message: &'a Message,
+        awaits: impl Fn(usize) -> bool,
+    ) -> Option<Incident> {
+        let stays_open = message.alerts.iter().any(|(_, fires)| *fires);
+        let before = self.0.get(&key_of(message)).filter(|_| stays_open);
+        let mut firing: [bool; ALERTS] = std::array::from_fn(|alert| {
+            before.is_some_and(|before| before.firing[alert]) && awaits(alert)
+        });
         message.alerts.iter().for_each(|(name, fires)| firing[index_of(name)] = *fires);
         self.0.insert(key_of(message), Incident { sidecar, firing })
     }
@@ -194,9 +204,11 @@ impl<'a> Checker<'a> {
     ) -> Result<(), String> {
         let key = key_of(message);
         let site = |sidecar: Option<usize>| sidecar.map(|sidecar| self.deployment.site(sidecar));
+        let awaits =
+            |alert| sender.is_some_and(|index| self.sidecars[index].coverage.awaits(alert, now));
         if self
             .pager
-            .receive(sender, message)
+            .receive(sender, message, awaits)
             .is_some_and(|before| site(before.sidecar) != site(sender))
         {
             return Err(format!("{key:?} is another sender's incident"));

@@ -133,6 +133,12 @@ impl Coverage {
         self.running_since.is_some()
     }
 
+    /// Whether the alert has yet to reach a sidecar that started less than 15m ago.
+    pub(super) fn awaits(&self, alert: usize, now: Timestamp) -> bool {
+        self.alerts[alert].latest.is_none()
+            && self.running_since.is_some_and(|since| now < since + RESTORED_FOR)
+    }
+
     pub(super) fn is_pushed_since_startup(&self, alert: usize) -> bool {
         self.alerts[alert].is_pushed_since_startup
     }
