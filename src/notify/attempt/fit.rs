@@ -8,6 +8,7 @@ use super::excerpt::{Excerpt, Reduction};
 use super::view::{self, MIN_ANNOTATION_CHARS};
 use crate::net::Request;
 use crate::notify::failure::Failure;
+use crate::notify::limit::Limit;
 
 /// The most text that is kept when it has to be cut.
 const MAX_CUT_CHARS: usize = 1 << 16;
@@ -65,6 +66,11 @@ impl Attempt {
     /// Declares to [`Self::fit`] that `size` must not exceed `max`.
     pub(in crate::notify) fn limit_size(&mut self, size: usize, max: usize) {
         self.usage = self.usage.max(size as f64 / max as f64);
+    }
+
+    /// Declares to [`Self::fit`] that `text` must be within `limit`.
+    pub(in crate::notify) fn limit_text(&mut self, text: &str, limit: Limit) {
+        self.usage = self.usage.max(limit.usage(text));
     }
 
     /// Switches to the minimal message, after the service rejected the full one.

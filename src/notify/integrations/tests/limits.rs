@@ -171,8 +171,10 @@ async fn as_many_whole_alerts_as_fit_are_sent_under_the_full_count() {
         let sent = service.send(pods(60, "Error", "")).await;
         let text = sent.message().pointer(pointer).unwrap().as_str().unwrap();
         let kept = text.matches("is crash looping.").count();
+        let link = "\n\n[Acknowledge](http://am.example/#/ack?receiver=team&label.alertname=KubePodCrashLooping)";
+        let link = if name == "wecom" { link } else { "" };
         let notice =
-            format!("\n\nand {} more: http://am.example/#/alerts?receiver=team", 60 - kept);
+            format!("\n\nand {} more: http://am.example/#/alerts?receiver=team{link}", 60 - kept);
         assert!(kept > 1 && text.ends_with(&notice) && !text.contains('…'), "{name}: {text}");
         assert_eq!(
             sent.message().to_string().contains("[FIRING:60]"),

@@ -2,12 +2,15 @@
 
 use serde_json::Value;
 
-use super::preset::{Preset, Role};
+use super::preset::{Preset, Role, by_urgency};
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::field::Field;
 use crate::notify::limit::Limit;
 use crate::notify::markup::Escaped;
 use crate::notify::notifier::Build;
+
+/// A longer acknowledgement link would crowd the alerts out of an SMS.
+const MAX_LINK_BYTES: usize = 800;
 
 #[derive(Debug)]
 pub(super) struct Payload {
@@ -73,17 +76,22 @@ impl Templates {
         visit_strings(&body, key, "", &mut |key, pointer, source| {
             let role =
                 roles.iter().find(|(known, _)| *known == pointer).map(|(_, role)| role.clone());
+            let is_default = default.pointer(pointer).and_then(Value::as_str) == Some(source);
+            let link = preset
+                .message_link()
+                .filter(|_| is_default && matches!(role, Some(Role::Message(..))));
+            let registered = build.fields.len();
+            let link = link.map(|link| build.text(key, &by_urgency(link, "", "")));
+            build.fields.truncate(registered);
             let field = match role {
                 Some(Role::Html) => build.html(key, source),
                 Some(Role::Title(_, markup) | Role::Message(_, markup)) => {
-                    let is_default =
-                        default.pointer(pointer).and_then(Value::as_str) == Some(source);
                     let escaped = if is_default { Escaped::Everything } else { Escaped::Nothing };
                     build.text(key, source).with_markup(markup, escaped)
                 }
                 _ => build.text(key, source),
             };
-            slots.push(Slot { pointer: pointer.to_owned(), field, role });
+            slots.push(Slot { pointer: pointer.to_owned(), field, role, link });
         });
         slots.sort_by_key(|slot| matches!(slot.role, Some(Role::Message(..))));
         Self { body, slots, optional }
@@ -110,6 +118,8 @@ struct Slot {
     pointer: String,
     field: Field,
     role: Option<Role>,
+    /// Follows a message. It is rendered on its own, because escaped labels would select no alert.
+    link: Option<Field>,
 }
 
 impl Slot {
@@ -121,7 +131,7 @@ impl Slot {
             Some(Role::Message(limit, _)) if field.is_empty() => {
                 attempt.render_optional_body(field, *limit)
             }
-            Some(Role::Message(limit, _)) => attempt.render_body(field, *limit),
+            Some(Role::Message(limit, _)) => self.render_message(attempt, *limit),
             Some(Role::Html | Role::Link) if attempt.is_last_resort() => return None,
             Some(Role::Html) => attempt.render_optional_body(field, Limit::None),
             Some(Role::Link) => attempt.render_optional(field),
@@ -136,6 +146,18 @@ impl Slot {
             None => attempt.try_render_content(field).unwrap_or_else(|| attempt.plain_message()),
         };
         Some(text.into())
+    }
+
+    fn render_message(&self, attempt: &mut Attempt, limit: Limit) -> String {
+        let link = self.link.as_ref().filter(|_| !attempt.is_last_resort());
+        let link = link.map(|link| attempt.render(link)).unwrap_or_default();
+        let text = attempt.render_body(&self.field, limit);
+        if link.is_empty() || link.len() > MAX_LINK_BYTES {
+            return text;
+        }
+        let text = format!("{}\n\n{link}", text.trim_end());
+        attempt.limit_text(&text, limit);
+        text
     }
 }
 

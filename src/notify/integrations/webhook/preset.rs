@@ -31,6 +31,18 @@ pub(super) fn by_status(firing: &str, resolved: &str) -> String {
     format!("{{{{ if eq .Status \"firing\" }}}}{firing}{{{{ else }}}}{resolved}{{{{ end }}}}")
 }
 
+/// Like [`by_status`], with a third string for the announcement of an acknowledgement, which must not
+/// look like a page.
+pub(super) fn by_urgency(firing: &str, acknowledged: &str, resolved: &str) -> String {
+    let condition = "{{ if .RouteLabels.acknowledged_count }}";
+    by_status(&format!("{condition}{acknowledged}{{{{ else }}}}{firing}{{{{ end }}}}"), resolved)
+}
+
+/// The acknowledgement link in plain text.
+pub(super) const TEXT_LINK: &str = "Acknowledge: {{ template \"tocsin.ack_url\" . }}";
+/// The same in Markdown.
+pub(super) const MARKDOWN_LINK: &str = "[Acknowledge]({{ template \"tocsin.ack_url\" . }})";
+
 /// A template for the link that a tap on the notification opens.
 pub(super) fn link() -> String {
     by_status("{{ template \"tocsin.ack_url\" . }}", "{{ template \"__alertmanagerURL\" . }}")
@@ -62,6 +74,11 @@ pub(super) struct Draft {
 pub(super) trait Preset: fmt::Debug + Send + Sync {
     /// The default JSON body or form fields.
     fn body(&self) -> Value;
+
+    /// The acknowledgement link that follows the default message, if the body has no field for one.
+    fn message_link(&self) -> Option<&'static str> {
+        None
+    }
 
     fn method(&self) -> Method {
         Method::POST

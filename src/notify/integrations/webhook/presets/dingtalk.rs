@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 use crate::config::Secret;
 use crate::notify::attempt::Attempt;
 use crate::notify::integrations::webhook::error_codes::{ErrorCodes, signature};
-use crate::notify::integrations::webhook::preset::{Draft, MARKDOWN, Preset, Role, TITLE};
+use crate::notify::integrations::webhook::preset::{
+    Draft, MARKDOWN, MARKDOWN_LINK, Preset, Role, TITLE,
+};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
@@ -23,6 +25,10 @@ impl Preset for DingTalk {
             "msgtype": "markdown",
             "markdown": {"title": TITLE, "text": format!("### {TITLE}\n\n{MARKDOWN}")},
         })
+    }
+
+    fn message_link(&self) -> Option<&'static str> {
+        Some(MARKDOWN_LINK)
     }
 
     fn routing(&self, _given: &Value) -> &'static [&'static str] {
@@ -70,7 +76,9 @@ mod tests {
             sent.body().replace('\u{200b}', "·"),
             r####"{"markdown":{"text":"### [FIRING:1] HighCPU (<·eu> critical)\n\n"####.to_owned()
                 + r#"**FIRING** HighCPU <·eu> critical\n\n> summary: CPU ☃ is \"hot\"\n\n"#
-                + r#"[Source](http://prom/graph?g0.expr=a&b)\n\n","title":"[FIRING:1] HighCPU (<eu> critical)"},"#
+                + r#"[Source](http://prom/graph?g0.expr=a&b)\n\n"#
+                + "[Acknowledge](http://am.example/#/ack?receiver=team&label.alertname=HighCPU)"
+                + r#"","title":"[FIRING:1] HighCPU (<eu> critical)"},"#
                 + "\"msgtype\":\"markdown\"}\n"
         );
         assert!(sent.result.is_ok());

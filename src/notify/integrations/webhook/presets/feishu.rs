@@ -6,7 +6,7 @@ use crate::config::Secret;
 use crate::notify::attempt::Attempt;
 use crate::notify::integrations::webhook::error_codes::{ErrorCodes, signature};
 use crate::notify::integrations::webhook::preset::{
-    Draft, MARKDOWN, Preset, Role, TITLE, by_status, set,
+    Draft, MARKDOWN, MARKDOWN_LINK, Preset, Role, TITLE, by_urgency, set,
 };
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
@@ -30,11 +30,15 @@ impl Preset for Feishu {
             "card": {
                 "header": {
                     "title": {"tag": "plain_text", "content": TITLE},
-                    "template": by_status("red", "green"),
+                    "template": by_urgency("red", "blue", "green"),
                 },
                 "elements": [{"tag": "markdown", "content": MARKDOWN}],
             },
         })
+    }
+
+    fn message_link(&self) -> Option<&'static str> {
+        Some(MARKDOWN_LINK)
     }
 
     fn roles(&self) -> Vec<(&'static str, Role)> {
@@ -80,7 +84,8 @@ mod tests {
             sent.body(),
             r#"{"card":{"elements":[{"content":"**FIRING** HighCPU &#60;eu> critical\n\n"#
                 .to_owned()
-                + r#"> summary: CPU ☃ is \"hot\"\n\n[Source](http://prom/graph?g0.expr=a&b)\n\n","#
+                + r#"> summary: CPU ☃ is \"hot\"\n\n[Source](http://prom/graph?g0.expr=a&b)\n\n"#
+                + r#"[Acknowledge](http://am.example/#/ack?receiver=team&label.alertname=HighCPU)","#
                 + r#""tag":"markdown"}],"header":{"template":"red","title":{"#
                 + r#""content":"[FIRING:1] HighCPU (<eu> critical)","tag":"plain_text"}}},"#
                 + "\"msg_type\":\"interactive\"}\n"

@@ -21,6 +21,10 @@ impl Preset for GoogleChat {
         json!({"text": format!("*{TITLE}*\n{CHAT}")})
     }
 
+    fn message_link(&self) -> Option<&'static str> {
+        Some("<{{ template \"tocsin.ack_url\" . }}|Acknowledge>")
+    }
+
     fn routing(&self, _given: &Value) -> &'static [&'static str] {
         &["thread"]
     }
@@ -64,7 +68,8 @@ mod tests {
             sent.body().replace('\u{200b}', "·"),
             r#"{"text":"*[FIRING:1] HighCPU (<·eu> critical)*\n*FIRING* HighCPU <·eu> critical\n"#
                 .to_owned()
-                + r#"summary: CPU ☃ is \"hot\"\n<http://prom/graph?g0.expr=a&b|Source>\n","#
+                + r#"summary: CPU ☃ is \"hot\"\n<http://prom/graph?g0.expr=a&b|Source>\n\n"#
+                + r#"<http://am.example/#/ack?receiver=team&label.alertname=HighCPU|Acknowledge>","#
                 + &format!("\"thread\":{{\"threadKey\":\"{hash}\"}}}}\n")
         );
         assert!(sent.result.is_ok());

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TITLE, by_status, link};
+use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TITLE, by_urgency, link};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 
@@ -14,7 +14,7 @@ impl Preset for Gotify {
         json!({
             "title": TITLE,
             "message": TEXT,
-            "priority": by_status("8", "4"),
+            "priority": by_urgency("8", "4", "4"),
             "extras": {"client::notification": {"click": {"url": link()}}},
         })
     }

@@ -9,7 +9,9 @@ use crate::config::Secret;
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
 use crate::notify::data::key_hash;
-use crate::notify::integrations::webhook::preset::{Draft, Preset, Role, TEXT, TITLE, merged};
+use crate::notify::integrations::webhook::preset::{
+    Draft, Preset, Role, TEXT, TEXT_LINK, TITLE, by_urgency, merged,
+};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
@@ -22,6 +24,7 @@ const MAX_TEXT_BYTES: usize = 20_000;
 const HTML: &str = "<b>{{ template \"__subject\" . }}</b><ul>{{ range .Alerts }}<li><b>{{ .Status | toUpper }}</b> \
     {{ .Labels.SortedPairs.Values | join \" \" }}{{ range .Annotations.SortedPairs }}<br>{{ .Name }}: {{ .Value }}{{ end }}\
     {{ with .GeneratorURL }}<br><a href=\"{{ . }}\">Source</a>{{ end }}</li>{{ end }}</ul>";
+const HTML_LINK: &str = "<a href=\"{{ template \"tocsin.ack_url\" . }}\">Acknowledge</a>";
 
 #[derive(Debug)]
 pub(super) struct Matrix;
@@ -32,8 +35,12 @@ impl Preset for Matrix {
             "msgtype": "m.text",
             "body": format!("{TITLE}\n{TEXT}"),
             "format": "org.matrix.custom.html",
-            "formatted_body": HTML,
+            "formatted_body": format!("{HTML}{}", by_urgency(HTML_LINK, "", "")),
         })
+    }
+
+    fn message_link(&self) -> Option<&'static str> {
+        Some(TEXT_LINK)
     }
 
     fn method(&self) -> Method {
@@ -138,11 +145,15 @@ mod tests {
             sent.body(),
             r#"{"body":"[FIRING:1] HighCPU (<eu> critical)\nFIRING HighCPU <eu> critical\n"#
                 .to_owned()
-                + r#"summary: CPU ☃ is \"hot\"\n","format":"org.matrix.custom.html","formatted_body":"#
+                + r#"summary: CPU ☃ is \"hot\"\n\n"#
+                + "Acknowledge: http://am.example/#/ack?receiver=team&label.alertname=HighCPU"
+                + r#"","format":"org.matrix.custom.html","formatted_body":"#
                 + r#""<b>[FIRING:1] HighCPU (&lt;eu&gt; critical)</b><ul><li>"#
                 + r#"<b>FIRING</b> HighCPU &lt;eu&gt; critical<br>summary: "#
                 + r#"CPU ☃ is &#34;hot&#34;<br><a href=\""#
-                + r#"http://prom/graph?g0.expr=a&amp;b\">Source</a></li></ul>","#
+                + r#"http://prom/graph?g0.expr=a&amp;b\">Source</a></li></ul>"#
+                + r#"<a href=\"http://am.example/#/ack?receiver=team&label.alertname=HighCPU\">"#
+                + r#"Acknowledge</a>","#
                 + "\"m.mentions\":{},\"msgtype\":\"m.text\"}\n"
         );
         assert!(sent.result.is_ok());

@@ -6,7 +6,7 @@ use crate::config::Secret;
 use crate::config::alertmanager::WebhookPreset;
 use crate::notify::attempt::Attempt;
 use crate::notify::integrations::webhook::preset::{
-    Draft, Preset, Role, TEXT, TITLE, by_status, link, set,
+    Draft, Preset, Role, TEXT, TITLE, by_urgency, link, set,
 };
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
@@ -19,8 +19,8 @@ impl Preset for Ntfy {
         json!({
             "title": TITLE,
             "message": TEXT,
-            "priority": by_status("4", "3"),
-            "tags": [by_status("rotating_light", "white_check_mark")],
+            "priority": by_urgency("4", "3", "3"),
+            "tags": [by_urgency("rotating_light", "eyes", "white_check_mark")],
             "click": link(),
         })
     }

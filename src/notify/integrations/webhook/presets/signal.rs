@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TITLE};
+use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TEXT_LINK, TITLE};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
@@ -13,6 +13,10 @@ pub(super) struct Signal;
 impl Preset for Signal {
     fn body(&self) -> Value {
         json!({"message": format!("{TITLE}\n{TEXT}")})
+    }
+
+    fn message_link(&self) -> Option<&'static str> {
+        Some(TEXT_LINK)
     }
 
     fn required(&self) -> &'static [&'static str] {
@@ -46,7 +50,9 @@ mod tests {
             sent.body(),
             r#"{"message":"[FIRING:1] HighCPU (<eu> critical)\nFIRING HighCPU <eu> critical\n"#
                 .to_owned()
-                + "summary: CPU ☃ is \\\"hot\\\"\\n\",\"number\":\"+100\",\"recipients\":[\"+200\",\"firing\"]}\n"
+                + "summary: CPU ☃ is \\\"hot\\\"\\n\\n"
+                + "Acknowledge: http://am.example/#/ack?receiver=team&label.alertname=HighCPU"
+                + "\",\"number\":\"+100\",\"recipients\":[\"+200\",\"firing\"]}\n"
         );
         assert!(sent.result.is_ok());
     }

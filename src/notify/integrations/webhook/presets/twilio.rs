@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::net::Response;
-use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TITLE};
+use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TEXT_LINK, TITLE};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
@@ -16,6 +16,10 @@ pub(super) struct Twilio;
 impl Preset for Twilio {
     fn body(&self) -> Value {
         json!({"Body": format!("{TITLE}\n{TEXT}")})
+    }
+
+    fn message_link(&self) -> Option<&'static str> {
+        Some(TEXT_LINK)
     }
 
     fn is_form(&self) -> bool {
@@ -66,7 +70,8 @@ mod tests {
         assert_eq!(
             sent.body(),
             "From=%2B100&To=%2B200&Body=%5BFIRING%3A1%5D+HighCPU+%28%3Ceu%3E+critical%29%0AFIRING+HighCPU+%3Ceu%3E+\
-             critical%0Asummary%3A+CPU+%E2%98%83+is+%22hot%22%0A"
+             critical%0Asummary%3A+CPU+%E2%98%83+is+%22hot%22%0A%0AAcknowledge%3A+\
+             http%3A%2F%2Fam.example%2F%23%2Fack%3Freceiver%3Dteam%26label.alertname%3DHighCPU"
         );
         assert!(sent.result.is_ok());
     }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::notify::integrations::webhook::error_codes::ErrorCodes;
-use crate::notify::integrations::webhook::preset::{MARKDOWN, Preset, Role, TITLE};
+use crate::notify::integrations::webhook::preset::{MARKDOWN, MARKDOWN_LINK, Preset, Role, TITLE};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
@@ -18,6 +18,10 @@ pub(super) struct WeCom;
 impl Preset for WeCom {
     fn body(&self) -> Value {
         json!({"msgtype": "markdown", "markdown": {"content": format!("### {TITLE}\n{MARKDOWN}")}})
+    }
+
+    fn message_link(&self) -> Option<&'static str> {
+        Some(MARKDOWN_LINK)
     }
 
     /// Only a text message has `mentioned_list`.
@@ -54,7 +58,9 @@ mod tests {
             sent.body().replace('\u{200b}', "·"),
             r####"{"markdown":{"content":"### [FIRING:1] HighCPU (<·eu> critical)\n"####.to_owned()
                 + r#"**FIRING** HighCPU <·eu> critical\n\n> summary: CPU ☃ is \"hot\"\n\n"#
-                + "[Source](http://prom/graph?g0.expr=a&b)\\n\\n\"},\"msgtype\":\"markdown\"}\n"
+                + "[Source](http://prom/graph?g0.expr=a&b)\\n\\n"
+                + "[Acknowledge](http://am.example/#/ack?receiver=team&label.alertname=HighCPU)"
+                + "\"},\"msgtype\":\"markdown\"}\n"
         );
         assert!(sent.result.is_ok());
     }
