@@ -16,6 +16,8 @@ pub enum EscalateWhen {
     Undelivered,
     /// The alert is not acknowledged.
     Unacknowledged,
+    /// The alert is acknowledged. Such a rule has no clock, and its `after` is zero.
+    Acknowledged,
 }
 
 impl EscalateWhen {
@@ -24,6 +26,7 @@ impl EscalateWhen {
         match self {
             Self::Undelivered => "undelivered",
             Self::Unacknowledged => "unacknowledged",
+            Self::Acknowledged => "acknowledged",
         }
     }
 }
@@ -39,16 +42,24 @@ pub struct Escalation {
     /// The path of the `tocsin.yml`.
     pub file: Arc<str>,
     pub line: u32,
+    /// If there are any, the rule applies only during one of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub active_time_intervals: Vec<Arc<str>>,
+}
+
+impl Escalation {
+    /// The rule's condition, such as `when undelivered for 2m`.
+    #[must_use]
+    pub fn condition(&self) -> String {
+        match self.when {
+            EscalateWhen::Acknowledged => "when acknowledged".to_owned(),
+            when => format!("when {} for {}", when.as_str(), format_duration(self.after)),
+        }
+    }
 }
 
 impl fmt::Display for Escalation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { from, to, when, after, .. } = self;
-        write!(
-            f,
-            "escalation from {from} to {to} when {} for {}",
-            when.as_str(),
-            format_duration(*after)
-        )
+        write!(f, "escalation from {} to {} {}", self.from, self.to, self.condition())
     }
 }

@@ -1,11 +1,12 @@
 //! Escalation rules with real processes and short timers.
 
+use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Alertmanager, Api, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr,
+    Alertmanager, Api, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, free_port,
 };
 
 const UNDELIVERED: &str = "- {from: [oncall], to: sms, when: undelivered, after: 1s}";
@@ -209,6 +210,91 @@ async fn the_example_and_the_manuals_test_pass() {
             "{arguments}: {output:?}"
         );
     }
+}
+
+#[tokio::test]
+async fn the_manuals_rotation_passes_its_test() {
+    let page = include_str!("../../docs/rotations.md");
+    let blocks = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let directory = tempfile::tempdir().unwrap();
+    for block in blocks {
+        let name = block.lines().next().unwrap().trim_start_matches("# ");
+        std::fs::write(directory.path().join(name), block).unwrap();
+    }
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_tocsin"));
+    command.args(["test", "rotation.test.yml", "--fail-under=100"]).current_dir(directory.path());
+    let output = command.output().await.unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && printed.contains("3 passed"), "{output:?}");
+}
+
+#[tokio::test]
+async fn rules_with_time_intervals_and_acknowledgements_are_applied_and_explained() {
+    let sink = Sink::start().await;
+    let rules = [
+        "- {from: [oncall], to: sms, when: unacknowledged, after: 1s, active_time_intervals: [past]}",
+        "- {from: [oncall], to: lead, when: acknowledged}",
+    ];
+    let mut tocsin = builder(&sink, &rules).build();
+    let intervals = "time_intervals: [{name: past, time_intervals: [{years: ['2001']}]}]";
+    tocsin.set_config(&(alertmanager_yml(&sink) + intervals));
+    tocsin.start().await;
+    tocsin.push(&alert(true)).await.unwrap();
+    expect(&sink, "oncall", &["firing"]).await;
+    wait_for_output(&tocsin, &["explain", "DiskFull", "--receiver=sms"], "past").await;
+    tocsin.printed(&["ack", "DiskFull", "--author=ana"]).await;
+    expect(&sink, "lead", &["firing"]).await;
+    assert_eq!(accepted(&sink, "lead")[0]["routeLabels"]["acknowledged_by"], "ana");
+    tocsin.push(&alert(false)).await.unwrap();
+    expect(&sink, "lead", &["firing", "resolved"]).await;
+    expect(&sink, "oncall", &["firing", "resolved"]).await;
+    expect(&sink, "sms", &[]).await;
+    tocsin.assert_balance().await;
+}
+
+#[tokio::test]
+#[ignore = "needs ntfy"]
+async fn a_phone_shows_the_escalation_and_who_acknowledged() {
+    let (sink, port) = (Sink::start().await, free_port());
+    let rules = format!(
+        "extra_receivers:\n\
+         - {{name: lead, webhook_configs: [{{preset: ntfy, url: 'http://127.0.0.1:{port}/lead'}}]}}\n\
+         escalations:\n{UNACKNOWLEDGED}\n- {{from: [oncall], to: lead, when: acknowledged}}\n"
+    );
+    // By default, ntfy responds with 429 after 60 requests, and polls count.
+    let settings = format!("listen-http: 127.0.0.1:{port}\nvisitor-request-limit-burst: 1000000\n");
+    let files = builder(&sink, &[]).file("tocsin.yml", rules).file("ntfy.yml", settings);
+    let mut command = tokio::process::Command::new("ntfy");
+    command.args(["serve", "--config"]).arg(files.directory().join("ntfy.yml"));
+    let _server = command.stderr(Stdio::null()).kill_on_drop(true).spawn().expect("ntfy in PATH");
+    let ntfy = Api::new(port);
+    eventually("ntfy listens", || ntfy.get("/v1/health")).await;
+    let messages = async |count: usize| {
+        eventually(&format!("{count} messages"), || async {
+            let lines = ntfy.get("/lead/json?poll=1").await?;
+            let all: Vec<Value> = lines.lines().filter_map(|line| line.parse().ok()).collect();
+            (all.len() >= count).then_some(all)
+        })
+        .await
+    };
+
+    let tocsin = files.start().await;
+    tocsin.push(&alert(true)).await.unwrap();
+    let page = &messages(1).await[0];
+    assert_eq!(page["title"], "[ESCALATED: unacknowledged by oncall] [FIRING:1] DiskFull");
+    let link = page["click"].as_str().unwrap();
+    assert!(link.ends_with("/#/ack?receiver=lead&label.alertname=DiskFull"), "{link}");
+
+    tocsin.printed(&["ack", "DiskFull", "--author=ana"]).await;
+    let notice = &messages(2).await[1];
+    let title = notice["title"].as_str().unwrap();
+    assert!(title.starts_with("[ACKNOWLEDGED:1 by ana until 2"), "{title}");
+    assert_eq!((&page["priority"], &notice["priority"]), (&json!(4), &json!(3)));
+
+    tocsin.push(&alert(false)).await.unwrap();
+    let titles: Vec<Value> =
+        messages(4).await[2..].iter().map(|one| one["title"].clone()).collect();
+    assert_eq!(titles, ["[RESOLVED] DiskFull"; 2]);
 }
 
 #[tokio::test]

@@ -250,4 +250,9 @@ escalations:
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(text.contains("Ignored") && text.contains("1 of 3"), "{text}");
     assert!(text.contains("the `undelivered` rules were not exercised"), "{text}");
+
+    let rules = "- {from: [oncall], to: lead, when: acknowledged}";
+    let new = format!("{}{rules}", &new[..new.find("- {from").unwrap()]);
+    let (text, _) = compared(&day, old, &new);
+    assert!(text.contains("Handled") && !text.contains("Ignored"), "{text}");
 }

@@ -20,8 +20,13 @@ pub struct EscalationConfig {
     pub from: Vec<String>,
     pub to: String,
     pub when: EscalateWhen,
+    /// Zero for `when: acknowledged`.
     pub after: Duration,
     pub matchers: Matchers,
+    /// Names that the `alertmanager.yml` defines.
+    pub active_time_intervals: Vec<String>,
+    /// Never zero. `None` inherits that of the source route.
+    pub repeat_interval: Option<Duration>,
     pub position: Position,
 }
 
@@ -59,6 +64,7 @@ impl EscalationConfig {
     fn duplicates(&self, other: &Self) -> bool {
         (&self.to, self.when, self.after) == (&other.to, other.when, other.after)
             && self.matchers == other.matchers
+            && self.active_time_intervals == other.active_time_intervals
             && self.from.iter().any(|name| other.from.contains(name))
     }
 }
@@ -69,10 +75,7 @@ fn decode(
     receivers: &Receivers<'_>,
 ) -> Option<EscalationConfig> {
     let when = required(fields, "when", "unacknowledged").and_then(|value| decode_when(&value));
-    let after = required(fields, "after", "15m").and_then(|value| Duration::decode(&value));
-    if after == Some(Duration::ZERO) {
-        fields.error_at_value("after", "after must be above zero; write `after: 2m`, for example");
-    }
+    let (after, repeat_interval) = decode_timers(fields, when);
     let to = required(fields, "to", "RECEIVER").and_then(|value| {
         let name = String::decode(&value)?;
         receivers.check_target(&value, &name);
@@ -82,7 +85,7 @@ fn decode(
     let mut from: Vec<String> = Vec::new();
     for item in items.iter().flatten() {
         let Some(name) = String::decode(item) else { continue };
-        if to.as_ref() == Some(&name) {
+        if to.as_ref() == Some(&name) && when != Some(EscalateWhen::Acknowledged) {
             let help = "remove it from `from`, or escalate to another receiver";
             item.error_with_help(format!("{name:?} cannot escalate to itself"), help);
         } else if from.contains(&name) {
@@ -95,8 +98,53 @@ fn decode(
         fields.error_at_value("from", "from needs a receiver; write `from: [oncall]`, for example");
     }
     let matchers = decode_matchers(fields, "matchers", mode);
-    let position = fields.position();
-    Some(EscalationConfig { from, to: to?, when: when?, after: after?, matchers, position })
+    let intervals = fields.items("active_time_intervals");
+    let intervals = intervals.iter().filter_map(|item| interval_name(item, receivers.alertmanager));
+    Some(EscalationConfig {
+        active_time_intervals: intervals.collect(),
+        from,
+        to: to?,
+        when: when?,
+        after: after?,
+        matchers,
+        repeat_interval,
+        position: fields.position(),
+    })
+}
+
+/// Reads `after` and `repeat_interval`.
+fn decode_timers(
+    fields: &mut Fields<'_>,
+    when: Option<EscalateWhen>,
+) -> (Option<Duration>, Option<Duration>) {
+    if when == Some(EscalateWhen::Acknowledged) {
+        for key in ["after", "repeat_interval"] {
+            if let Some(value) = fields.value_of(key).filter(|value| !value.is_null()) {
+                let message = format!("{key} does not apply to `when: acknowledged`");
+                value.error_with_help(message, "remove it: such a rule notifies once, at once");
+            }
+        }
+        return (Some(Duration::ZERO), None);
+    }
+    let after = required(fields, "after", "15m").and_then(|value| Duration::decode(&value));
+    let repeat_interval = fields.pointer("repeat_interval", None);
+    for (key, value) in [("after", after), ("repeat_interval", repeat_interval)] {
+        if value == Some(Duration::ZERO) {
+            let message = format!("{key} must be above zero; write `{key}: 2m`, for example");
+            fields.error_at_value(key, &message);
+        }
+    }
+    (after, repeat_interval)
+}
+
+fn interval_name(value: &Value<'_>, alertmanager: &AlertmanagerFile) -> Option<String> {
+    let name = String::decode(value)?;
+    let mut all = alertmanager.mute_time_intervals.iter().chain(&alertmanager.time_intervals);
+    if !all.any(|interval| *interval.name == name) {
+        let help = "define it under `time_intervals` in the alertmanager.yml, or correct the name";
+        value.error_with_help(format!("undefined time interval {name:?}"), help);
+    }
+    Some(name)
 }
 
 fn required<'a>(fields: &mut Fields<'a>, key: &'static str, example: &str) -> Option<Value<'a>> {
@@ -110,10 +158,10 @@ fn required<'a>(fields: &mut Fields<'a>, key: &'static str, example: &str) -> Op
 
 fn decode_when(value: &Value<'_>) -> Option<EscalateWhen> {
     let text = String::decode(value)?;
-    let all = [EscalateWhen::Undelivered, EscalateWhen::Unacknowledged];
+    let all = [EscalateWhen::Undelivered, EscalateWhen::Unacknowledged, EscalateWhen::Acknowledged];
     let when = all.into_iter().find(|when| when.as_str() == text);
     if when.is_none() {
-        let help = "write `undelivered` or `unacknowledged`";
+        let help = "write `acknowledged`, `undelivered` or `unacknowledged`";
         value.error_with_help(format!("unknown condition {text:?}"), help);
     }
     when
@@ -156,7 +204,7 @@ impl Receivers<'_> {
                  rule from the first receiver with a longer `after`"
             );
             value.warn(WarningCode::NoEffect, message);
-        } else if when == Some(EscalateWhen::Unacknowledged)
+        } else if when.is_some_and(|when| when != EscalateWhen::Undelivered)
             && let Some(kind) = kinds.find(|kind| PAGING_SERVICES.contains(kind))
         {
             let message = format!(
@@ -181,7 +229,8 @@ route: {receiver: oncall, routes: [{receiver: pager}]}
 receivers:
 - {name: oncall, webhook_configs: [{url: 'http://a/'}]}
 - {name: pager, pagerduty_configs: [{routing_key: k}]}
-- {name: nobody}";
+- {name: nobody}
+time_intervals: [{name: nights}]";
 
     /// The rule is in line 5. `lead` is valid only with the `global` of the other file.
     fn parse(rule: &str) -> Result<TocsinFile, String> {
@@ -214,10 +263,26 @@ receivers:
             ("from: [pager], to: lead, when: undelivered, after: 0s", "write `after: 2m`"),
             ("from: [pager], to: lead, when: undelivered", "add `after: 15m`"),
             ("from: [pager], to: lead, when: undelivered, after: 2m, matcher: []", "matchers"),
+            ("from: [pager], to: lead, when: acknowledged, after: 2m", "notifies once"),
+            ("from: [pager], to: lead, when: acknowledged, repeat_interval: 1h", "notifies once"),
+            ("from: [pager], to: lead, when: undelivered, after: 2m, repeat_interval: 0s", "zero"),
+            (
+                "from: [pager], to: lead, when: acknowledged, active_time_intervals: [a]",
+                "define it",
+            ),
         ] {
             let error = parse(rule).unwrap_err();
             assert!(error.starts_with("t.yml:5:") && error.contains(expected), "{rule}: {error}");
         }
+    }
+
+    #[test]
+    fn rules_may_differ_only_in_their_time_intervals() {
+        let rule = "from: [oncall], to: lead, when: undelivered, after: 2m, repeat_interval: 1h";
+        assert!(parse(rule).unwrap_err().contains("duplicate"));
+        let file = parse(&format!("{rule}, active_time_intervals: [nights]")).unwrap();
+        assert_eq!(file.escalations[1].active_time_intervals, ["nights"]);
+        assert_eq!(file.escalations[1].repeat_interval, Some(Duration::from_hours(1)));
     }
 
     #[test]

@@ -28,6 +28,7 @@ impl LocalDelivery {
         if let Some(silence) = change.changed.last() {
             let silence = Arc::clone(silence);
             let is_new = change.id == new_id;
+            self.check_after(&silence, now);
             self.outbox.reports.note_event(now, || Report::SilenceSet { silence, is_new });
         }
         Ok(change)
@@ -78,10 +79,11 @@ impl LocalDelivery {
             self.outbox.push(Action::Notice(Notice::SilenceRejected { id: id.clone(), error }));
         }
         let changed = self.silences.merge(silence, expires_at, now);
-        if changed && let Some(silence) = self.silences.get(&id) {
+        if changed && let Some(silence) = self.silences.get(&id).cloned() {
             self.counts.silences_propagated += 1;
-            self.outbox.reports.note(now, || Report::Silence(Arc::clone(silence)));
-            self.outbox.push(Action::GossipSilence(Arc::clone(silence), expires_at));
+            self.check_after(&silence, now);
+            self.outbox.reports.note(now, || Report::Silence(Arc::clone(&silence)));
+            self.outbox.push(Action::GossipSilence(silence, expires_at));
         }
         changed
     }

@@ -171,6 +171,7 @@ impl LocalDelivery {
             DeliveryRecord::Silences(versions) => {
                 versions.into_iter().fold(false, |changed, (silence, expires_at)| {
                     self.outbox.reports.note(now, || Report::Silence(Arc::new(silence.clone())));
+                    self.check_after(&silence, now);
                     self.silences.merge(silence, expires_at, now) | changed
                 })
             }

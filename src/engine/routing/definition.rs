@@ -127,6 +127,11 @@ pub struct EscalationDefinition {
     pub matchers: Vec<MatcherDefinition>,
     pub file: Arc<str>,
     pub line: u32,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub active_time_intervals: Vec<Arc<str>>,
+    /// Defaults to that of the source route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeat_interval: Option<Duration>,
 }
 
 /// The settings that come from flags.

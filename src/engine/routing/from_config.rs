@@ -38,14 +38,17 @@ impl PlanDefinition {
 }
 
 fn escalation(config: &EscalationConfig) -> EscalationDefinition {
+    let names = |list: &[String]| list.iter().map(|name| Arc::from(name.as_str())).collect();
     EscalationDefinition {
-        from: config.from.iter().map(|name| Arc::from(name.as_str())).collect(),
+        from: names(&config.from),
         to: Arc::from(config.to.as_str()),
         when: config.when,
         after: config.after,
         matchers: matchers(&config.matchers),
         file: Arc::from(config.position.file().to_string_lossy()),
         line: config.position.line(),
+        active_time_intervals: names(&config.active_time_intervals),
+        repeat_interval: config.repeat_interval,
     }
 }
 

@@ -11,7 +11,7 @@ use super::receiver::PlannedReceiver;
 use super::route::RouteTree;
 use super::time_interval::TimeIntervals;
 use crate::engine::fallback::policy::FallbackPolicy;
-use crate::model::{Escalation, IntegrationId, LabelSet};
+use crate::model::{Escalation, IntegrationId, LabelSet, Timestamp};
 
 #[derive(Debug)]
 pub struct Plan {
@@ -70,6 +70,10 @@ impl Plan {
             }
         }
         for rule in definition.escalations.iter().filter(|rule| receivers.contains_key(&rule.to)) {
+            let mut intervals = rule.active_time_intervals.iter();
+            if let Some(name) = intervals.find(|name| !time_intervals.defines(name)) {
+                return Err(PlanError::UndefinedTimeInterval(Arc::clone(name)));
+            }
             derive_routes(&mut routes, rule)?;
         }
         let inhibit_rules =
@@ -96,6 +100,13 @@ impl Plan {
     /// The escalations that routes lead to. One may appear several times.
     pub fn escalations(&self) -> impl Iterator<Item = &Arc<Escalation>> {
         self.routes.with_derived().filter_map(|route| route.options.escalation.as_ref())
+    }
+
+    /// Returns true unless `at` is outside the rule's `active_time_intervals`.
+    #[must_use]
+    pub fn is_active(&self, rule: &Escalation, at: Timestamp) -> bool {
+        let names = &rule.active_time_intervals;
+        names.is_empty() || !self.time_intervals.containing(names, at).is_empty()
     }
 
     /// The escalation rules that name a receiver that does not exist, each with that name.

@@ -22,9 +22,11 @@ pub(super) struct NextEscalations(Vec<(AlertId, NextEscalation)>);
 impl LocalDelivery {
     /// The alerts that are due for a derived group, sorted by id. `None` for any other group.
     pub(super) fn due_ids(&self, group: &AggregationGroup, now: Timestamp) -> Option<Vec<AlertId>> {
-        let route = self.plan.as_ref()?.routes.get(group.route?)?;
+        let plan = self.plan.as_ref()?;
+        let route = plan.routes.get(group.route?)?;
+        let is_active = plan.is_active(route.options.escalation.as_ref()?, now);
         let source = self.dispatcher.find(route.source?, &group.labels);
-        let source = source.and_then(|slot| self.dispatcher.group(slot));
+        let source = source.and_then(|slot| self.dispatcher.group(slot)).filter(|_| is_active);
         let deadlines = source.into_iter().flat_map(|source| source.deadlines(route));
         Some(deadlines.filter(|(_, at)| *at <= now).map(|(member, _)| member.id).collect())
     }
@@ -47,6 +49,7 @@ impl NextEscalations {
                 let later = group.deadlines(route).filter(|(member, at)| {
                     let (silences, nflog) = (&delivery.silences, &delivery.nflog);
                     *at > now
+                        && plan.is_active(rule, *at)
                         && delivery.firings.review((group, member), silences, nflog, now).due_since
                             == member.firing.due_since
                 });

@@ -95,3 +95,13 @@ fn a_rule_that_excludes_the_alert_or_lacks_its_receiver_is_named() {
         "The escalation rule at tocsin.yml:3 is disabled, because there is no receiver typo.";
     assert_eq!(response["notes"][0], note);
 }
+
+#[test]
+fn a_rule_for_acknowledgements_waits_for_one() {
+    let mut tocsin = fired("pager", EscalateWhen::Acknowledged);
+    let text = "to quiet (when acknowledged): it is not acknowledged.";
+    assert_verdict(&to_backup(&tocsin), "nobody", 1, text);
+    tocsin.acknowledge("Disk", Duration::from_mins(10));
+    tocsin.run_until(at(70));
+    assert_verdict(&to_backup(&tocsin), "notified", 0, "quiet was notified of the acknowledgement");
+}

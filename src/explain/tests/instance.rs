@@ -187,6 +187,8 @@ impl Instance {
             matchers: Vec::new(),
             file: "tocsin.yml".into(),
             line: 3,
+            active_time_intervals: Vec::new(),
+            repeat_interval: None,
         };
         change(&mut rule);
         self.load(&format!("route: {{receiver: {from}}}"), Options::default(), vec![rule]);

@@ -45,9 +45,15 @@ fn hold<'a>(evidence: &'a Evidence, route: &MatchedRoute, rule: &'a Escalation) 
         }
     }
     let end = evidence.ended().unwrap_or(evidence.at);
+    if evidence.config.routing.rules.plan().is_some_and(|plan| !plan.is_active(rule, end)) {
+        return Hold::Inactive;
+    }
     let mut active = evidence.silences.iter().filter(|silence| silence.ends_at >= end);
-    if let Some(ack) = active.find(|silence| silence.is_acknowledgement()) {
-        return Hold::Acknowledged(&ack.created_by);
+    let ack = active.find(|silence| silence.is_acknowledgement());
+    match (ack, rule.when == EscalateWhen::Acknowledged) {
+        (Some(ack), false) => return Hold::Acknowledged(&ack.created_by),
+        (None, true) => return Hold::NotAcknowledged,
+        _ => {}
     }
     let Some(current) = &evidence.current else {
         let mute = sent_to(evidence, &rule.from).next().and_then(|last| evidence.mute_of(last));

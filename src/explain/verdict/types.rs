@@ -110,6 +110,10 @@ pub(crate) enum Hold<'a> {
     Excluded(&'a Matcher),
     /// The author of the acknowledgement.
     Acknowledged(&'a str),
+    /// The rule waits for an acknowledgement.
+    NotAcknowledged,
+    /// The time is outside the rule's `active_time_intervals`.
+    Inactive,
     Muted(Mute),
     /// The rule's source receiver was notified.
     Delivered,

@@ -135,12 +135,16 @@ impl Sentences<'_> {
     }
 
     pub(super) fn not_escalated(&self, NotEscalated { rule, why }: &NotEscalated<'_>) -> String {
-        let Escalation { from, to, when, after, .. } = rule;
+        let Escalation { from, to, active_time_intervals, .. } = rule;
         let why = match why {
             Hold::NotDue(Some(at)) => format!("that is due at {}", self.zone.time(*at)),
             Hold::NotDue(None) => format!("that {} not due yet", self.is()),
             Hold::Excluded(matcher) => format!("the rule's matcher {matcher} excludes it"),
             Hold::Acknowledged(by) => format!("{by} acknowledged it"),
+            Hold::NotAcknowledged => format!("it {} not acknowledged", self.is()),
+            Hold::Inactive => {
+                format!("the rule is active only during {}", active_time_intervals.join(", "))
+            }
             Hold::Muted(mute) => format!("it {} {}", self.is(), self.mute(mute)),
             Hold::Delivered => format!("{from} was notified"),
             Hold::NothingToDeliver => format!("{from} has no integrations that could fail"),
@@ -150,7 +154,7 @@ impl Sentences<'_> {
             Hold::Resolved => "it ended first".to_owned(),
         };
         let has = if self.verdict.is_firing_now { "has not" } else { "had not" };
-        let rule = format!("when {} for {}", when.as_str(), format_duration(*after));
+        let rule = rule.condition();
         sentence(&format!("The alert {has} escalated from {from} to {to} ({rule}): {why}"))
     }
 
@@ -196,6 +200,7 @@ impl Sentences<'_> {
     fn how_delivered(&self, first: &NotificationRecord) -> String {
         let by = match &first.escalation {
             _ if first.is_by_peer() => " by a cluster peer",
+            Some(rule) if rule.when == "acknowledged" => " of the acknowledgement",
             Some(_) => " by escalation",
             None => "",
         };

@@ -72,6 +72,7 @@ pub(super) fn next(evidence: &Evidence) -> Vec<Value> {
         let unless = match when {
             EscalateWhen::Undelivered => "delivered",
             EscalateWhen::Unacknowledged => "acknowledged",
+            EscalateWhen::Acknowledged => "unacknowledged",
         };
         (next.at, format!("Escalate to {to} unless {unless} ({file}:{line})"))
     }));

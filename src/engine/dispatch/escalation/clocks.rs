@@ -55,7 +55,7 @@ impl Clocks {
     fn earliest_start(&self, rule: &Escalation) -> Timestamp {
         match rule.when {
             EscalateWhen::Undelivered => self.integration_added_at,
-            EscalateWhen::Unacknowledged => Timestamp::ZERO,
+            EscalateWhen::Unacknowledged | EscalateWhen::Acknowledged => Timestamp::ZERO,
         }
     }
 

@@ -13,6 +13,11 @@ impl AggregationGroup {
         self.clocks.as_ref()?.check_at
     }
 
+    /// Returns true if it is derived from a rule with `when: acknowledged`.
+    pub(crate) fn announces_acknowledgements(&self) -> bool {
+        self.options.escalation.as_ref().is_some_and(|rule| rule.when == EscalateWhen::Acknowledged)
+    }
+
     pub(crate) fn has_clock(&self, id: AlertId) -> bool {
         self.clocks.as_ref().is_some_and(|clocks| clocks.find(id).is_some())
     }
@@ -35,8 +40,12 @@ impl AggregationGroup {
         clocks.into_iter().flat_map(move |(clocks, rule)| {
             clocks.deadlines(rule).filter_map(move |(id, at)| {
                 let member = self.member(id).filter(|member| !member.orphaned)?;
-                let is_met = rule.when == EscalateWhen::Unacknowledged
-                    || !(all - member.firing.delivered).is_empty();
+                let is_met = match rule.when {
+                    EscalateWhen::Undelivered => !(all - member.firing.delivered).is_empty(),
+                    EscalateWhen::Unacknowledged => true,
+                    // An alert whose clock runs is not acknowledged.
+                    EscalateWhen::Acknowledged => false,
+                };
                 (is_met && route.matchers.matches(&member.alert.labels)).then_some((member, at))
             })
         })

@@ -54,7 +54,7 @@ impl LocalDelivery {
                     continue;
                 }
                 let earliest = oldest + rule.after;
-                if earliest > now {
+                if earliest > now && rule.when != EscalateWhen::Acknowledged {
                     next = next.min(earliest);
                     continue;
                 }
@@ -74,11 +74,15 @@ impl LocalDelivery {
     ) -> Option<Vec<AlertId>> {
         self.dispatcher.group(slot)?.options.escalation.as_ref()?;
         let Some((plan, source, index)) = self.source_of(slot) else { return Some(Vec::new()) };
-        let acknowledged = self.review_escalated(source, slot, now);
+        let acknowledged = if self.dispatcher.group(slot)?.announces_acknowledgements() {
+            HashSet::new()
+        } else {
+            self.review_escalated(source, slot, now)
+        };
         let mut due = self.due_alerts(source, plan.routes.get(index)?, now).0;
         due.retain(|id| !acknowledged.contains(id));
         for id in &due {
-            if let Some(firing) = self.newly_due(source, slot, *id) {
+            if let Some(firing) = self.newly_due((source, slot), *id, now) {
                 self.dispatcher.group_mut(slot)?.set_firing(*id, firing);
             }
         }
@@ -110,10 +114,28 @@ impl LocalDelivery {
     }
 
     /// The firing that an alert needs in a derived group, if its page has become due again.
-    fn newly_due(&self, source: GroupSlot, slot: GroupSlot, id: AlertId) -> Option<Firing> {
-        let firing = |slot| Some(self.dispatcher.group(slot)?.member(id)?.firing);
-        let (new, old) = (firing(source)?.escalated(), firing(slot)?);
-        (new.due_since > old.due_since).then_some(new)
+    fn newly_due(
+        &mut self,
+        (source, slot): (GroupSlot, GroupSlot),
+        id: AlertId,
+        now: Timestamp,
+    ) -> Option<Firing> {
+        let old = self.dispatcher.group(slot)?.member(id)?.firing;
+        self.derived_firing((source, slot), id, now).filter(|new| new.due_since > old.due_since)
+    }
+
+    /// An alert's firing as the receiver of a derived group sees it.
+    fn derived_firing(
+        &mut self,
+        (source, slot): (GroupSlot, GroupSlot),
+        id: AlertId,
+        now: Timestamp,
+    ) -> Option<Firing> {
+        let mut firing = self.dispatcher.group(source)?.member(id)?.firing.escalated();
+        if self.dispatcher.group(slot)?.announces_acknowledgements() {
+            firing.due_since = self.acknowledged_at(source, id, now).unwrap_or_default();
+        }
+        Some(firing)
     }
 
     /// Completes a derived group with the alerts that a peer has escalated. Without them, its flush
@@ -146,11 +168,15 @@ impl LocalDelivery {
         now: Timestamp,
     ) -> (Vec<AlertId>, Option<Timestamp>) {
         let (mut due, mut next) = (Vec::new(), None);
-        let (Some(group), Some(rule)) =
-            (self.dispatcher.group_mut(source), &route.options.escalation)
-        else {
+        let rule = route.options.escalation.as_deref();
+        let rule =
+            rule.filter(|rule| self.plan.as_ref().is_some_and(|plan| plan.is_active(rule, now)));
+        let (Some(group), Some(rule)) = (self.dispatcher.group_mut(source), rule) else {
             return (due, next);
         };
+        if rule.when == EscalateWhen::Acknowledged {
+            return (self.acknowledged_alerts(source, route, now), None);
+        }
         if rule.when == EscalateWhen::Undelivered && group.deadlines(route).any(|(_, at)| at <= now)
         {
             // A peer may have delivered it.
@@ -226,22 +252,24 @@ impl LocalDelivery {
         let labels = group.labels.clone();
         let found = self.dispatcher.find(route_index, &labels);
         let derived = found.and_then(|slot| self.dispatcher.group(slot));
-        let is_due_again = change.is_some()
-            && found.is_some_and(|slot| {
-                ids.iter().any(|id| self.newly_due(source, slot, *id).is_some())
-            });
         let new: Vec<GroupMember> = ids
-            .into_iter()
+            .iter()
+            .copied()
             .filter(|id| derived.is_none_or(|derived| derived.member(*id).is_none()))
             .filter_map(|id| group.member(id).cloned())
             .collect();
+        let is_due_again = change.is_some()
+            && found.is_some_and(|slot| {
+                ids.iter().any(|id| self.newly_due((source, slot), *id, now).is_some())
+            });
         if new.is_empty() && !is_due_again {
             return None;
         }
         let slot = found.or_else(|| self.dispatcher.create(plan, route_index, labels))?;
-        for GroupMember { id, alert, firing, .. } in new {
+        for GroupMember { id, alert, .. } in new {
+            let firing = self.derived_firing((source, slot), id, now)?;
             self.insert(slot, now, id, &alert, change);
-            self.dispatcher.group_mut(slot)?.set_firing(id, firing.escalated());
+            self.dispatcher.group_mut(slot)?.set_firing(id, firing);
             self.dispatcher.add_unrouted(id, slot);
         }
         self.dispatcher.schedule(slot, Some(now));

@@ -2,12 +2,14 @@
 //!
 //! Each rule is a derived route of a source route (`routing::escalation`). A source group keeps a
 //! clock for each of its alerts (`clocks`). When a clock reaches a rule's `after`, the alert joins
-//! the derived route's group (`join`), so a rule has no groups until something escalates.
+//! the derived route's group (`join`), so a rule has no groups until something escalates. A rule with
+//! `when: acknowledged` needs no clock (`acknowledged`).
 //!
 //! A derived group is an ordinary group, with the usual retries, log entries, snapshots and
 //! orphans. Its one extra stage, `dispatch::pipeline::escalation`, drops the alerts that stopped
 //! being due before the receiver was notified.
 
+pub(super) mod acknowledged;
 pub(in crate::engine) mod clocks;
 mod group;
 mod join;

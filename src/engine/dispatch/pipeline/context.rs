@@ -46,9 +46,13 @@ impl FlushContext<'_> {
         self.due.is_some_and(|due| due.binary_search(&id).is_err())
     }
 
-    /// In a derived group, an acknowledged alert is not due instead.
+    /// A derived group leaves the lookup to `due`. Its due alerts are acknowledged only if that is
+    /// what its rule asks for.
     pub(super) fn is_acknowledged(&self, id: AlertId) -> bool {
-        let member = self.group.member(id).filter(|_| self.due.is_none());
+        if self.due.is_some() {
+            return self.group.announces_acknowledgements();
+        }
+        let member = self.group.member(id);
         member.is_some_and(|member| member.firing.is_acknowledged(id, self.silences, self.now))
     }
 

@@ -2,11 +2,13 @@
 //! receiver was notified. In a source group, the muting stages start and clear the clocks.
 //! Alertmanager has no such stage.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::context::FlushContext;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::escalation::acknowledged::describe;
 use crate::engine::dispatch::member::GroupMember;
 use crate::model::{Outcome, Suppression};
 
@@ -25,6 +27,12 @@ pub(super) fn escalation(batch: &mut FlushBatch, context: &mut FlushContext<'_>)
                 std::mem::take(&mut alert.pending),
             );
         }
+    }
+    if context.group.announces_acknowledgements() {
+        let mut labels = BTreeMap::clone(&context.group.options.labels);
+        let due = batch.unmuted().map(|alert| alert.id).filter(|id| !context.is_not_due(*id));
+        describe(&mut labels, due, context.silences, context.now);
+        Arc::make_mut(&mut batch.options).labels = Arc::new(labels);
     }
 }
 

@@ -2,9 +2,11 @@
 //! every minute with a validity of 4m. `oncall` escalates to `sms` when undelivered for 2m, and to
 //! `lead` when a critical alert is unacknowledged for 15m.
 
+mod acknowledged;
 mod cluster;
 mod paging;
 mod reload;
+mod rotation;
 mod scale;
 mod scenarios;
 mod simulation;
@@ -17,7 +19,10 @@ use super::stages::silence;
 use crate::engine::{
     Action, DeliveryEvent, EscalationDefinition, Event, PlanDefinition, RouteDefinition,
 };
-use crate::model::{ACKNOWLEDGEMENT, EscalateWhen, NotifiedBy, Timestamp};
+use crate::model::{
+    ACKNOWLEDGEMENT, EscalateWhen, NamedTimeInterval, NotifiedBy, TimeInterval, TimeRange,
+    Timestamp,
+};
 
 const STEP: u64 = 5;
 
@@ -36,6 +41,8 @@ fn rule(to: &str, when: EscalateWhen, after: u64) -> EscalationDefinition {
         matchers: Vec::new(),
         file: "tocsin.yml".into(),
         line: 1,
+        active_time_intervals: Vec::new(),
+        repeat_interval: None,
     }
 }
 
@@ -50,6 +57,13 @@ pub(super) fn definition() -> PlanDefinition {
         escalations: vec![rule("sms", EscalateWhen::Undelivered, 120), lead],
         ..PlanDefinition::default()
     }
+}
+
+/// A time interval of these ranges of minutes since `START`, which is noon.
+fn shift(name: &str, minutes: &[(u16, u16)]) -> NamedTimeInterval {
+    let times = minutes.iter().map(|(start, end)| TimeRange { start: 720 + start, end: 720 + end });
+    let interval = TimeInterval { times: Some(times.collect()), ..TimeInterval::default() };
+    NamedTimeInterval { name: name.into(), intervals: vec![interval] }
 }
 
 /// One line per notification, such as `15:30 lead a -b`, in order of time and receiver.

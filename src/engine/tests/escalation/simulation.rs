@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use crate::model::NotificationReason;
 
 const RESEND_INTERVAL: u64 = 30;
 const CHAOS_SECONDS: u64 = 50 * 60;
@@ -12,21 +13,36 @@ const CALM_SECONDS: u64 = 20 * 60;
 /// Enough for a resend, a flush that is retrying, the next flush and the wait for peers.
 const SLACK: u64 = 200;
 /// The receiver, condition and `after` of each rule.
-const RULES: [(&str, EscalateWhen, u64); 2] =
-    [("sms", EscalateWhen::Undelivered, 180), ("lead", EscalateWhen::Unacknowledged, 420)];
+const RULES: [(&str, EscalateWhen, u64); 4] = [
+    ("sms", EscalateWhen::Undelivered, 180),
+    ("lead", EscalateWhen::Unacknowledged, 420),
+    ("shift", EscalateWhen::Unacknowledged, 100),
+    ("chat", EscalateWhen::Acknowledged, 0),
+];
+/// The minutes in which the rule to `shift` is active, and its `repeat_interval`.
+const SHIFTS: [(u16, u16); 2] = [(5, 20), (30, 45)];
+const SHIFT_REPEAT: u64 = 150;
+
+fn is_in_shift(second: u64) -> bool {
+    SHIFTS.iter().any(|(start, end)| (u64::from(*start)..u64::from(*end)).contains(&(second / 60)))
+}
 
 /// Variant 1 moves every route index, and variant 2 removes the second rule.
 fn variant(number: u64) -> PlanDefinition {
     let mut definition = definition();
     definition.routes[0].group_interval = Some(secs(60));
     definition.escalations = RULES.map(|(to, when, after)| rule(to, when, after)).into();
+    definition.receivers.extend(["shift", "chat"].map(|name| receiver(name, &[true])));
+    definition.time_intervals = vec![shift("shifts", &SHIFTS)];
+    definition.escalations[2].active_time_intervals = vec!["shifts".into()];
+    definition.escalations[2].repeat_interval = Some(secs(SHIFT_REPEAT));
     match number {
         1 => {
             definition.escalations.reverse();
             let matchers = vec![matcher("name=other")];
             definition.routes.push(RouteDefinition { matchers, ..RouteDefinition::default() });
         }
-        2 => drop(definition.escalations.pop()),
+        2 => drop(definition.escalations.remove(1)),
         _ => {}
     }
     definition
@@ -44,7 +60,7 @@ struct TestAlert {
     /// When each peer was first pushed the current firing.
     seen_at: BTreeMap<usize, u64>,
     /// The end of an acknowledgement makes its page due again.
-    was_acknowledged: bool,
+    last_acknowledged_at: Option<u64>,
 }
 
 impl TestAlert {
@@ -79,6 +95,8 @@ struct Checker {
     open: BTreeSet<(String, usize)>,
     /// When each receiver was first sent each alert.
     first_sent: BTreeMap<(String, usize), u64>,
+    /// When it was last sent it as firing.
+    last_sent: BTreeMap<(String, usize), u64>,
     /// Since when a rule's condition has held for an alert.
     holds_since: BTreeMap<(&'static str, usize), u64>,
     /// The latest time at which a peer can have started the clock of such a rule and alert.
@@ -90,6 +108,7 @@ struct Checker {
 impl Checker {
     fn notified(&mut self, sent: &Sent, peer: usize, truth: &Truth) {
         let receiver = sent.notification.integration.receiver.to_string();
+        self.assert_is_no_needless_repeat(&receiver, sent, truth);
         for name in sent.names() {
             let id: usize = name.trim_start_matches('-').parse().unwrap();
             if name.starts_with('-') {
@@ -97,10 +116,35 @@ impl Checker {
                 continue;
             }
             self.open.insert((receiver.clone(), id));
+            self.last_sent.insert((receiver.clone(), id), truth.now);
             if !self.first_sent.contains_key(&(receiver.clone(), id)) {
                 self.assert_has_cause(&receiver, id, peer, truth);
                 self.first_sent.insert((receiver.clone(), id), truth.now);
             }
+        }
+    }
+
+    fn assert_is_no_needless_repeat(&self, receiver: &str, sent: &Sent, truth: &Truth) {
+        let now = truth.now;
+        if receiver == "shift"
+            && sent.notification.reason == NotificationReason::RepeatIntervalElapsed
+        {
+            let is_allowed = is_in_shift(now) || is_in_shift(now.saturating_sub(SLACK));
+            assert!(is_allowed, "a repeat outside the shifts at {now}s");
+        }
+        // Peers may duplicate each other when their positions change.
+        if receiver == "chat" && truth.up_since.len() == 1 {
+            let is_news = |name: &String| {
+                let Ok(id) = name.parse::<usize>() else { return true };
+                let key = (receiver.to_owned(), id);
+                !self.open.contains(&key)
+                    || truth.alerts[id].last_acknowledged_at >= self.last_sent.get(&key).copied()
+            };
+            assert!(
+                sent.names().iter().any(is_news),
+                "{:?} announced again at {now}s",
+                sent.names()
+            );
         }
     }
 
@@ -111,16 +155,47 @@ impl Checker {
         let (alert, now) = (&truth.alerts[id], truth.now);
         let context = format!("{id} escalated to {receiver} at {now}s");
         assert!(now >= alert.first_fired_at + after, "{context}, too early");
-        assert!(!alert.is_muted_for(peer, now), "{context} while muted");
+        assert!(
+            receiver != "shift" || is_in_shift(now) || is_in_shift(now - STEP),
+            "{context}, off duty"
+        );
+        if when == EscalateWhen::Acknowledged {
+            let holds = alert.acknowledged_at.is_some() && alert.muted_until >= Some(now - STEP);
+            assert!(holds, "{context} without an acknowledgement");
+        } else {
+            assert!(!alert.is_muted_for(peer, now), "{context} while muted");
+        }
         let has_missed_push =
             truth.up_since[peer].is_none_or(|since| now <= since + RESEND_INTERVAL);
         assert!(alert.resolved_at.is_none() || has_missed_push, "{context} while resolved");
         if when == EscalateWhen::Undelivered
             && alert.fired_at == alert.first_fired_at
-            && !alert.was_acknowledged
+            && alert.last_acknowledged_at.is_none()
         {
             let delivered_at = self.first_sent.get(&("oncall".to_owned(), id));
             assert!(delivered_at.is_none_or(|at| at + STEP >= now), "{context} while delivered");
+        }
+    }
+
+    fn assert_acknowledgements_announced(&mut self, truth: &Truth) {
+        let now = truth.now;
+        if truth.failed_at.get("chat").is_some_and(|at| now <= at + SLACK) {
+            return;
+        }
+        for (id, alert) in truth.alerts.iter().enumerate() {
+            let Some(at) = alert.acknowledged_at.filter(|_| alert.resolved_at.is_none()) else {
+                continue;
+            };
+            let has_known_it = |(peer, up_since): (usize, &Option<u64>)| {
+                up_since.is_some_and(|since| now >= since.max(at) + SLACK)
+                    && alert.seen_at.contains_key(&peer)
+                    && alert.is_muted_for(peer, now)
+            };
+            if truth.up_since.iter().enumerate().any(has_known_it) {
+                let sent_at = self.last_sent.get(&("chat".to_owned(), id));
+                assert!(sent_at > Some(&at), "{id} has not been announced at {now}s");
+                *self.required.entry("chat").or_default() += 1;
+            }
         }
     }
 
@@ -130,7 +205,9 @@ impl Checker {
             for (to, when, after) in RULES {
                 let holds = match when {
                     EscalateWhen::Undelivered => !self.open.contains(&("oncall".to_owned(), id)),
+                    EscalateWhen::Unacknowledged if to == "shift" => is_in_shift(now),
                     EscalateWhen::Unacknowledged => truth.variant != 2,
+                    EscalateWhen::Acknowledged => false,
                 };
                 if !holds || !alert.needs_attention(now) {
                     self.holds_since.remove(&(to, id));
@@ -149,6 +226,9 @@ impl Checker {
                             self.open.contains(&(to.to_owned(), id)),
                             "{id} has not reached {to} at {now}s"
                         );
+                        let sent_at = self.last_sent[&(to.to_owned(), id)];
+                        let is_overdue = to == "shift" && now > sent_at + SHIFT_REPEAT + SLACK;
+                        assert!(!is_overdue, "{id} has not been repeated at {now}s");
                         *self.required.entry(to).or_default() += 1;
                     }
                 }
@@ -240,6 +320,7 @@ impl Simulation {
         }
         self.truth.failed_at.extend(self.failing.keys().map(|receiver| (*receiver, now)));
         self.checker.assert_due_alerts_escalated(&self.truth);
+        self.checker.assert_acknowledgements_announced(&self.truth);
     }
 
     /// Starts a peer from its journal. It settles once it has the state of the others.
@@ -288,6 +369,11 @@ impl Simulation {
         }
     }
 
+    /// Sets the response of every second rule's receiver.
+    fn set_half_failing(&mut self, first: usize, answer: Answer) {
+        RULES.into_iter().skip(first).step_by(2).for_each(|(to, ..)| self.set_failing(to, answer));
+    }
+
     /// Does at most one random thing.
     fn disturb(&mut self) {
         let now = self.truth.now;
@@ -318,15 +404,15 @@ impl Simulation {
                 alert.muted_until = Some(until);
                 let is_acknowledgement = self.rng.bool();
                 alert.acknowledged_at = is_acknowledgement.then_some(now);
-                alert.was_acknowledged |= is_acknowledgement;
+                alert.last_acknowledged_at = alert.acknowledged_at.or(alert.last_acknowledged_at);
                 let event =
                     mute_event(&id.to_string(), START + secs(now), until, is_acknowledgement);
                 self.running().for_each(|peer| drop(peer.handle(Event::Delivery(event.clone()))));
                 self.mutes.push(event);
             }
             (20..22, _) => self.set_failing("oncall", failure),
-            (22, _) => self.set_failing(RULES[id % 2].0, failure),
-            (23..26, _) => self.set_failing(RULES[id % 2].0, Answer::Ok),
+            (22, _) => self.set_half_failing(id % 2, failure),
+            (23..26, _) => self.set_half_failing(id % 2, Answer::Ok),
             (26..29, _) => self.crash(),
             (29..32, _) => {
                 self.truth.variant = [0, 0, 1, 1, 2][self.rng.usize(..5)];
@@ -342,7 +428,7 @@ impl Simulation {
             self.step();
             self.disturb();
         }
-        ["oncall", "sms", "lead"].into_iter().for_each(|name| self.set_failing(name, Answer::Ok));
+        self.failing.clone().into_keys().for_each(|name| self.set_failing(name, Answer::Ok));
         self.step();
         for id in 0..self.truth.alerts.len() {
             self.truth.alerts[id].resolved_at.get_or_insert(self.truth.now);

@@ -138,6 +138,7 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
         "Plan/escalations".to_owned(),
         DeliveryRecord::Plan(values::escalation_plan().encode()),
     ));
+    all.push(("Plan/rotation".to_owned(), DeliveryRecord::Plan(values::rotation_plan().encode())));
     all.push(("Plan/fallback".to_owned(), DeliveryRecord::Plan(values::fallback_plan().encode())));
     let mut add =
         |name: String, event| all.push((format!("Event/{name}"), DeliveryRecord::Event(event)));

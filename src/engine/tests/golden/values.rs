@@ -173,7 +173,7 @@ pub(super) fn fallback_plan() -> Plan {
     Plan::new(definition).unwrap()
 }
 
-/// [`plan`] with an escalation rule of each kind.
+/// [`plan`] with an escalation rule of each kind that has a clock.
 pub(super) fn escalation_plan() -> Plan {
     let mut definition = plan().definition().clone();
     definition.receivers.push(Receiver { name: "lead".into(), integrations: Vec::new() });
@@ -185,9 +185,21 @@ pub(super) fn escalation_plan() -> Plan {
         matchers: matchers("="),
         file: "tocsin.yml".into(),
         line: 6,
+        active_time_intervals: Vec::new(),
+        repeat_interval: None,
     };
-    let conditions = variants!(EscalateWhen: Undelivered, Unacknowledged);
-    definition.escalations = conditions.into_iter().map(rule).collect();
+    let conditions = variants!(EscalateWhen: Undelivered, Unacknowledged, Acknowledged);
+    definition.escalations = conditions.into_iter().take(2).map(rule).collect();
+    Plan::new(definition).unwrap()
+}
+
+/// [`escalation_plan`] with the third condition and the optional keys.
+pub(super) fn rotation_plan() -> Plan {
+    let mut definition = escalation_plan().definition().clone();
+    let name = definition.time_intervals[0].name.clone();
+    definition.escalations[0].active_time_intervals = vec![name];
+    definition.escalations[0].repeat_interval = Some(secs(600));
+    definition.escalations[1].when = EscalateWhen::Acknowledged;
     Plan::new(definition).unwrap()
 }
 

@@ -120,6 +120,8 @@ pub(super) fn definition() -> PlanDefinition {
         matchers: vec![matcher(&selector(rule.alerts))],
         file: "tocsin.yml".into(),
         line: 1,
+        active_time_intervals: Vec::new(),
+        repeat_interval: None,
     };
     let receivers = RECEIVERS.map(|name| {
         receiver(name, &Vec::from_iter(integrations_of(name).map(|index| INTEGRATIONS[index].1)))
