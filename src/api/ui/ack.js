@@ -2,7 +2,7 @@
 
 import { html, keyed } from './html.js';
 import { acknowledgementList, acknowledgementsUrl, escalationNotice, unacknowledge } from './acknowledgements.js';
-import { acknowledge, openSilenceForm } from './actions.js';
+import { LONGEST, acknowledge, openSilenceForm } from './actions.js';
 import { askForAuthor, knownAuthor } from './author.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
@@ -11,8 +11,12 @@ import { age, message, notificationList, number, plural, waitingFor } from './pa
 import { identifyingFirst, plainLabels } from './row_labels.js';
 import { draw } from './screen.js';
 import { isReadOnly, serverUser } from './settings.js';
+import { duration } from './time.js';
 
 const LABEL_PREFIX = 'label.';
+const LENGTHS = [30 * 60_000, 2 * 3_600_000, LONGEST];
+
+let chosenLength = LONGEST;
 
 /**
  * @typedef {import('./feed.js').Feed} Feed
@@ -135,9 +139,20 @@ function actions(group, params, feed) {
   }
   const which = unacknowledged < count ? ` ${plural(unacknowledged, 'alert')}` : '';
   return html`
-    ${authorLine()}${silence}
-    <button class="main" @click=${() => acknowledge([group], feed)}>Acknowledge${which}</button>
+    ${authorLine()}
+    <p class="choices" role="group" aria-label="Duration">Acknowledge for ${LENGTHS.map(lengthChoice)}</p>
+    ${silence}
+    <button class="main" @click=${() => acknowledge([group], feed, chosenLength)}>Acknowledge${which}</button>
   `;
+}
+
+/** @param {number} length */
+function lengthChoice(length) {
+  const choose = () => {
+    chosenLength = length;
+    draw();
+  };
+  return html`<button class="choice" aria-pressed=${length === chosenLength} @click=${choose}>${duration(length)}</button>`;
 }
 
 function authorLine() {

@@ -10,7 +10,7 @@ import { attempt, showToast } from './screen.js';
 import { now } from './time.js';
 
 /** Whoever has forgotten an alert is notified again after this time. */
-const LONGEST = 8 * 3_600_000;
+export const LONGEST = 8 * 3_600_000;
 
 /** Acknowledges the alerts that the queries to `GET /api/v1/acknowledgements` select. */
 export function acknowledgeSelected(queries, feed) {
@@ -21,7 +21,7 @@ export function acknowledgeSelected(queries, feed) {
 }
 
 /** Acknowledges the alerts of these responses. Only the server can tell which matchers select no other alert. */
-export async function acknowledge(selections, feed) {
+export async function acknowledge(selections, feed, length = LONGEST) {
   const [{ notifies }] = selections;
   if (notifies === 'shadow') return showToast('This tocsin is in shadow mode and sends no notifications.');
   if (notifies === 'fallback')
@@ -36,7 +36,7 @@ export async function acknowledge(selections, feed) {
     createdBy,
     // The server moves a past start to its own present, whatever the browser's clock says.
     startsAt: new Date(now() - LONGEST),
-    endsAt: new Date(now() + LONGEST),
+    endsAt: new Date(now() + length),
   };
   const make = matchers => send('POST', 'api/v2/silences', { ...acknowledgement, matchers });
   const end = ({ silenceID }) => send('DELETE', `api/v2/silence/${silenceID}`);
