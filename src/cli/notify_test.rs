@@ -11,10 +11,11 @@ use clap::{Args, Subcommand, ValueEnum};
 use jiff::tz::TimeZone;
 use tokio::task::JoinSet;
 
+use super::amtool::pairs;
 use crate::config::Config;
 use crate::config::alertmanager::ReceiverConfig;
 use crate::daemon::{load_templates, matcher_mode};
-use crate::model::{MatcherMode, Timestamp, printable};
+use crate::model::{LabelSet, MatcherMode, Timestamp, printable};
 use crate::notify::{
     Delivered, Failure, Integration, Metrics, NotifyContext, Sample, SeriesLabels, WarningKind,
     build_receiver_integrations,
@@ -47,6 +48,10 @@ pub(super) struct Test {
     /// State of the test alert. mixed sends one firing and one resolved alert.
     #[arg(long, value_name = "STATE", default_value = "firing")]
     state: State,
+
+    /// Label to add to the test alert, such as severity=critical. Repeatable.
+    #[arg(long = "label", value_name = "NAME=VALUE")]
+    labels: Vec<String>,
 
     /// Base URL of links in the notification.
     #[arg(long = "web.external-url", value_name = "URL", default_value = "http://localhost:9093")]
@@ -141,12 +146,16 @@ impl Test {
         &self,
         integrations: &[Arc<Integration>],
     ) -> anyhow::Result<Vec<Option<Result<Delivered, Failure>>>> {
+        let labels: LabelSet = pairs(&self.labels, "labels", self.mode)?.iter().collect();
+        if labels.get("alertname").is_some() {
+            bail!("--label cannot set alertname, because it marks the alert as a test; remove it");
+        }
         let metrics = Arc::new(Metrics::new(SeriesLabels::default())?);
         let mut results: Vec<_> = integrations.iter().map(|_| None).collect();
         let mut running = JoinSet::new();
         for (index, integration) in integrations.iter().enumerate() {
             let Some(sample) = self.state.sample(integration.send_resolved()) else { continue };
-            let notification = sample.notification(integration.id().clone(), now());
+            let notification = sample.with_labels(&labels, integration.id().clone(), now());
             let integration = Arc::clone(integration);
             let metrics = Arc::clone(&metrics);
             running

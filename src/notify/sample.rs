@@ -29,17 +29,28 @@ impl Sample {
     /// incident, and the resolved sample closes the firing one.
     #[must_use]
     pub fn notification(self, integration: IntegrationId, now: Timestamp) -> Notification {
+        self.with_labels(&LabelSet::default(), integration, now)
+    }
+
+    /// Like [`Self::notification`], with more labels on the alerts and the group. They cannot
+    /// replace `alertname`.
+    #[must_use]
+    pub fn with_labels(
+        self,
+        labels: &LabelSet,
+        integration: IntegrationId,
+        now: Timestamp,
+    ) -> Notification {
+        let group_labels: LabelSet = labels.iter().chain([("alertname", NAME)]).collect();
+        let alert = |instance, is_resolved| alert(&group_labels, instance, now, is_resolved);
         let (alerts, reason) = match self {
-            Self::Firing => (vec![alert("one", now, false)], NotificationReason::FirstNotification),
-            Self::Resolved => {
-                (vec![alert("one", now, true)], NotificationReason::AllAlertsResolved)
-            }
+            Self::Firing => (vec![alert("one", false)], NotificationReason::FirstNotification),
+            Self::Resolved => (vec![alert("one", true)], NotificationReason::AllAlertsResolved),
             Self::Mixed => {
-                let alerts = vec![alert("one", now, false), alert("two", now, true)];
+                let alerts = vec![alert("one", false), alert("two", true)];
                 (alerts, NotificationReason::SomeAlertsResolved)
             }
         };
-        let group_labels = LabelSet::from_pairs(&mut [("alertname", NAME)]);
         Notification {
             delivery: DeliveryId(0),
             attempt: 1,
@@ -60,12 +71,11 @@ impl Sample {
     }
 }
 
-fn alert(instance: &str, now: Timestamp, is_resolved: bool) -> Arc<Alert> {
-    let labels =
-        [("alertname", NAME), ("instance", instance), ("job", "tocsin"), ("severity", "info")];
+fn alert(group: &LabelSet, instance: &str, now: Timestamp, is_resolved: bool) -> Arc<Alert> {
+    let defaults = [("instance", instance), ("job", "tocsin"), ("severity", "info")];
     let annotations = [("summary", SUMMARY), ("description", SUMMARY)];
     Arc::new(Alert {
-        labels: LabelSet::from_pairs(&mut labels.to_vec()),
+        labels: defaults.into_iter().chain(group).collect(),
         annotations: LabelSet::from_pairs(&mut annotations.to_vec()),
         starts_at: now - Duration::from_secs(60),
         ends_at: if is_resolved { now } else { now + Duration::from_secs(300) },

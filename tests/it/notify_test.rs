@@ -65,6 +65,16 @@ async fn the_response_of_every_integration_is_printed() {
     assert!(printed.ends_with("team/webhook[3]: skipped: send_resolved is false\n"), "{printed}");
     assert_eq!(good.bodies()[1]["status"], "resolved");
 
+    notify_test(here, &["--receiver=team", "--label=severity=critical", "--label=team=db"]).await;
+    let body = &good.bodies()[2];
+    let labels = ["commonLabels", "groupLabels"].map(|key| &body[key]);
+    assert!(
+        labels.iter().all(|set| set["severity"] == "critical" && set["team"] == "db"),
+        "{body}"
+    );
+    let (code, _, errors) = notify_test(here, &["--receiver=team", "--label=alertname=A"]).await;
+    assert!(code == Some(1) && errors.contains("cannot set alertname"), "{errors}");
+
     // The receiver needs no route. A template error is reported, and the notification is still
     // sent.
     let (code, printed, _) = notify_test(here, &["--receiver=unrouted", "--state=mixed"]).await;
