@@ -1,9 +1,14 @@
-//! The counters behind the pipeline's metrics.
+//! The counters behind the pipeline's metrics, and whether each integration is failing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use super::engine::Engine;
 use crate::model::{EscalateWhen, FailureReason, IntegrationId, Suppression, Timestamp};
+
+/// How long an integration stays failing once nothing is pending for it.
+const FAILURE_RETENTION: Duration = Duration::from_hours(1);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PipelineCounts {
@@ -37,7 +42,7 @@ pub struct IntegrationCounts {
     pub requests: u64,
     /// `alertmanager_notification_requests_failed_total`.
     pub requests_failed: u64,
-    /// When a request last succeeded.
+    /// When a request or a receiver test last succeeded.
     pub succeeded_at: Option<Timestamp>,
     /// The failures since then.
     pub failure_streak: Option<FailureStreak>,
@@ -51,21 +56,101 @@ pub struct FailureStreak {
     pub requests: u64,
     /// The latest error.
     pub error: String,
+    /// When the latest one failed.
+    pub failed_at: Timestamp,
+    /// When a retry was last seen to be pending.
+    pub pending_at: Timestamp,
+    /// Whether one of them was a receiver test.
+    pub has_failed_test: bool,
+}
+
+impl FailureStreak {
+    /// A streak whose first request has not been counted yet.
+    #[must_use]
+    pub fn new(since: Timestamp) -> Self {
+        Self {
+            since,
+            requests: 0,
+            error: String::new(),
+            failed_at: since,
+            pending_at: since,
+            has_failed_test: false,
+        }
+    }
 }
 
 impl IntegrationCounts {
     /// Counts a finished request. `error` is `None` for a success.
     pub(super) fn add_request(&mut self, error: Option<&str>, now: Timestamp) {
         self.requests += 1;
+        self.requests_failed += u64::from(error.is_some());
+        self.add_result(error, now);
+    }
+
+    fn add_result(&mut self, error: Option<&str>, now: Timestamp) {
         let Some(error) = error else {
             self.succeeded_at = Some(now);
             self.failure_streak = None;
             return;
         };
-        self.requests_failed += 1;
-        let new = || FailureStreak { since: now, requests: 0, error: String::new() };
-        let streak = self.failure_streak.get_or_insert_with(new);
+        let streak = self.failure_streak.get_or_insert_with(|| FailureStreak::new(now));
         streak.requests += 1;
+        streak.failed_at = now;
         error.clone_into(&mut streak.error);
+    }
+}
+
+/// No decision depends on whether an integration is failing, so the journal records none of this.
+impl Engine {
+    /// Records the result of a receiver test. It does not count as a notification.
+    pub fn count_test(&mut self, now: Timestamp, integration: IntegrationId, error: Option<&str>) {
+        let counts = self.delivery.counts.integrations.entry(integration).or_default();
+        counts.add_result(error, now);
+        if let Some(streak) = &mut counts.failure_streak {
+            streak.has_failed_test = true;
+        }
+    }
+
+    /// Merges an integration's last success and its failures from before a restart.
+    pub fn restore_results(
+        &mut self,
+        integration: IntegrationId,
+        succeeded_at: Option<Timestamp>,
+        streak: Option<FailureStreak>,
+    ) {
+        let counts = self.delivery.counts.integrations.entry(integration).or_default();
+        let succeeded_at = counts.succeeded_at.max(succeeded_at);
+        let mut streaks = streak.into_iter().chain(counts.failure_streak.take());
+        counts.failure_streak = streaks.find(|streak| Some(streak.failed_at) >= succeeded_at);
+        counts.succeeded_at = succeeded_at;
+    }
+
+    /// Ends the failures of integrations for which nothing has been pending for an hour, because no
+    /// success may come for weeks. A failed test stays while its receiver `is_tested`. Call this
+    /// periodically.
+    pub fn expire_failures(&mut self, now: Timestamp, is_tested: impl Fn(&str) -> bool) {
+        let integrations = &mut self.delivery.counts.integrations;
+        if integrations.values().all(|counts| counts.failure_streak.is_none()) {
+            return;
+        }
+        for group in self.delivery.dispatcher.groups().filter(|group| !group.failing.is_empty()) {
+            for (bit, (id, _)) in (0..).zip(&group.receiver.integrations) {
+                let streak =
+                    integrations.get_mut(id).and_then(|counts| counts.failure_streak.as_mut());
+                // A group retries at each flush. One that has skipped a flush is muted.
+                if let Some(streak) = streak
+                    && group.failing.contains(bit)
+                    && now.since(streak.failed_at) <= group.options.group_interval
+                {
+                    streak.pending_at = now;
+                }
+            }
+        }
+        for (id, counts) in integrations {
+            counts.failure_streak.take_if(|streak| {
+                now.since(streak.failed_at.max(streak.pending_at)) >= FAILURE_RETENTION
+                    && !(streak.has_failed_test && is_tested(&id.receiver))
+            });
+        }
     }
 }

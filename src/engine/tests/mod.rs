@@ -3,6 +3,7 @@
 mod confirm;
 mod dispatcher;
 mod escalation;
+mod failing;
 mod fallback;
 mod golden;
 mod inhibition;

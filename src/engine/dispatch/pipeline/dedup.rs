@@ -30,12 +30,6 @@ pub(super) fn dedup(
     // lists.
     if !batch.has_unmuted() {
         run.state = RunState::Done(true);
-        if context.group.failing.contains(run.bit)
-            && let Some(counts) = context.counts.integrations.get_mut(&run.integration)
-        {
-            // The notification that failed is not retried, so no success would ever clear this.
-            counts.failure_streak = None;
-        }
         return;
     }
     let entry = context.nflog.query(&context.group.key, &run.integration);

@@ -61,15 +61,13 @@ fn retries_stop_when_an_alertmanager_accepts_the_alert() {
     site.sim.answers.clear();
     site.run(20 * MINUTE);
     assert_eq!(site.sent(), NOTHING);
-    assert!(
-        site.sim
-            .engine
-            .delivery()
-            .counts()
-            .integrations
-            .values()
-            .all(|counts| counts.failure_streak.is_none())
-    );
+    // Nothing shows that the receiver has recovered, so its failure ends only after an hour.
+    for (later, is_failing) in [(0, true), (1, false)] {
+        let now = site.sim.now + std::time::Duration::from_hours(later);
+        site.sim.engine.expire_failures(now, |_| false);
+        let mut counts = site.sim.engine.delivery().counts().integrations.values();
+        assert_eq!(counts.any(|counts| counts.failure_streak.is_some()), is_failing);
+    }
 }
 
 #[test]
