@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::{AlertmanagerFile, TocsinFile};
+use crate::config::{AlertmanagerFile, ExpectedAlertConfig, TocsinFile};
 use crate::engine::{
     Cluster, DeliveryEvent, Engine, Event, Options, Plan, PlanDefinition, Report, ReportLevel,
     Scheduled, StoreLimits, VirtualRun,
@@ -23,20 +23,22 @@ const UPTIME: Duration = Duration::from_hours(1);
 const SILENCE_RETENTION: Duration = Duration::from_hours(1);
 
 /// Loads an `alertmanager.yml` and a `tocsin.yml`, and compiles their plan. The returned file's
-/// receivers include the extra ones.
+/// receivers include the extra ones. The `expected_alerts` are not part of the plan.
 pub(super) fn load(
     path: &Path,
     tocsin: Option<&Path>,
     expand_env: bool,
-) -> anyhow::Result<(AlertmanagerFile, Arc<Plan>)> {
+) -> anyhow::Result<(AlertmanagerFile, Arc<Plan>, Vec<ExpectedAlertConfig>)> {
     let mut file = AlertmanagerFile::load(path, MatcherMode::default(), expand_env)?;
     let mut definition = PlanDefinition::from_config(&file, Options::default());
+    let mut expected_alerts = Vec::new();
     if let Some(path) = tocsin {
         let tocsin = TocsinFile::load(path, MatcherMode::default(), expand_env, &file)?;
         definition.extend(&tocsin);
         file.receivers.extend(tocsin.extra_receivers);
+        expected_alerts = tocsin.expected_alerts;
     }
-    Ok((file, Arc::new(Plan::new(definition)?)))
+    Ok((file, Arc::new(Plan::new(definition)?), expected_alerts))
 }
 
 /// The longest that a route and an escalation rule can delay the notification of a change.

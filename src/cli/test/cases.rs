@@ -16,7 +16,7 @@ const DEFAULT_START: Timestamp = Timestamp::from_unix(1_704_067_200, 0);
 pub(super) struct TestFile {
     /// `config_file`: the configuration under test.
     pub(super) config: Option<PathBuf>,
-    /// `tocsin_file`: its escalation rules.
+    /// `tocsin_file`: its escalation rules and expected alerts.
     pub(super) tocsin: Option<PathBuf>,
     pub(super) tests: Vec<Case>,
 }
@@ -31,6 +31,8 @@ pub(super) struct Case {
     pub(super) silences: Vec<TestSilence>,
     pub(super) acknowledgements: Vec<TestSilence>,
     pub(super) failures: Vec<Outage>,
+    /// The names of the `expected_alerts` that apply, so that other cases need no heartbeats.
+    pub(super) heartbeats: Vec<String>,
     /// Every expected notification; `None` if the case does not check notifications.
     pub(super) notifications: Option<Vec<Expected>>,
 }
@@ -104,6 +106,7 @@ impl Case {
             silences: fields.blocks("silences", TestSilence::decode),
             acknowledgements: fields.blocks("acknowledgements", TestSilence::decode),
             failures: fields.blocks("failures", Outage::decode),
+            heartbeats: fields.get_or_default("watch_expected_alerts"),
             notifications: is_expected.then_some(notifications),
         };
         let has_expectation =

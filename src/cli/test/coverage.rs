@@ -7,11 +7,13 @@ use std::sync::Arc;
 use super::cases::{Case, TestAlert};
 use super::simulation::Simulation;
 use crate::cli::dry_run::load;
+use crate::config::ExpectedAlertConfig;
 use crate::engine::{EscalationDefinition, Plan};
 use crate::history::{Rule, Rules};
 
 pub(super) struct Coverage {
     pub(super) plan: Arc<Plan>,
+    pub(super) expected_alerts: Vec<ExpectedAlertConfig>,
     rules: Rules,
     routes: BTreeSet<usize>,
     inhibit_rules: BTreeSet<usize>,
@@ -25,13 +27,14 @@ impl Coverage {
         tocsin: Option<&Path>,
         expand_env: bool,
     ) -> anyhow::Result<Self> {
-        let (file, plan) = load(config, tocsin, expand_env)?;
-        Ok(Self::new(plan, Rules::new(&file)))
+        let (file, plan, expected_alerts) = load(config, tocsin, expand_env)?;
+        Ok(Self { expected_alerts, ..Self::new(plan, Rules::new(&file)) })
     }
 
     pub(super) fn new(plan: Arc<Plan>, rules: Rules) -> Self {
         Self {
             plan,
+            expected_alerts: Vec::new(),
             rules,
             routes: BTreeSet::new(),
             inhibit_rules: BTreeSet::new(),

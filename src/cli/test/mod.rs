@@ -158,6 +158,17 @@ fn check(case: &Case, coverage: &mut Coverage) -> Vec<String> {
         .map(|outage| format!("{}: unknown receiver {:?}", outage.position, outage.receiver))
         .collect();
     let mut simulation = Simulation::new(&coverage.plan, case);
+    let mut heartbeats = Vec::new();
+    for name in &case.heartbeats {
+        match coverage.expected_alerts.iter().find(|entry| entry.name == *name) {
+            Some(entry) => heartbeats.push(entry.clone()),
+            None => failures.push(format!(
+                "{}: the expected_alerts of tocsin_file have no entry {name:?}",
+                case.position
+            )),
+        }
+    }
+    simulation.watch(&heartbeats);
     let mut alerts: Vec<&TestAlert> = case.alerts.iter().collect();
     alerts.sort_by_key(|alert| alert.from);
     for alert in alerts {
@@ -178,7 +189,7 @@ fn check(case: &Case, coverage: &mut Coverage) -> Vec<String> {
 /// Runs until every notification that the case's inputs cause has been sent.
 fn run_to_end(case: &Case, plan: &Plan, simulation: &mut Simulation) {
     let delay = max_notify_delay(plan);
-    simulation.run_until(case, case.last() + delay);
+    simulation.run_until(case, case.last() + simulation.longest_within + delay);
     // Keep running until the notifications that a time interval delays have been sent.
     while let Some(end) = simulation.muted_until(case.last() + MAX_MUTE_WAIT) {
         simulation.run_until(case, end + delay);

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use super::cases::{Case, TestAlert, TestSilence};
 use crate::cli::dry_run::{DryRun, FOREVER};
+use crate::config::ExpectedAlertConfig;
+use crate::daemon::HeartbeatMonitor;
 use crate::engine::VirtualRun as _;
-use crate::engine::{LiveGroup, NotifyRequest, NotifyStatus, Plan, Report, RequestStatus};
+use crate::engine::{Event, LiveGroup, NotifyRequest, NotifyStatus, Plan, Report, RequestStatus};
 use crate::model::{ACKNOWLEDGEMENT, Alert, LabelSet, Silence, Timestamp};
 
 /// How often Prometheus resends an alert.
@@ -38,6 +40,9 @@ pub(super) struct Simulation {
     pub(super) sent: Vec<SentNotification>,
     /// The indices of the routes that have notified, including derived ones.
     pub(super) notified_routes: BTreeSet<usize>,
+    heartbeats: HeartbeatMonitor,
+    /// How long a watched expected alert can take to be reported missing.
+    pub(super) longest_within: Duration,
 }
 
 impl Simulation {
@@ -48,7 +53,39 @@ impl Simulation {
             let until = outage.until.map_or(Timestamp::MAX, |until| start + until);
             (outage.receiver.clone(), start + outage.from..until)
         }));
-        Self { run, start, elapsed: None, sent: Vec::new(), notified_routes: BTreeSet::new() }
+        Self {
+            run,
+            start,
+            elapsed: None,
+            sent: Vec::new(),
+            notified_routes: BTreeSet::new(),
+            heartbeats: HeartbeatMonitor::default(),
+            longest_within: Duration::ZERO,
+        }
+    }
+
+    /// Starts waiting for these expected alerts.
+    pub(super) fn watch(&mut self, entries: &[ExpectedAlertConfig]) {
+        self.heartbeats.configure(self.run.now, entries);
+        self.longest_within = entries.iter().map(|entry| entry.within).max().unwrap_or_default();
+    }
+
+    /// Advances the clock. A heartbeat that arrives exactly at `end` is in time.
+    fn advance(&mut self, end: Timestamp) {
+        while let Some(at) = self.heartbeats.next_alert_at().filter(|at| *at < end) {
+            self.run.run_until(at);
+            let missing = self.heartbeats.poll(self.run.now);
+            self.raise(missing);
+        }
+        self.run.run_until(end);
+    }
+
+    fn raise(&mut self, alerts: Vec<Alert>) {
+        for alert in alerts {
+            if let Some(alert) = self.run.engine.raised(self.run.now, alert) {
+                self.run.submit(Event::Alerts { alerts: vec![alert], path: None });
+            }
+        }
     }
 
     /// Feeds the case's inputs to the engine and advances the clock to `end`.
@@ -57,7 +94,7 @@ impl Simulation {
         steps.retain(|(at, _)| self.elapsed.is_none_or(|elapsed| *at > elapsed));
         steps.sort_by_key(|(at, _)| *at);
         for (at, step) in steps {
-            self.run.run_until(self.start + at);
+            self.advance(self.start + at);
             match step {
                 Step::Silence(silence) => self.silence(silence, &[]),
                 Step::Acknowledge(silence) => self.silence(silence, &[(ACKNOWLEDGEMENT, "true")]),
@@ -65,7 +102,7 @@ impl Simulation {
                 Step::Resolves(alert, until) => self.push(alert, self.start + until),
             }
         }
-        self.run.run_until(self.start + end);
+        self.advance(self.start + end);
         self.elapsed = Some(end);
         for (_, report) in self.run.take_reports() {
             if let Report::Notify { request, answer: RequestStatus::Accepted } = report {
@@ -118,6 +155,10 @@ impl Simulation {
 
     fn push(&mut self, alert: &TestAlert, ends_at: Timestamp) {
         self.run.push([(&alert.labels, self.start + alert.from - alert.fired_for, ends_at)]);
+        let stored = self.run.engine.alerts().get(&alert.labels);
+        let pushed = stored.map_or(&[][..], |stored| std::slice::from_ref(&*stored.alert));
+        let resolved = self.heartbeats.receive(self.run.now, pushed);
+        self.raise(resolved);
     }
 
     fn notification(&self, request: &NotifyRequest) -> SentNotification {

@@ -193,6 +193,34 @@ escalations:
 }
 
 #[test]
+fn a_watched_heartbeat_is_reported_while_it_is_missing() {
+    let directory = tempfile::tempdir().unwrap();
+    let [config, tocsin] = ["a.yml", "t.yml"].map(|name| directory.path().join(name));
+    let entries = "
+expected_alerts: [{name: eu, matchers: [alertname=Up], within: 10m, labels: {severity: page}}]
+receiver_tests: [{receiver: pager, every: 1m}]";
+    let routes = "  routes:\n    - {matchers: [alertname=Up], receiver: nobody}\n";
+    std::fs::write(&config, CONFIG.replace("  routes:\n", routes) + "  - {name: nobody}").unwrap();
+    std::fs::write(&tocsin, entries).unwrap();
+    let mut coverage = Coverage::load(&config, Some(&tocsin), false).unwrap();
+    let gap = "
+    watch_expected_alerts: [eu]
+    alerts: [{labels: {alertname: Up}, until: 10m}, {labels: {alertname: Up, n: b}, from: 1h}]
+    expected_notifications:
+      - {at: 19m30s, receiver: chat, firing: [{alertname: ExpectedAlertMissing, expected: eu}]}
+      - {at: 1h4m30s, receiver: chat, resolved: [{expected: eu}]}";
+    assert_eq!(failures_with(gap, &mut coverage), [""; 0]);
+
+    let unwatched = "{alerts: [{labels: {alertname: Up}, until: 1h}], expected_notifications: []}";
+    assert_eq!(failures_with(unwatched, &mut coverage), [""; 0]);
+    let silent = "{watch_expected_alerts: [us, eu], expected_notifications: []}";
+    let failures = failures_with(silent, &mut coverage);
+    let [unknown, missing] = &failures[..] else { panic!("{failures:?}") };
+    assert!(unknown.ends_with("have no entry \"us\""), "{unknown}");
+    assert!(missing.starts_with("unexpected notification: {at: 10m30s"), "{missing}");
+}
+
+#[test]
 fn results_are_written_for_ci() {
     let cases =
         vec![("good".to_owned(), Vec::new()), ("a < b".to_owned(), vec!["\"x\" & y".to_owned()])];

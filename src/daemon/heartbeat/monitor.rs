@@ -131,8 +131,7 @@ impl Monitor {
         let mut firing = Vec::new();
         for entry in &self.entries {
             let Some(state) = self.states.get_mut(&entry.name) else { continue };
-            let is_overdue = now.since(state.waiting_since()) >= entry.within
-                && now.since(self.resumed_at) >= entry.within.min(MAX_GRACE);
+            let is_overdue = now >= deadline(entry, state, self.resumed_at);
             if if state.missing { resends } else { is_overdue } {
                 state.missing = true;
                 firing.push(state.alert(now, now + VALIDITY, annotations_of(entry, state)));
@@ -140,6 +139,23 @@ impl Monitor {
         }
         firing
     }
+
+    /// When [`Self::poll`] next returns an alert, if nothing arrives.
+    pub(crate) fn next_alert_at(&self) -> Option<Timestamp> {
+        let times = self.entries.iter().filter_map(|entry| {
+            let state = self.states.get(&entry.name)?;
+            Some(if state.missing {
+                self.resend_at
+            } else {
+                deadline(entry, state, self.resumed_at)
+            })
+        });
+        times.min()
+    }
+}
+
+fn deadline(entry: &ExpectedAlertConfig, state: &State, resumed_at: Timestamp) -> Timestamp {
+    (state.waiting_since() + entry.within).max(resumed_at + entry.within.min(MAX_GRACE))
 }
 
 /// Rounds up to Unix seconds, so that an alert is never reported missing early.
