@@ -128,12 +128,15 @@ fn alertmanager_summary(file: &AlertmanagerFile) -> String {
 }
 
 fn tocsin_summary(file: &TocsinFile, forwards: bool) -> String {
-    let counts = format!(
+    let mut counts = format!(
         " - {} extra receivers\n - {} escalation rules\n - {} expected alerts\n",
         file.extra_receivers.len(),
         file.escalations.len(),
         file.expected_alerts.len()
     );
+    if !file.receiver_tests.is_empty() {
+        counts = format!("{counts} - {} receiver tests\n", file.receiver_tests.len());
+    }
     if forwards && !file.escalations.is_empty() {
         format!("{counts} - note: {ESCALATION_IN_FALLBACK}\n")
     } else {

@@ -53,7 +53,7 @@ pub use kind::FileKind;
 pub use position::Position;
 pub use prometheus::PrometheusConfig;
 pub use secret::Secret;
-pub use tocsin::{EscalationConfig, ExpectedAlertConfig, TocsinFile};
+pub use tocsin::{EscalationConfig, ExpectedAlertConfig, ReceiverTestConfig, TocsinFile};
 pub use url::{SecretUrl, ServiceUrl, Url};
 pub use warning::{FileReference, FileRole, Warning, WarningCode};
 pub use watch::FileWatcher;

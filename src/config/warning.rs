@@ -59,6 +59,7 @@ codes! {
     InvalidFile "invalid-file",
     UnknownReceiver "unknown-receiver",
     ExternalAcknowledgement "external-acknowledgement",
+    ShortWithin "short-within",
     // Only `check-config --lint` looks for these.
     ShadowedRoute "shadowed-route",
     UnusedReceiver "unused-receiver",

@@ -9,6 +9,7 @@ mod handle;
 mod heartbeat;
 mod host;
 mod options;
+mod receiver_tests;
 mod reload;
 mod start;
 mod storage;
@@ -18,6 +19,7 @@ mod upstream;
 
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};
+pub(crate) use heartbeat::monitor::Monitor as HeartbeatMonitor;
 pub use host::systemd;
 pub use options::{BOOLEAN_FLAGS, DeliveryMode, Options, SIDECAR_ADDRESS, UiMode};
 pub use reload::check::{CheckedConfig, check};

@@ -19,6 +19,7 @@ use super::cluster::ClusterPeer;
 use super::handle::Handle;
 use super::heartbeat::monitor::{Monitor, States};
 use super::heartbeat::state_file;
+use super::receiver_tests::ReceiverTests;
 use super::reload::delivery::PreparedDelivery;
 use super::reload::reloader::Reloader;
 use super::reload::wiring::Wiring;
@@ -55,6 +56,7 @@ pub struct Daemon {
     maintenance: Maintenance,
     forwarding: JoinHandle<()>,
     saving_heartbeats: JoinHandle<()>,
+    tests: ReceiverTests,
     discovering: CancellationToken,
     /// Tasks that are aborted at shutdown.
     background: Vec<AbortOnDropHandle<()>>,
@@ -130,7 +132,17 @@ impl Daemon {
         tokio::spawn(discovery.run(discovering.clone()));
         let manager = handle.manager.clone();
         let forwarding = tokio::spawn(async move { manager.run(targets).await });
-        Ok(Self { handle, maintenance, forwarding, saving_heartbeats, discovering, background })
+        let (engine, prepared) = (handle.engine.clone(), handle.prepared.clone());
+        let tests = ReceiverTests::start(&options.storage_path, engine, prepared).await?;
+        Ok(Self {
+            handle,
+            maintenance,
+            forwarding,
+            saving_heartbeats,
+            tests,
+            discovering,
+            background,
+        })
     }
 
     #[must_use]
@@ -162,6 +174,7 @@ impl Daemon {
             peer.leave().await;
         }
         self.background.clear();
+        drop(tokio::time::timeout(STATE_FILE_TIMEOUT, self.tests.stop()).await);
         if tokio::time::timeout(STATE_FILE_TIMEOUT, self.maintenance.write()).await.is_err() {
             tracing::error!(component = "state", "Timed out writing the silences and nflog files");
         }

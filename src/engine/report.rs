@@ -105,6 +105,11 @@ pub enum Report {
         request: Box<NotifyRequest>,
         answer: RequestStatus,
     },
+    /// A request of `receiver_tests` ended. Its alert is made up, and is not in the store.
+    Tested {
+        request: Box<NotifyRequest>,
+        answer: RequestStatus,
+    },
 }
 
 impl Report {

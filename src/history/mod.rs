@@ -34,6 +34,7 @@ pub use rules::{Rule, Rules};
 pub use types::{Firing, Gap, Settings};
 pub use write::muted::mute_reason;
 pub use write::queue::Health;
+pub use write::receiver_tests::RECEIVER_TEST;
 
 #[cfg(test)]
 mod tests;

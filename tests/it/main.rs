@@ -50,6 +50,7 @@ mod odd_input;
 mod operations;
 mod paging;
 mod real_peers;
+mod receiver_tests;
 mod regexes;
 mod reload;
 mod replay;

@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 use crate::harness::{Api, TocsinBuilder, eventually, free_port};
 
@@ -21,9 +21,8 @@ fn groups() -> [(&'static str, usize, String); 7] {
     ]
 }
 
-#[tokio::test]
-#[ignore = "needs ntfy"]
-async fn a_real_server_accepts_every_group() {
+/// A server that stops when it is dropped, and its port.
+async fn start_ntfy() -> (Child, u16) {
     let directory = tempfile::tempdir().expect("a directory");
     let config = directory.path().join("server.yml");
     let port = free_port();
@@ -32,10 +31,43 @@ async fn a_real_server_accepts_every_group() {
     std::fs::write(&config, settings).expect("a file");
     let mut command = Command::new("ntfy");
     command.args(["serve", "--config"]).arg(&config).stderr(Stdio::null()).kill_on_drop(true);
-    let _server = command.spawn().expect("ntfy in PATH");
+    let server = command.spawn().expect("ntfy in PATH");
     let ntfy = Api::new(port);
     eventually("ntfy listens", || ntfy.get("/v1/health")).await;
+    (server, port)
+}
 
+#[tokio::test]
+#[ignore = "needs ntfy"]
+async fn a_real_server_gets_a_receiver_test_and_its_resolve() {
+    let (_server, port) = start_ntfy().await;
+    let yaml = format!(
+        "route: {{receiver: phone}}\nreceivers:\n- name: phone\n  webhook_configs:\n  \
+         - {{preset: ntfy, url: 'http://127.0.0.1:{port}/pages'}}\n"
+    );
+    let tests = "receiver_tests: [{receiver: phone, every: 2s, labels: {team: db}}]";
+    let builder = TocsinBuilder::new(&yaml).file("tocsin.yml", tests);
+    let tocsin = builder.flag("--config.file=tocsin.yml").start().await;
+    let ntfy = Api::new(port);
+    let messages = eventually("two messages", || async {
+        let lines = ntfy.get("/pages/json?poll=1").await?;
+        let messages: Vec<Value> = lines.lines().filter_map(|line| line.parse().ok()).collect();
+        (messages.len() >= 2).then_some(messages)
+    })
+    .await;
+    for (message, state) in messages.iter().zip(["[FIRING:1]", "[RESOLVED]"]) {
+        let title = message["title"].as_str().expect("a title");
+        assert!(title.starts_with(&format!("{state} TocsinTestNotification db")), "{message}");
+    }
+    let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
+    assert!(ready.contains("last delivered: phone/webhook[0] at 2"), "{ready}");
+}
+
+#[tokio::test]
+#[ignore = "needs ntfy"]
+async fn a_real_server_accepts_every_group() {
+    let (_server, port) = start_ntfy().await;
+    let ntfy = Api::new(port);
     let yaml = format!(
         "route: {{receiver: phone, group_by: [alertname], group_wait: 1s}}\n\
          receivers:\n- name: phone\n  webhook_configs:\n  \

@@ -117,6 +117,35 @@ const tests = {
     await page.getByText('No firing alerts in this CrashLooping group').waitFor();
   },
 
+  'the link acknowledges for 8h, or for the chosen time': async ({ page, start, receiver, picture }) => {
+    const tocsin = await start();
+    await tocsin.push([alert('NodeDown')]);
+    await page.goto(tocsin.url + (await linkIn(receiver, '/oncall')));
+    for (const [choice, hours] of Object.entries({ '': 8, '30m': 0.5, '2h': 2 })) {
+      if (choice) await button(page, choice).click();
+      await page.getByRole('button', { name: choice || '8h', pressed: true }).waitFor();
+      await picture(`ack-length-${hours}`);
+      const before = Date.now();
+      await button(page, 'Acknowledge').click();
+      if (!choice) await giveName(page, 'ana');
+      await page.getByText('Acknowledged by ana').waitFor();
+      const { endsAt } = (await silencesOf(tocsin)).find(({ status }) => status.state === 'active');
+      const sentAt = Date.parse(endsAt) - hours * HOUR;
+      assert.ok(Math.abs(sentAt - before) < HOUR / 6, endsAt);
+      await button(page, 'Unacknowledge').click();
+    }
+  },
+
+  'Delivery shows when each integration last delivered': async ({ page, start, picture }) => {
+    const tocsin = await start({ files: { 'tocsin.yml': 'receiver_tests: [{ receiver: payments, every: 1w }]' } });
+    await page.goto(`${tocsin.url}#/delivery`);
+    const payments = page.getByRole('row').filter({ hasText: 'payments' });
+    await payments.getByText(/webhook\[0\]: .+ ago/).waitFor();
+    await payments.getByText('webhook[1]: never').waitFor();
+    await payments.getByText('The routing key does not belong').waitFor();
+    await picture('delivery');
+  },
+
   'the link shows the next escalation, and one from an escalation acknowledges the source': async context => {
     const { page, start, receiver, picture } = context;
     const escalations = `escalations:

@@ -105,7 +105,7 @@ function receiverTable(receivers, started) {
     <table class="cards">
       <thead>
         <tr>
-          <th>Name</th><th>State</th><th class="number" title="Since ${clock(started)}">Notifications</th>
+          <th>Name</th><th>State</th><th>Last delivered</th><th class="number" title="Since ${clock(started)}">Notifications</th>
           <th class="number" title="Since ${clock(started)}">Failed</th>
         </tr>
       </thead>
@@ -116,13 +116,14 @@ function receiverTable(receivers, started) {
 
 function receiverRow(one) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(one.name)}`;
-  const fine = one.lastAt ? html`Notified ${distance(one.lastAt, 1)} ago` : 'Not used since startup';
+  const fine = one.lastAt ? html`Not failing` : 'Nothing delivered yet';
   const details = one.failingSince && html`Failing for ${distance(one.failingSince)}, ${plural(one.attempts, 'attempt')}`;
-  const kinds = one.integrations.length ? one.integrations.join(', ') : 'no integrations';
+  const last = ({ integration, at }) => html`<div class="one-line">${integration}: ${at ? html`${distance(at, 1)} ago` : 'never'}</div>`;
   return html`
     <tr>
-      <th scope="row"><a href=${link}>${one.name}</a> <small>${kinds}</small></th>
+      <th scope="row"><a href=${link}>${one.name}</a></th>
       <td data-name="State">${state(one.error, details, fine)}</td>
+      <td data-name="Last delivered"><div>${one.integrations.length ? one.lastDelivered.map(last) : 'No integrations'}</div></td>
       <td data-name="Notifications" class="number">${number(one.notified)}</td>
       <td data-name="Failed" class="number">${number(one.failed)}</td>
     </tr>

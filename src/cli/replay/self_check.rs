@@ -7,7 +7,7 @@ use std::io;
 use std::path::Path;
 
 use super::simulation::SentNotification;
-use crate::history::{RecordedPeriod, replay_journal};
+use crate::history::{RECEIVER_TEST, RecordedPeriod, replay_journal};
 use crate::model::Timestamp;
 
 #[derive(Debug, Default)]
@@ -42,9 +42,8 @@ impl SelfCheck {
             }
             true
         })?;
-        for notification in
-            recorded.notifications.iter().filter(|notification| notification.attempts > 0)
-        {
+        let decided = recorded.notifications.iter().filter(|sent| sent.why != RECEIVER_TEST);
+        for notification in decided.filter(|notification| notification.attempts > 0) {
             let to = format!("{}/{}", notification.receiver, notification.integration);
             let sent = SentNotification::new(notification.at, to, notification.alerts.clone());
             check.recorded.push(sent.clone());

@@ -12,7 +12,7 @@ use crate::model::{EscalateWhen, MatcherMode, Matchers};
 /// Each flush of a group is compared with all rules of its receiver.
 const MAX_RULES: usize = 1_000;
 /// The integrations whose services have acknowledgements of their own.
-const PAGING_SERVICES: [&str; 4] = ["pagerduty", "opsgenie", "victorops", "incidentio"];
+const PAGING_SERVICES: [&str; 5] = ["pagerduty", "opsgenie", "victorops", "incidentio", "pushover"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EscalationConfig {

@@ -5,11 +5,14 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use crate::config::alertmanager::decode_matchers;
+use crate::config::warning::WarningCode;
 use crate::config::yaml::{Decode, Fields};
 use crate::model::{LabelSet, MatcherMode, Matchers};
 
 /// Every pushed alert is compared with every entry.
 const MAX_ENTRIES: usize = 1_000;
+/// By default, Prometheus resends a firing alert at the first evaluation after this time.
+const RESEND_DELAY: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExpectedAlertConfig {
@@ -54,6 +57,12 @@ fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> ExpectedAlertConfig {
     if within == Some(Duration::ZERO) {
         let message = "within must be set and above zero; write `within: 5m`, for example";
         fields.error_at_value("within", message);
+    } else if within.is_some_and(|within| within <= RESEND_DELAY)
+        && let Some(value) = fields.value_of("within")
+    {
+        let message = "by default Prometheus resends an alert only every 1m to 2m, so it would be \
+                       reported missing in between; write `within: 5m`";
+        value.warn(WarningCode::ShortWithin, message);
     }
     ExpectedAlertConfig {
         name,

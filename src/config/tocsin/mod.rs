@@ -2,11 +2,13 @@
 
 mod escalation;
 mod expected_alert;
+mod receiver_test;
 
 use std::path::Path;
 
 pub use escalation::EscalationConfig;
 pub use expected_alert::ExpectedAlertConfig;
+pub use receiver_test::ReceiverTestConfig;
 
 use self::escalation::Receivers;
 use super::alertmanager::{AlertmanagerFile, ReceiverConfig};
@@ -22,6 +24,7 @@ pub struct TocsinFile {
     pub extra_receivers: Vec<ReceiverConfig>,
     pub escalations: Vec<EscalationConfig>,
     pub expected_alerts: Vec<ExpectedAlertConfig>,
+    pub receiver_tests: Vec<ReceiverTestConfig>,
     pub remarks: Remarks,
 }
 
@@ -70,6 +73,12 @@ impl TocsinFile {
         self.escalations.iter().any(|rule| rule.to == receiver)
     }
 
+    /// The entry of `receiver_tests` for this receiver.
+    #[must_use]
+    pub fn test_of(&self, receiver: &str) -> Option<&ReceiverTestConfig> {
+        self.receiver_tests.iter().find(|test| test.receiver == receiver)
+    }
+
     pub(super) fn decode(
         fields: &mut Fields<'_>,
         mode: MatcherMode,
@@ -77,7 +86,7 @@ impl TocsinFile {
     ) -> Self {
         let expected_alerts = expected_alert::decode_all(fields, mode);
         let Some(alertmanager) = alertmanager else {
-            for key in ["extra_receivers", "escalations"] {
+            for key in ["extra_receivers", "escalations", "receiver_tests"] {
                 if !fields.items(key).is_empty() {
                     let message =
                         format!("{key} need an alertmanager.yml; pass one together with this file");
@@ -89,7 +98,9 @@ impl TocsinFile {
         let extra_receivers = decode_receivers(fields, alertmanager);
         let receivers = Receivers { alertmanager, extra: &extra_receivers };
         let escalations = escalation::decode_all(fields, mode, &receivers);
-        Self { extra_receivers, escalations, expected_alerts, remarks: Remarks::default() }
+        let receiver_tests =
+            receiver_test::decode_all(fields, mode, alertmanager, &extra_receivers);
+        Self { extra_receivers, escalations, expected_alerts, receiver_tests, ..Self::default() }
     }
 }
 

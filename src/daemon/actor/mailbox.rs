@@ -7,6 +7,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::daemon::receiver_tests::ReceiverUpdate;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::queues::ForwardingView;
 use crate::daemon::telemetry::stats::{EngineStats, TaskCounters};
@@ -75,6 +76,7 @@ pub(crate) enum Command {
         wanted: Vec<LabelSet>,
         reply: oneshot::Sender<usize>,
     },
+    Receivers(ReceiverUpdate),
     Drain {
         reply: oneshot::Sender<()>,
     },
@@ -138,6 +140,11 @@ impl EngineHandle {
     pub(crate) async fn send_event(&self, event: Event) {
         // Fails only during shutdown. The next startup recomputes what the event was about.
         drop(self.mailbox.send(Command::Event(event)).await);
+    }
+
+    /// Later commands see the update. It is dropped during shutdown.
+    pub(crate) async fn update_receivers(&self, update: ReceiverUpdate) {
+        drop(self.mailbox.send(Command::Receivers(update)).await);
     }
 
     /// Creates or updates a silence. The change is not durable yet when this returns.

@@ -62,6 +62,9 @@ impl Handle {
             )];
         };
         let receivers = view.failing().map(|failing| ("receivers".to_owned(), failing));
+        let delivered = view.last_delivered.line().map(|line| printable_line(&line));
+        let receivers =
+            receivers.into_iter().chain(delivered.map(|line| ("last delivered".to_owned(), line)));
         let unapplied = tokio::time::timeout(ENGINE_TIMEOUT, self.silence_warnings()).await;
         let silences = self.upstream.warnings().into_iter().chain(unapplied.unwrap_or_default());
         let silences = silences.map(|warning| ("silences".to_owned(), warning));

@@ -22,7 +22,7 @@ use crate::template::Zone;
 pub(crate) struct PreparedDelivery {
     /// `None` without an `alertmanager.yml`.
     pub(crate) plan: Option<Arc<Plan>>,
-    /// The integrations of receivers that a route or an escalation rule uses.
+    /// The integrations of receivers that a route, an escalation rule or a test uses.
     pub(crate) integrations: Vec<Arc<Integration>>,
     /// The integrations of the other receivers. They may still have to send resolves for a route
     /// that was removed.
@@ -122,7 +122,7 @@ fn prepare(
     config.tocsin.iter().for_each(|file| definition.extend(file));
     for receiver in config.receivers() {
         let built = build_receiver_integrations(receiver, &context);
-        if config.uses(&receiver.name) {
+        if is_needed(config, &receiver.name) {
             integrations.extend(built?);
         } else if let Ok(built) = built {
             unrouted.extend(built);
@@ -140,6 +140,11 @@ fn prepare(
         context: Some(context),
         ..PreparedDelivery::default()
     })
+}
+
+/// Returns true if a route, an escalation rule or a test leads to this receiver.
+fn is_needed(config: &Config, receiver: &str) -> bool {
+    config.uses(receiver) || config.tocsin.iter().any(|file| file.test_of(receiver).is_some())
 }
 
 /// Startup and `check-config` say this if there are both Alertmanagers and escalation rules.
@@ -182,7 +187,7 @@ fn log_delivery_mode(options: &engine::Options, forwards: bool) {
 
 /// Logs the receivers that nothing leads to.
 fn log_unused(config: &Config) {
-    for receiver in config.receivers().filter(|receiver| !config.uses(&receiver.name)) {
+    for receiver in config.receivers().filter(|receiver| !is_needed(config, &receiver.name)) {
         tracing::info!(
             component = "configuration",
             receiver = receiver.name,

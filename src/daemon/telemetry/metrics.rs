@@ -26,6 +26,7 @@ pub(crate) struct DaemonMetrics {
     silent: IntGaugeVec,
     heartbeats: IntGaugeVec,
     receivers_failing: IntGaugeVec,
+    last_delivered: IntGaugeVec,
     unreadable: IntGaugeVec,
     reload: ReloadMetrics,
     ready: IntGauge,
@@ -85,7 +86,14 @@ impl DaemonMetrics {
             )?,
             receivers_failing: instruments.gauges(
                 "tocsin_receiver_failing",
-                "1 if the last request to an integration of this type failed, 0 if it succeeded.",
+                "1 if the last request to an integration of this type failed. Unless a receiver \
+                 test failed, it returns to 0 once nothing has been pending for an hour.",
+                &["receiver", "integration"],
+            )?,
+            last_delivered: instruments.gauges(
+                "tocsin_receiver_last_delivered_timestamp_seconds",
+                "Unix time of the last notification or receiver test that an integration \
+                 accepted; 0 if none. Of several integrations of a type, the oldest.",
                 &["receiver", "integration"],
             )?,
             unreadable: instruments.gauges(
@@ -149,6 +157,10 @@ impl DaemonMetrics {
         }
         for (labels, is_failing) in failing {
             self.receivers_failing.with_label_values(&labels).set(i64::from(is_failing));
+        }
+        self.last_delivered.reset();
+        for (labels, seconds) in stats.delivery.last_delivered.by_type() {
+            self.last_delivered.with_label_values(&labels).set(seconds);
         }
     }
 }

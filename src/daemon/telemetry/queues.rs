@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::last_delivered::{LastDelivered, LastDeliveredView};
 use crate::engine::{Engine, FailureStreak, IntegrationCounts, Plan};
 use crate::forward::QueueView;
 use crate::model::{Balance, Destination, IntegrationId, Outcome, RejectedAlert, Timestamp};
@@ -23,6 +24,7 @@ pub(crate) struct ForwardingView {
     pub(crate) plan: Option<Arc<Plan>>,
     /// Request counts since startup.
     pub(crate) integrations: BTreeMap<IntegrationId, IntegrationCounts>,
+    pub(crate) last_delivered: LastDelivered,
     pub(crate) missed: MissedAlerts,
     /// How many alerts are stranded.
     pub(crate) stranded: usize,
@@ -96,8 +98,10 @@ pub(crate) struct ReceiverView<'a> {
     notified: u64,
     /// Notifications that failed after all retries.
     failed: u64,
-    /// The time of the last successful request.
+    /// The time of the last successful request, even before the startup.
     last_at: Option<String>,
+    /// The same for each integration.
+    last_delivered: Vec<LastDeliveredView>,
     /// The start of the longest current failure streak among the integrations.
     failing_since: Option<String>,
     /// The requests in that streak.
@@ -124,6 +128,7 @@ impl ForwardingView {
             stranded: delivery.stranded(),
             is_fallback_forced: delivery.is_fallback_forced(),
             integrations: delivery.counts().integrations.clone(),
+            last_delivered: LastDelivered::new(delivery.plan(), &delivery.counts().integrations),
             missed: MissedAlerts {
                 unnoticed: undelivered.unnoticed,
                 refused: undelivered.rejected,
@@ -172,6 +177,7 @@ impl ForwardingView {
                         .filter_map(|counts| counts.succeeded_at)
                         .max()
                         .map(Timestamp::to_rfc3339_millis),
+                    last_delivered: self.last_delivered.of_receiver(&receiver.name),
                     failing_since: streak.map(|streak| streak.since.to_rfc3339_millis()),
                     attempts: streak.map_or(0, |streak| streak.requests),
                     error: streak.map_or("", |streak| &streak.error),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::last_delivered::LastDelivered;
 use crate::engine::{AlertState, Engine, LocalDelivery, PipelineCounts, SilenceCounts};
 use crate::model::{Balance, Timestamp};
 
@@ -59,6 +60,7 @@ pub(crate) struct DeliveryStats {
     pub(crate) groups: usize,
     pub(crate) stranded: usize,
     pub(crate) pipeline: PipelineCounts,
+    pub(crate) last_delivered: LastDelivered,
     pub(crate) silences: SilenceCounts,
     pub(crate) silence_queries: u64,
     /// Comparisons of a silence with an alert.
@@ -83,6 +85,7 @@ impl DeliveryStats {
             groups: delivery.dispatcher().len(),
             stranded: delivery.stranded(),
             pipeline: delivery.counts().clone(),
+            last_delivered: LastDelivered::new(delivery.plan(), &delivery.counts().integrations),
             silences: silences.counts(now),
             silence_queries: silences.queries,
             silences_scanned: silences.compared(),

@@ -73,6 +73,7 @@ impl RowWriter<'_> {
             Report::Muted { group, reason, alerts } => self.muted(event, group, *reason, alerts),
             Report::Forwarded { to, outcomes } => self.forwarded(event, to, outcomes),
             Report::Rejected { url, alert, reason } => self.rejected(event.at, url, alert, reason),
+            Report::Tested { request, answer } => self.tested(event, request, answer),
             Report::Silence(silence) => self.silence(event.at, silence),
             Report::Configured => self.configured(event),
             Report::Started => self.fail_in_flight(event.at),

@@ -9,6 +9,7 @@ mod known_alerts;
 pub(super) mod muted;
 mod peers;
 pub(super) mod queue;
+pub(super) mod receiver_tests;
 pub(super) mod retention;
 mod room;
 mod row;

@@ -185,6 +185,20 @@ fn escalation_cases() -> Vec<Case> {
             config("from: [a], when: <<unacknowledged>><<undelivered>>"),
             &["t.yml:1:", "pagerduty"],
         ),
+        (
+            "external-acknowledgement",
+            config("from: [a], when: <<unacknowledged>><<undelivered>>").replace(
+                "pagerduty_configs: [{routing_key:",
+                "pushover_configs: [{token: t, user_key:",
+            ),
+            &["t.yml:1:", "pushover"],
+        ),
+        (
+            "short-within",
+            config("from: [a], when: undelivered")
+                + "expected_alerts: [{name: w, matchers: [a=b], within: <<1m>><<5m>>}]",
+            &["t.yml:2:", "write `within: 5m`"],
+        ),
     ]
 }
 

@@ -5,6 +5,7 @@ mod actions;
 mod alerts;
 mod config;
 mod heartbeats;
+mod receivers;
 mod silences;
 mod time;
 
@@ -262,6 +263,7 @@ impl EngineTask {
                 let _gone = reply.send(retried.len());
                 self.deps.manager.send(retried);
             }
+            Command::Receivers(update) => self.update_receivers(update),
             Command::Drain { reply } => {
                 self.handle_now(Event::Delivery(DeliveryEvent::Stopping));
                 self.drained = Some(reply);

@@ -1,0 +1,60 @@
+//! Passes the results of receiver tests to the engine and the history.
+
+use super::EngineTask;
+use crate::daemon::receiver_tests::{ReceiverUpdate, TestResult};
+use crate::engine::{GroupOrigin, NotifyRequest, Report, RequestStatus};
+use crate::history::HistoryEvent;
+use crate::model::{DeliveryOutcome, Timestamp};
+
+impl EngineTask {
+    pub(super) fn update_receivers(&mut self, update: ReceiverUpdate) {
+        let now = self.now();
+        match update {
+            ReceiverUpdate::Restored(all) => {
+                for (integration, succeeded_at, streak) in all {
+                    self.deps.engine.restore_results(integration, succeeded_at, streak);
+                }
+            }
+            ReceiverUpdate::Tested(result) => self.record_test(now, *result),
+            ReceiverUpdate::ExpireFailures => {
+                let file = self.deps.prepared.borrow().tocsin.clone();
+                let is_tested = |name: &str| file.iter().any(|file| file.test_of(name).is_some());
+                self.deps.engine.expire_failures(now, is_tested);
+            }
+        }
+    }
+
+    fn record_test(&mut self, now: Timestamp, result: TestResult) {
+        let TestResult { notification, outcome, receipt } = result;
+        self.deps.engine.count_test(now, notification.integration.clone(), outcome.error());
+        // The history resumes from the time of its last event, so earlier decisions must come first.
+        self.run_actions();
+        let Some(history) = &self.deps.history else { return };
+        let answer = match outcome {
+            DeliveryOutcome::Delivered(_) => RequestStatus::Accepted,
+            DeliveryOutcome::Retry { error, unconfirmed, .. }
+            | DeliveryOutcome::Failed { error, unconfirmed, .. } => {
+                RequestStatus::Failed { error, is_retried: false, unconfirmed }
+            }
+        };
+        let request = Box::new(NotifyRequest {
+            delivery: notification.delivery,
+            group: GroupOrigin {
+                key: notification.group_key,
+                labels: notification.group_labels,
+                receiver: notification.integration.receiver.clone(),
+                route: None,
+            },
+            integration: notification.integration,
+            reason: notification.reason,
+            fallback: false,
+            attempts: 1,
+            flushed_at: notification.at,
+            alerts: notification.alerts.to_vec(),
+            muted: Vec::new(),
+        });
+        let report = Report::Tested { request, answer };
+        let event = HistoryEvent::new(self.clock.last(), report, &self.rule_positions);
+        history.record([HistoryEvent { receipt: Some(Box::new(receipt)), ..event }]);
+    }
+}

@@ -1,0 +1,165 @@
+//! `receivers.json` in the data directory, which keeps the schedule of tests and each integration's
+//! results across restarts.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::task::{JoinHandle, spawn_blocking};
+
+use super::schedule::Schedule;
+use crate::daemon::storage::state_files::replace_file;
+use crate::engine::{FailureStreak, IntegrationCounts};
+use crate::journal::with_disk_timeout;
+use crate::model::Timestamp;
+
+const FILE_NAME: &str = "receivers.json";
+const DISK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// This is a stored format; times are Unix milliseconds.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct State {
+    /// By integration name.
+    pub(super) results: BTreeMap<String, Results>,
+    pub(super) tests: Schedule,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Results {
+    delivered_at: Option<i64>,
+    /// Other failures need no record: their notifications are retried after a restart.
+    failed_test: Option<FailedTest>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct FailedTest {
+    since: i64,
+    failed_at: i64,
+    requests: u64,
+    error: String,
+}
+
+impl Results {
+    /// `None` if there is nothing to keep.
+    pub(super) fn of(counts: &IntegrationCounts) -> Option<Self> {
+        let streak = counts.failure_streak.as_ref().filter(|streak| streak.has_failed_test);
+        let failed_test = streak.map(|streak| FailedTest {
+            since: streak.since.unix_millis(),
+            failed_at: streak.failed_at.unix_millis(),
+            requests: streak.requests,
+            error: streak.error.clone(),
+        });
+        let delivered_at = counts.succeeded_at.map(Timestamp::unix_millis);
+        (delivered_at.is_some() || failed_test.is_some())
+            .then_some(Self { delivered_at, failed_test })
+    }
+
+    pub(super) fn succeeded_at(&self) -> Option<Timestamp> {
+        self.delivered_at.map(Timestamp::from_unix_millis)
+    }
+
+    pub(super) fn failure_streak(&self) -> Option<FailureStreak> {
+        self.failed_test.as_ref().map(|test| FailureStreak {
+            requests: test.requests,
+            error: test.error.clone(),
+            failed_at: Timestamp::from_unix_millis(test.failed_at),
+            has_failed_test: true,
+            ..FailureStreak::new(Timestamp::from_unix_millis(test.since))
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct StateFile {
+    path: PathBuf,
+    /// What the file holds. `None` after a write that failed.
+    saved: Option<State>,
+    /// The last write, if it timed out.
+    hung: Option<JoinHandle<io::Result<()>>>,
+}
+
+impl StateFile {
+    /// Reads the file. If that fails, every test is due.
+    pub(super) async fn open(storage: &Path) -> (Self, State) {
+        let path = storage.join(FILE_NAME);
+        let source = path.clone();
+        let read = spawn_blocking(move || {
+            let bytes = with_disk_timeout(DISK_TIMEOUT, move || fs::read(source))?
+                .ok_or(ErrorKind::TimedOut)??;
+            io::Result::<State>::Ok(serde_json::from_slice(&bytes)?)
+        });
+        let state = read.await.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|err| {
+            if err.kind() != ErrorKind::NotFound {
+                tracing::warn!(
+                    component = "receiver-tests",
+                    file = FILE_NAME,
+                    %err,
+                    "Cannot read when receivers last delivered or were tested; their tests are due"
+                );
+            }
+            State::default()
+        });
+        (Self { path, saved: Some(state.clone()), hung: None }, state)
+    }
+
+    /// Writes `state` if it has changed. Returns within a few seconds, even if the disk hangs.
+    pub(super) async fn save(&mut self, state: &State) {
+        let is_hung = self.hung.as_ref().is_some_and(|write| !write.is_finished());
+        if is_hung || self.saved.as_ref() == Some(state) {
+            return;
+        }
+        let (path, bytes) = (self.path.clone(), serde_json::to_vec(state));
+        let mut write = spawn_blocking(move || replace_file(&path, &bytes?));
+        let written = match tokio::time::timeout(DISK_TIMEOUT, &mut write).await {
+            Ok(joined) => joined.unwrap_or_else(|error| Err(error.into())),
+            Err(_elapsed) => {
+                self.hung = Some(write);
+                Err(ErrorKind::TimedOut.into())
+            }
+        };
+        if let Err(err) = &written
+            && self.saved.is_some()
+        {
+            tracing::warn!(
+                component = "receiver-tests",
+                file = FILE_NAME,
+                %err,
+                "Cannot record when receivers last delivered or were tested; a restart would lose it"
+            );
+        }
+        self.saved = written.is_ok().then(|| state.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A file as 0.3.0 writes it. Every later release must read it.
+    const STORED: &str = concat!(
+        r#"{"results":{"a/email[0]":{"deliveredAt":1,"#,
+        r#""failedTest":{"since":2,"failedAt":3,"requests":4,"error":"550"}}},"#,
+        r#""tests":{"a/email[0]":{"beganAt":2,"attemptedAt":3,"pending":"firing","failures":4,"#,
+        r#""labels":{"team":"db"}}}}"#
+    );
+
+    #[tokio::test]
+    async fn the_stored_format_round_trips() {
+        let storage = tempfile::tempdir().unwrap();
+        fs::write(storage.path().join(FILE_NAME), STORED).unwrap();
+        let (_, state) = StateFile::open(storage.path()).await;
+        assert_eq!(serde_json::to_string(&state).unwrap(), STORED);
+        let results = &state.results["a/email[0]"];
+        let counts = IntegrationCounts {
+            succeeded_at: results.succeeded_at(),
+            failure_streak: results.failure_streak(),
+            ..IntegrationCounts::default()
+        };
+        assert_eq!(Results::of(&counts).as_ref(), Some(results));
+    }
+}
