@@ -7,6 +7,7 @@
 //! - [`state`]: the shared silences and notification log, and how their entries merge.
 //! - [`cluster`]: state replication, reconnects, settling and peer position. Also pure.
 //! - [`Peer`]: the handle to the task that adds sockets, a clock and DNS.
+//! - [`StateReader`]: reads a peer's state without joining.
 //!
 //! This module keeps its own replica of the shared state. The engine sends its changes to
 //! [`Channel::broadcast`] and receives those of peers from [`Channel::changes`]. Both merge by
@@ -22,6 +23,7 @@ mod name;
 mod options;
 mod peer;
 mod pending;
+mod pull;
 mod resolve;
 pub mod state;
 mod transport;
@@ -36,4 +38,5 @@ pub use options::{ClusterOptions, PeerContext};
 pub use peer::{Channel, ClusterView, Peer};
 #[cfg(feature = "internals")]
 pub use peer::{Clock, PeerOptions};
+pub use pull::{PulledState, StateReader};
 pub use state::{Entry, StateKey};

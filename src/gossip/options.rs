@@ -259,11 +259,15 @@ impl ClusterOptions {
         Ok(options)
     }
 
+    /// `--cluster.tcp-timeout`. With zero, Alertmanager starts but every exchange times out.
+    #[must_use]
+    pub fn tcp_timeout(&self) -> Duration {
+        if self.tcp_timeout.is_zero() { Config::default().tcp_timeout } else { self.tcp_timeout }
+    }
+
     fn membership(&self) -> Config {
         let defaults = Config::default();
-        // With zero, Alertmanager starts but every exchange times out.
-        let tcp_timeout =
-            if self.tcp_timeout.is_zero() { defaults.tcp_timeout } else { self.tcp_timeout };
+        let tcp_timeout = self.tcp_timeout();
         Config {
             probe_interval: self.probe_interval,
             probe_timeout: self.probe_timeout,

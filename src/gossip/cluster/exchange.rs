@@ -157,6 +157,10 @@ impl Cluster {
     }
 
     fn merge_push_pull(&mut self, now: Now, remote: &PushPull) {
+        // A `StateReader` is no peer, so its request says nothing about how stale this node is.
+        if remote.nodes.is_empty() && remote.user_state.is_empty() {
+            return;
+        }
         self.members.merge(now.elapsed, &remote.nodes);
         self.last_contact = Some(now.wall);
         if remote.user_state.is_empty() {

@@ -105,6 +105,16 @@ fn changed(cluster: &mut Cluster) -> Vec<Entry> {
 }
 
 #[test]
+fn a_reader_gets_the_state_and_does_not_count_as_a_peer() {
+    let mut node = node(1);
+    node.restore(at(0).wall, entry("one", 0, 1000, 10));
+    let response = node.handle_stream(at(1), addr(2), StreamMessage::PushPull(PushPull::default()));
+    let Some(StreamMessage::PushPull(response)) = response else { panic!("{response:?}") };
+    assert!(response.user_state.windows(3).any(|bytes| bytes == b"one"));
+    assert_eq!((node.members().member_count(), node.last_contact()), (1, None));
+}
+
+#[test]
 fn joining_nodes_converge() {
     let (mut first, mut second) = (node(1), node(2));
     first.restore(at(0).wall, entry("one", 0, 1000, 10));

@@ -20,7 +20,9 @@ use tokio_util::task::AbortOnDropHandle;
 use super::GossipError;
 use super::wire::{MAX_PACKET, StreamMessage};
 use crate::net::PeerTls;
+pub(super) use stream::{ReadError, exchange};
 pub use tls::TlsCounters;
+pub(super) use tls::open_tls_stream;
 
 /// Limit on concurrent inbound connections. Others wait in the listen backlog.
 const MAX_CONNECTIONS: usize = 128;

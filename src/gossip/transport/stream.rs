@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::{SemaphorePermit, oneshot};
+use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
 use super::{Inbound, Shared};
 use crate::gossip::wire::{SMALL_STREAM, StreamDecoder, StreamMessage, WireError, label_header};
@@ -17,19 +17,39 @@ pub(super) async fn send_request(
     request: StreamMessage,
     reply: bool,
 ) -> Result<Option<StreamMessage>, String> {
-    let mut bytes = label_header(&shared.label);
-    bytes.extend_from_slice(&seal(request).await?);
-    write(&mut connection, &bytes).await?;
     if !reply {
+        write_request(&mut connection, &shared.label, request)
+            .await
+            .map_err(|err| err.to_string())?;
         connection.shutdown().await.map_err(|err| err.to_string())?;
         return Ok(None);
     }
-    let mut reader = MessageReader::new(StreamDecoder::reply(), shared);
-    match reader.read(&mut connection).await {
+    match exchange(connection, &shared.label, &shared.large, request).await {
         Ok(message) => Ok(Some(message)),
         Err(ReadError::Closed) => Ok(None),
         Err(err) => Err(err.to_string()),
     }
+}
+
+/// Sends `request` and reads the response. A large one needs a permit from `large`.
+pub(in crate::gossip) async fn exchange(
+    mut connection: impl AsyncRead + AsyncWrite + Unpin,
+    label: &str,
+    large: &Semaphore,
+    request: StreamMessage,
+) -> Result<StreamMessage, ReadError> {
+    write_request(&mut connection, label, request).await?;
+    MessageReader::new(StreamDecoder::reply(), large).read(&mut connection).await
+}
+
+async fn write_request(
+    connection: &mut (impl AsyncWrite + Unpin),
+    label: &str,
+    request: StreamMessage,
+) -> std::io::Result<()> {
+    let mut bytes = label_header(label);
+    bytes.extend_from_slice(&seal(request).await.map_err(std::io::Error::other)?);
+    write(connection, &bytes).await.map_err(std::io::Error::other)
 }
 
 /// Reads a request from an inbound connection and writes the node's response. `first` holds the
@@ -40,7 +60,7 @@ pub(super) async fn serve_request(
     from: SocketAddr,
     first: &[u8],
 ) -> Result<(), String> {
-    let mut reader = MessageReader::new(StreamDecoder::request(&shared.label), shared);
+    let mut reader = MessageReader::new(StreamDecoder::request(&shared.label), &shared.large);
     let message = match reader.feed(first).await {
         Ok(Some(message)) => Ok(message),
         Ok(None) => reader.read(&mut connection).await,
@@ -91,7 +111,7 @@ async fn seal(message: StreamMessage) -> Result<Vec<u8>, String> {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum ReadError {
+pub(in crate::gossip) enum ReadError {
     #[error("the peer closed the connection")]
     Closed,
     #[error(transparent)]
@@ -105,13 +125,13 @@ enum ReadError {
 /// Reads one message. Acquires a permit before buffering a large one.
 struct MessageReader<'a> {
     decoder: Option<StreamDecoder>,
-    shared: &'a Shared,
+    large: &'a Semaphore,
     permit: Option<SemaphorePermit<'a>>,
 }
 
 impl<'a> MessageReader<'a> {
-    fn new(decoder: StreamDecoder, shared: &'a Shared) -> Self {
-        Self { decoder: Some(decoder), shared, permit: None }
+    fn new(decoder: StreamDecoder, large: &'a Semaphore) -> Self {
+        Self { decoder: Some(decoder), large, permit: None }
     }
 
     async fn read(
@@ -149,7 +169,7 @@ impl<'a> MessageReader<'a> {
         };
         let outcome = match outcome {
             Err(WireError::Limit { .. }) if decoder.is_small() => {
-                self.permit = self.shared.large.acquire().await.ok();
+                self.permit = self.large.acquire().await.ok();
                 decoder.raise_limit();
                 let push = move || {
                     let outcome = decoder.push(&[]);

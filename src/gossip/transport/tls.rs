@@ -212,19 +212,13 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    /// Performs the TLS handshake and marks the connection as a stream.
+    /// Like [`open_tls_stream`], and counts the result.
     pub(super) async fn open_stream(
         &self,
         to: SocketAddr,
         connection: TcpStream,
     ) -> io::Result<TlsStream<TcpStream>> {
-        let open = async {
-            let mut connection = self.tls.connect(to.ip(), connection).await?;
-            connection.write_all(&Frame::Stream.encode()).await?;
-            connection.flush().await?;
-            Ok(connection)
-        };
-        let opened = open.await;
+        let opened = open_tls_stream(&self.tls, to, connection).await;
         let counter = match &opened {
             Ok(_) => &self.counts.stream_connections_sent,
             Err(err) => {
@@ -235,6 +229,18 @@ impl Connector {
         add(counter, 1);
         opened
     }
+}
+
+/// Performs the TLS handshake and marks the connection as a stream.
+pub(in crate::gossip) async fn open_tls_stream(
+    tls: &PeerTls,
+    to: SocketAddr,
+    connection: TcpStream,
+) -> io::Result<TlsStream<TcpStream>> {
+    let mut connection = tls.connect(to.ip(), connection).await?;
+    connection.write_all(&Frame::Stream.encode()).await?;
+    connection.flush().await?;
+    Ok(connection)
 }
 
 /// Serves inbound connections.

@@ -25,4 +25,4 @@ pub use packet::{
     COMPOUND_OVERHEAD, MAX_PACKET, PACKET_SIZE, PART_OVERHEAD, decode_packet, encode_packets,
     label_header, label_overhead,
 };
-pub use stream::{NodeState, PushPull, SMALL_STREAM, StreamDecoder, StreamMessage};
+pub use stream::{MAX_STREAM, NodeState, PushPull, SMALL_STREAM, StreamDecoder, StreamMessage};
