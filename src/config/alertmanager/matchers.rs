@@ -92,24 +92,29 @@ fn check_name(name: &str, value: &Value<'_>) {
     }
 }
 
-/// Decodes a `match_re` value. As in Alertmanager, the matcher includes the anchors, which are
-/// visible in route keys.
+/// Decodes a `match_re` value.
 fn decode_regex(name: &str, value: &Value<'_>) -> Option<(String, Matcher)> {
     let text = if value.is_null() { String::new() } else { String::decode(value)? };
     if value.is_null() {
         value.error(format!("invalid regexp value for {name:?}"));
         return None;
     }
+    compile_regex(name, &text, value).map(|matcher| (text, matcher))
+}
+
+/// Compiles the `text` of a `match_re` value. As in Alertmanager, the matcher includes the anchors,
+/// which are visible in route keys.
+pub(super) fn compile_regex(name: &str, text: &str, value: &Value<'_>) -> Option<Matcher> {
     let compiled = match value.budget() {
-        Some(mut budget) => Regex::untrusted_matcher(&text, &mut budget),
-        None => Regex::matcher(&text),
+        Some(mut budget) => Regex::untrusted_matcher(text, &mut budget),
+        None => Regex::matcher(text),
     };
     if let Err(error) = compiled {
         value.error(error.to_string());
         return None;
     }
     let matcher = Matcher::new(MatchType::Regex, name, &format!("^(?:{text})$"));
-    matcher.map_err(|error| value.error(error.to_string())).ok().map(|matcher| (text, matcher))
+    matcher.map_err(|error| value.error(error.to_string())).ok()
 }
 
 /// Decodes an element of `matchers`, which may contain several matchers.

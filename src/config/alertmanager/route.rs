@@ -217,7 +217,7 @@ fn decode_labels(fields: &mut Fields<'_>, mode: MatcherMode) -> BTreeMap<String,
     labels.collect()
 }
 
-fn group_by(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<GroupBy> {
+pub(super) fn group_by(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<GroupBy> {
     let value = fields.value_of("group_by").filter(|value| !value.is_null())?;
     let mut labels: Vec<SmolStr> = Vec::new();
     let mut all = false;

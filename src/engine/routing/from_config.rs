@@ -1,6 +1,7 @@
 //! Converts an `alertmanager.yml` and a `tocsin.yml` to a plan definition, without their secrets and
 //! message templates.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
@@ -9,9 +10,11 @@ use super::definition::{
     EscalationDefinition, InhibitRuleDefinition, Integration, MatcherDefinition, Options,
     PlanDefinition, Receiver, RouteDefinition,
 };
-use crate::config::alertmanager::{InhibitRuleConfig, Located, ReceiverConfig, RouteConfig};
+use crate::config::alertmanager::{
+    InhibitRuleConfig, Located, Outline, ReceiverConfig, RouteConfig, RouteOutline,
+};
 use crate::config::{AlertmanagerFile, EscalationConfig, TocsinFile};
-use crate::model::Matchers;
+use crate::model::{Matchers, NamedTimeInterval};
 
 impl PlanDefinition {
     #[must_use]
@@ -27,6 +30,28 @@ impl PlanDefinition {
             entries: Vec::new(),
             escalations: Vec::new(),
             options,
+        }
+    }
+
+    /// Another Alertmanager's plan, good only for finding an alert's integrations and timers. Its
+    /// time intervals are empty.
+    #[must_use]
+    pub fn from_outline(outline: &Outline) -> Self {
+        let mut routes = Vec::new();
+        push_outline(&mut routes, 0, &outline.route);
+        let intervals: BTreeSet<Arc<str>> = (routes.iter())
+            .flat_map(|route| route.mute_time_intervals.iter().chain(&route.active_time_intervals))
+            .cloned()
+            .collect();
+        Self {
+            routes,
+            receivers: (outline.integrations.iter())
+                .map(|(name, kinds)| outlined_receiver(name, kinds))
+                .collect(),
+            time_intervals: (intervals.into_iter())
+                .map(|name| NamedTimeInterval { name, intervals: Vec::new() })
+                .collect(),
+            ..Self::default()
         }
     }
 
@@ -77,6 +102,38 @@ fn push_route(routes: &mut Vec<RouteDefinition>, parent: usize, config: &RouteCo
     for child in &config.routes {
         push_route(routes, route_index, child);
     }
+}
+
+fn push_outline(routes: &mut Vec<RouteDefinition>, parent: usize, outline: &RouteOutline) {
+    let route_index = routes.len();
+    let names = |list: &[String]| list.iter().map(|name| Arc::from(name.as_str())).collect();
+    routes.push(RouteDefinition {
+        parent,
+        matchers: matchers(&outline.matchers),
+        continues: outline.continues,
+        receiver: outline.receiver.as_deref().map(Arc::from),
+        group_by: outline.group_by.clone(),
+        group_wait: outline.group_wait,
+        group_interval: outline.group_interval,
+        repeat_interval: outline.repeat_interval,
+        mute_time_intervals: names(&outline.mute_time_intervals),
+        active_time_intervals: names(&outline.active_time_intervals),
+        ..RouteDefinition::default()
+    });
+    for child in &outline.routes {
+        push_outline(routes, route_index, child);
+    }
+}
+
+fn outlined_receiver(name: &str, kinds: &[String]) -> Receiver {
+    let mut counts = BTreeMap::<&str, u32>::new();
+    let integrations = kinds.iter().map(|kind| {
+        let count = counts.entry(kind).or_default();
+        *count += 1;
+        let kind = Arc::from(kind.as_str());
+        Integration { kind, index: *count - 1, send_resolved: true, has_timeout: false }
+    });
+    Receiver { name: Arc::from(name), integrations: integrations.collect() }
 }
 
 fn matchers(matchers: &Matchers) -> Vec<MatcherDefinition> {

@@ -1,0 +1,106 @@
+//! The routes and integrations in another Alertmanager's `config.original`.
+//!
+//! That text is untrusted, has its secrets redacted, and may come from a newer version. So only the
+//! keys that decide who is notified, and when, are read. All others are ignored, including every
+//! file name and URL.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use super::matchers::{compile_regex, decode_matchers};
+use super::route::group_by;
+use crate::config::ConfigError;
+use crate::config::yaml::{Decode, Fields, Value, read_with_remarks};
+use crate::model::{GroupBy, MatchType, Matcher, MatcherMode, Matchers, RegexBudget};
+
+/// Who an Alertmanager notifies.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Outline {
+    pub route: RouteOutline,
+    /// The kind of each integration, by receiver.
+    pub integrations: BTreeMap<String, Vec<String>>,
+}
+
+/// Fields that are `None` are inherited.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RouteOutline {
+    pub receiver: Option<String>,
+    pub matchers: Matchers,
+    pub continues: bool,
+    /// Unreliable: Alertmanager does not print `group_by: []`.
+    pub group_by: Option<GroupBy>,
+    pub group_wait: Option<Duration>,
+    pub group_interval: Option<Duration>,
+    pub repeat_interval: Option<Duration>,
+    /// Only names: an interval with `weekdays: []` is printed as one that always matches.
+    pub mute_time_intervals: Vec<String>,
+    pub active_time_intervals: Vec<String>,
+    pub routes: Vec<Self>,
+}
+
+impl Outline {
+    /// # Errors
+    ///
+    /// The text is not YAML, has no route, or has an invalid value at a key that is needed.
+    pub fn parse(text: &str) -> Result<Self, ConfigError> {
+        let budget = Some(RegexBudget::for_file());
+        let read = read_with_remarks(Path::new("config.original"), text.into(), budget, |root| {
+            let Some(route) = root.get("route") else {
+                root.error("no route provided in config");
+                return None;
+            };
+            let receivers = root.get("receivers").map(|list| list.items()).unwrap_or_default();
+            Some(Self {
+                route: route.fields(decode_route)?,
+                integrations: receivers.iter().filter_map(decode_receiver).collect(),
+            })
+        });
+        read.map(|(outline, _)| outline)
+    }
+}
+
+fn decode_route(fields: &mut Fields<'_>) -> RouteOutline {
+    let route = RouteOutline {
+        receiver: fields.text("receiver"),
+        matchers: decode_all_matchers(fields),
+        continues: fields.get_or_default("continue"),
+        group_by: group_by(fields, MatcherMode::default()),
+        group_wait: fields.pointer("group_wait", None),
+        group_interval: fields.pointer("group_interval", None),
+        repeat_interval: fields.pointer("repeat_interval", None),
+        mute_time_intervals: fields.get_or_default("mute_time_intervals"),
+        active_time_intervals: fields.get_or_default("active_time_intervals"),
+        routes: fields.blocks("routes", decode_route),
+    };
+    fields.rest();
+    route
+}
+
+fn decode_all_matchers(fields: &mut Fields<'_>) -> Matchers {
+    let mut all = decode_matchers(fields, "matchers", MatcherMode::default()).as_slice().to_vec();
+    let mut entries = |key| fields.value_of(key).map(|map| map.entries()).unwrap_or_default();
+    // Alertmanager prints an empty regex as null.
+    let text =
+        |value: &Value<'_>| if value.is_null() { String::null() } else { String::decode(value) };
+    for (name, value) in entries("match") {
+        all.extend(text(&value).and_then(|text| Matcher::new(MatchType::Equal, name, &text).ok()));
+    }
+    for (name, value) in entries("match_re") {
+        all.extend(text(&value).and_then(|text| compile_regex(name, &text, &value)));
+    }
+    all.sort();
+    Matchers::from(all)
+}
+
+/// The notification log names every kind after its key, so a newer kind needs no decoder.
+fn decode_receiver(receiver: &Value<'_>) -> Option<(String, Vec<String>)> {
+    let name = String::decode(&receiver.get("name")?)?;
+    let mut kinds = Vec::new();
+    for (key, list) in receiver.entries() {
+        if let Some(kind) = key.strip_suffix("_configs") {
+            kinds.extend(list.items().iter().map(|_| kind.to_owned()));
+        }
+    }
+    Some((name, kinds))
+}
