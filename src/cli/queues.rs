@@ -51,7 +51,9 @@ fn render(queues: &Value) -> String {
     }
     for queue in alertmanagers {
         lines.extend(queue_lines(queue));
+        lines.extend(log_line(&queues["confirmation"], &queue["alertmanager"]));
     }
+    lines.extend(confirmation_lines(&queues["confirmation"]));
     for drop in queues["relabelDrops"].as_array().unwrap_or(&none) {
         lines.push(format!(
             "dropped by alert_relabel_configs[{}]: {} ({} times, last at {})",
@@ -126,6 +128,29 @@ fn queue_lines(queue: &Value) -> Vec<String> {
         ));
     }
     lines
+}
+
+/// Whether the notification log of the Alertmanager at `url` is readable.
+fn log_line(confirmation: &Value, url: &Value) -> Option<String> {
+    let log = confirmation["logs"].as_array()?.iter().find(|log| log["alertmanager"] == *url)?;
+    Some(match log["error"].as_str() {
+        None => format!("  confirm    log read at {}", text(&confirmation["readAt"])),
+        Some(reason) => format!("  confirm    unknown: {reason}"),
+    })
+}
+
+fn confirmation_lines(confirmation: &Value) -> Vec<String> {
+    if confirmation.is_null() {
+        return Vec::new();
+    }
+    if confirmation["readAt"].is_null() {
+        return vec!["Confirmation: no notification log has been read yet".to_owned()];
+    }
+    let counts = ["confirmed", "waiting", "muted", "overdue", "unknown"]
+        .map(|state| format!("{} {state}", confirmation["alerts"][state]));
+    let reasons = confirmation["unknownReasons"].as_array().into_iter().flatten();
+    let reasons = reasons.map(|reason| format!("  unknown    {}", text(reason)));
+    std::iter::once(format!("Confirmation: {}", counts.join(", "))).chain(reasons).collect()
 }
 
 fn text(value: &Value) -> String {

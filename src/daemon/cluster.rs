@@ -199,7 +199,7 @@ fn disabled_gauge() -> Result<IntGauge, prometheus::Error> {
     )
 }
 
-fn tls(path: &Path) -> anyhow::Result<PeerTls> {
+pub(super) fn tls(path: &Path) -> anyhow::Result<PeerTls> {
     let config = ClusterTls::load(path).context("--cluster.tls-config")?;
     PeerTls::new(&config).context("--cluster.tls-config")
 }

@@ -4,6 +4,7 @@
 mod actor;
 pub mod clock;
 mod cluster;
+mod confirm;
 mod features;
 mod handle;
 mod heartbeat;
@@ -17,6 +18,8 @@ mod telemetry;
 mod ui_folder;
 mod upstream;
 
+#[cfg(feature = "internals")]
+pub use confirm::DeliveryStatus;
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};
 pub(crate) use heartbeat::monitor::Monitor as HeartbeatMonitor;

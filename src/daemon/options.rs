@@ -26,13 +26,14 @@ use crate::{history, journal};
 pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9095);
 
 /// Boolean flags, which can be negated as `--no-FLAG`.
-pub const BOOLEAN_FLAGS: [&str; 11] = [
+pub const BOOLEAN_FLAGS: [&str; 12] = [
     "alertmanager.drain-notification-queue-on-shutdown",
     "alerts.relabel",
     "auto-gomemlimit",
     "cluster.allow-insecure-public-advertise-address-discovery",
     "config.auto-reload",
     "config.expand-env",
+    "delivery.confirm",
     "history.enabled",
     "log.silences",
     "notify.allow-exec",
@@ -288,7 +289,7 @@ pub struct Options {
     pub local: DeliveryMode,
 
     /// How long an Alertmanager may accept nothing, or an alert may stay unaccepted, before the
-    /// fallback notifies.
+    /// fallback notifies. With --delivery.confirm, also how late a notification may be.
     #[arg(long = "delivery.fallback-after", help_heading = DELIVERY, value_name = "DURATION",
         default_value = "2m", value_parser = parse_positive)]
     pub fallback_after: Duration,
@@ -305,6 +306,25 @@ pub struct Options {
     #[arg(long = "delivery.fallback-on", help_heading = DELIVERY, value_name = "SELECTOR",
         value_parser = parse_trigger)]
     pub fallback_on: Vec<Matchers>,
+
+    /// Read the Alertmanagers' notification logs from their cluster ports, to confirm that they
+    /// delivered each alert. The fallback also notifies the alerts that are overdue. The connection
+    /// uses --cluster.label and --cluster.tls-config, and tocsin does not join their cluster.
+    #[arg(long = "delivery.confirm", help_heading = DELIVERY, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", default_value_t = false,
+        action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub confirm: bool,
+
+    /// Interval between reads of the notification logs.
+    #[arg(long = "delivery.confirm-interval", help_heading = DELIVERY, value_name = "DURATION",
+        default_value = "1m", value_parser = parse_positive)]
+    pub confirm_interval: Duration,
+
+    /// Regex for the RECEIVER/INTEGRATION pairs that can be overdue, such as '.*/pagerduty'. It
+    /// must match the whole pair. Default: all.
+    #[arg(long = "delivery.confirm-only", help_heading = DELIVERY, value_name = "REGEX",
+        value_parser = Regex::matcher)]
+    pub confirm_only: Option<Regex>,
 
     /// Maximum number of silences, including expired ones. 0 means unlimited.
     #[arg(long = "silences.max-silences", help_heading = NOTIFICATIONS, value_name = "N",
@@ -395,6 +415,7 @@ impl Options {
     pub fn without_empty_values(mut self) -> Self {
         self.web_config_file.take_if(|path| path.as_os_str().is_empty());
         self.cluster.tls_config.take_if(|path| path.as_os_str().is_empty());
+        self.confirm_only.take_if(|regex| regex.source().is_empty());
         self.external_url.take_if(|url| url.is_empty());
         self
     }

@@ -16,6 +16,7 @@ use super::actor::live_cache::LiveCache;
 use super::actor::mailbox::{EngineHandle, Mailbox};
 use super::actor::task;
 use super::cluster::ClusterPeer;
+use super::confirm::ConfirmTask;
 use super::handle::Handle;
 use super::heartbeat::monitor::{Monitor, States};
 use super::heartbeat::state_file;
@@ -86,6 +87,7 @@ impl Daemon {
             heartbeat_states,
             saving_heartbeats,
             copies_silences,
+            confirm,
             discovery,
             targets,
         } = assemble(options, files, listeners, external_url, registry).await?;
@@ -113,6 +115,7 @@ impl Daemon {
                 Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention),
             ));
         }
+        background.extend(confirm.map(|task| spawn(task.run())));
         let maintenance = Maintenance::new(&options.storage_path, &handle);
         background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
         background.push(spawn(mark_recovered(merged, handle.journal.clone())));
@@ -211,6 +214,7 @@ struct Components {
     heartbeat_states: watch::Sender<States>,
     saving_heartbeats: JoinHandle<()>,
     copies_silences: bool,
+    confirm: Option<ConfirmTask>,
     discovery: ManagerTask,
     targets: mpsc::Receiver<TargetSets>,
 }
@@ -230,6 +234,7 @@ async fn assemble(
     let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
     let reloader =
         Reloader::start(wiring.coordinator, options.auto_reload, options.web_config_file.as_ref())?;
+    let confirm = ConfirmTask::new(options, &engine, &wiring.upstream, registry)?;
 
     // Recover the last run's state and open the cluster sockets.
     let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
@@ -256,6 +261,7 @@ async fn assemble(
         manager: wiring.manager,
         discovery_failures: wiring.discovery_failures,
         upstream: wiring.upstream,
+        confirmation: confirm.as_ref().map(ConfirmTask::watch),
         metrics: DaemonMetrics::new(registry)?,
         delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),
         ready: AtomicBool::new(true),
@@ -285,6 +291,7 @@ async fn assemble(
         heartbeat_states,
         saving_heartbeats,
         copies_silences: wiring.copies_silences,
+        confirm,
         discovery: wiring.discovery,
         targets: wiring.targets,
     })

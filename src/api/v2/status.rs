@@ -7,11 +7,12 @@ use crate::api::http::response::{self, Response};
 use crate::daemon::{ALERTMANAGER_VERSION, Handle};
 use crate::gossip::ClusterView;
 
-/// Returns the cluster status, configuration, start time and version.
+/// Returns the cluster status, configuration, start time and version, and when tocsin notifies.
 pub(crate) fn show(daemon: &Handle) -> Response {
     let body = json!({
         "cluster": cluster(daemon.cluster()),
         "config": { "original": daemon.configuration() },
+        "tocsin": daemon.delivery_status(),
         "uptime": daemon.started().to_rfc3339_millis(),
         "versionInfo": {
             "branch": "tocsin",

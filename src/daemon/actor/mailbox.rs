@@ -11,7 +11,10 @@ use crate::daemon::receiver_tests::ReceiverUpdate;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::queues::ForwardingView;
 use crate::daemon::telemetry::stats::{EngineStats, TaskCounters};
-use crate::engine::{DeliveryRole, DeliveryView, Engine, Event, SilenceError, SilentRuleEngine};
+use crate::engine::{
+    DeliveryRole, DeliveryView, Engine, Event, OverdueChanges, Report, SilenceError,
+    SilentRuleEngine,
+};
 use crate::history::PushOrigin;
 use crate::journal::{Durability, Position};
 use crate::model::{Alert, Destination, LabelSet, PendingAlerts, Silence, Timestamp};
@@ -72,6 +75,11 @@ pub(crate) enum Command {
         reply: oneshot::Sender<PendingAlerts>,
     },
     Read(Box<dyn FnOnce(&ReadState<'_>) + Send>),
+    Confirmed {
+        reports: Vec<Report>,
+        overdue: Option<OverdueChanges>,
+        reply: oneshot::Sender<()>,
+    },
     RetryRejected {
         wanted: Vec<LabelSet>,
         reply: oneshot::Sender<usize>,
@@ -140,6 +148,11 @@ impl EngineHandle {
     pub(crate) async fn send_event(&self, event: Event) {
         // Fails only during shutdown. The next startup recomputes what the event was about.
         drop(self.mailbox.send(Command::Event(event)).await);
+    }
+
+    /// Records what the Alertmanagers' logs show. A fallback also learns which alerts are overdue.
+    pub(crate) async fn confirmed(&self, reports: Vec<Report>, overdue: Option<OverdueChanges>) {
+        self.request(|reply| Command::Confirmed { reports, overdue, reply }).await;
     }
 
     /// Later commands see the update. It is dropped during shutdown.

@@ -79,6 +79,7 @@ impl Handle {
         let reload = self.reloader.status();
         json!({
             "alertmanagers": queues.iter().map(|queue| view.complete(queue)).collect::<Vec<_>>(),
+            "confirmation": self.confirmation().map(|summary| summary.json()),
             "discoveryErrors": self.discovery_failures.current(),
             "forwards": reload.forwards,
             "reloadError": reload.last_error.as_ref().map(ToString::to_string),

@@ -1,6 +1,7 @@
 //! The interface through which the HTTP server uses the running daemon.
 
 mod alerts;
+mod confirmation;
 mod forwarding;
 mod readiness;
 mod scrape;
@@ -17,6 +18,7 @@ pub use self::silences::SilenceEditError;
 use super::actor::live_cache::LiveCache;
 use super::actor::mailbox::EngineHandle;
 use super::cluster::ClusterPeer;
+use super::confirm::Summary;
 use super::heartbeat::monitor::States;
 use super::reload::delivery::PreparedDelivery;
 use super::reload::intake_rules::IntakeRules;
@@ -51,6 +53,8 @@ pub struct Handle {
     pub(super) manager: Manager,
     pub(super) discovery_failures: Failures,
     pub(super) upstream: Arc<Upstream>,
+    /// `None` without `--delivery.confirm`.
+    pub(super) confirmation: Option<watch::Receiver<Arc<Summary>>>,
     pub(super) reloader: Reloader,
     pub(super) cluster: Option<ClusterPeer>,
     pub(super) metrics: DaemonMetrics,

@@ -50,8 +50,8 @@ impl Handle {
         Readiness { ready: self.ready.load(Ordering::Acquire), details }
     }
 
-    /// The lines of `/-/ready?verbose` that need the engine: failing Alertmanagers, the fallback's
-    /// state, unreadable silences, failing receivers and missed alerts.
+    /// The lines of `/-/ready?verbose` that need the engine: failing Alertmanagers, confirmation,
+    /// the fallback's state, unreadable silences, failing receivers and missed alerts.
     pub async fn delivery_health(&self) -> Vec<(String, String)> {
         let view =
             tokio::time::timeout(ENGINE_TIMEOUT, self.engine.forwarding()).await.ok().flatten();
@@ -70,9 +70,19 @@ impl Handle {
         let silences = silences.map(|warning| ("silences".to_owned(), warning));
         let is_active = self.engine.notifying() == DeliveryRole::Fallback;
         let fallback = view.fallback(is_active).map(|state| ("fallback".to_owned(), state));
-        let alerts = ("alerts".to_owned(), view.missed.to_string());
+        let confirmation = self.confirmation();
+        let counts = confirmation.as_ref().map(|summary| &summary.counts);
+        let alerts = ("alerts".to_owned(), view.missed.describe(counts));
+        let lines = confirmation.map(|summary| summary.lines()).unwrap_or_default();
+        let confirmation = lines.into_iter().map(|line| ("confirmation".to_owned(), line));
         let forwarding = self.forwarding_problems().await.into_iter();
-        forwarding.chain(fallback).chain(silences).chain(receivers).chain([alerts]).collect()
+        forwarding
+            .chain(confirmation)
+            .chain(fallback)
+            .chain(silences)
+            .chain(receivers)
+            .chain([alerts])
+            .collect()
     }
 
     /// The last error of each failing Alertmanager, and the warnings about each.

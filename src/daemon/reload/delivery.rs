@@ -33,6 +33,8 @@ pub(crate) struct PreparedDelivery {
     pub(crate) context: Option<Arc<NotifyContext>>,
     /// The file and line of each route and inhibition rule.
     pub(crate) rules: Rules,
+    /// The entries of `alertmanagers`; `None` without `--delivery.confirm`.
+    pub(crate) confirmed_entries: Option<Vec<EntryDefinition>>,
     /// Problems in any config file that do not prevent startup.
     pub(crate) warnings: Vec<Warning>,
 }
@@ -46,6 +48,10 @@ pub(crate) fn subscribe(
     let name = OnceLock::new();
     let (publish, prepared) = watch::channel(Arc::default());
     coordinator.subscribe(move |config: &Arc<Config>| {
+        let entries = || {
+            let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+            entries.map(EntryDefinition::from).collect()
+        };
         let prepared = match &config.alertmanager {
             None => {
                 PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() }
@@ -54,10 +60,8 @@ pub(crate) fn subscribe(
                 // Without Alertmanagers there is nothing to fall back from.
                 let definition = if options.local == DeliveryMode::Fallback && config.forwards() {
                     let name = name.get_or_init(|| fallback_name::resolve(&options));
-                    let entries =
-                        config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
                     PlanDefinition {
-                        entries: entries.map(EntryDefinition::from).collect(),
+                        entries: entries(),
                         ..PlanDefinition::from_config(file, options.fallback(Arc::clone(name)))
                     }
                 } else {
@@ -70,8 +74,12 @@ pub(crate) fn subscribe(
         };
         let templates = prepared.context.as_ref().map(|context| &context.templates);
         let warnings = warnings::collect(config, templates, &prepared.integrations);
-        let prepared =
-            Arc::new(PreparedDelivery { tocsin: config.tocsin.clone(), warnings, ..prepared });
+        let prepared = Arc::new(PreparedDelivery {
+            tocsin: config.tocsin.clone(),
+            confirmed_entries: options.confirm.then(entries),
+            warnings,
+            ..prepared
+        });
         let publish = publish.clone();
         let config = Arc::clone(config);
         let forwards = config.forwards();

@@ -30,7 +30,7 @@ impl IntakeRules {
     /// Adds the external labels and applies the relabelling rules. If a rule drops the alert,
     /// returns its index and leaves `labels` as that rule saw them.
     pub fn relabel(&self, labels: &mut LabelSet) -> Option<usize> {
-        if self.external_labels.is_empty() && self.relabel.is_empty() {
+        if !self.changes_labels() {
             return None;
         }
         let mut builder = LabelSetBuilder::new(labels);
@@ -42,6 +42,10 @@ impl IntakeRules {
         let dropped_by = relabel_builder(&self.relabel, &mut builder);
         *labels = builder.build();
         dropped_by
+    }
+
+    pub(crate) fn changes_labels(&self) -> bool {
+        !self.external_labels.is_empty() || !self.relabel.is_empty()
     }
 
     /// Names the rule at this index for users, with its file and line.

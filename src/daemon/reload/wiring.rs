@@ -16,7 +16,7 @@ use crate::daemon::actor::forward_store::ForwardStore;
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::options::DeliveryMode;
 use crate::daemon::upstream::Upstream;
-use crate::daemon::{Options, clock};
+use crate::daemon::{Options, clock, confirm};
 use crate::discovery::{self, DiscoverySet, TargetSets};
 use crate::forward::{self, HttpPost, Post, SetConfig, alertmanagers_from_group, is_own};
 use crate::model::LabelSet;
@@ -66,6 +66,7 @@ impl Wiring {
                 Ok(Box::new(|| {}))
             });
         }
+        confirm::subscribe(&mut coordinator, options);
         let id: Arc<str> = Arc::from(uuid::Uuid::new_v4().to_string());
         let rules = intake_rules::subscribe(
             &mut coordinator,

@@ -2,13 +2,12 @@
 //! `/-/ready?verbose`.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::last_delivered::{LastDelivered, LastDeliveredView};
-use crate::engine::{Engine, FailureStreak, IntegrationCounts, Plan};
+use crate::engine::{ConfirmationCounts, Engine, FailureStreak, IntegrationCounts, Plan};
 use crate::forward::QueueView;
 use crate::model::{Balance, Destination, IntegrationId, Outcome, RejectedAlert, Timestamp};
 
@@ -44,21 +43,39 @@ pub(crate) struct MissedAlerts {
     pub(crate) limited: u64,
 }
 
-impl fmt::Display for MissedAlerts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.unnoticed {
-            0 => f.write_str("none missed")?,
-            count => {
-                write!(f, "{count} missed: resolved before they could be forwarded or notified")?
-            }
+impl MissedAlerts {
+    /// The line of `/-/ready?verbose`. `confirmation` is `None` without `--delivery.confirm`.
+    pub(crate) fn describe(&self, confirmation: Option<&ConfirmationCounts>) -> String {
+        let (overdue, unknown) = confirmation.map_or((0, 0), |all| (all.overdue, all.unknown));
+        let mut parts = Vec::new();
+        if overdue > 0 {
+            parts.push(format!("{overdue} overdue: accepted by an Alertmanager, but not notified"));
+        }
+        if self.unnoticed > 0 {
+            let count = self.unnoticed;
+            parts.push(format!(
+                "{count} missed: resolved before they could be forwarded or notified"
+            ));
+        }
+        if unknown > 0 {
+            parts.push(format!("{unknown} forwarded, but cannot be confirmed"));
+        }
+        if parts.is_empty() {
+            parts.push("none missed".to_owned());
         }
         if self.refused > 0 {
-            write!(f, "; {} rejected by every Alertmanager: see `tocsin rejected`", self.refused)?;
+            parts.push(format!(
+                "{} rejected by every Alertmanager: see `tocsin rejected`",
+                self.refused
+            ));
         }
         if self.limited > 0 {
-            write!(f, "; {} dropped by --alerts.per-alertname-limit={}", self.limited, self.limit)?;
+            parts.push(format!(
+                "{} dropped by --alerts.per-alertname-limit={}",
+                self.limited, self.limit
+            ));
         }
-        Ok(())
+        parts.join("; ")
     }
 }
 

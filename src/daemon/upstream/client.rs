@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -17,9 +18,9 @@ use crate::model::{
     ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
     SilenceMatcher, Timestamp,
 };
-use crate::net::{ClientOptions, HttpClient, NetError, Request};
+use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 
-const MAX_RESPONSE_BYTES: usize = 64 << 20;
+pub(crate) const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// How much of an error response is quoted.
 const MAX_ERROR_CHARS: usize = 500;
 
@@ -68,9 +69,9 @@ pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
 
 /// A client for one Alertmanager.
 #[derive(Debug)]
-pub(super) struct Client {
+pub(crate) struct Client {
     /// The push URL.
-    pub(super) url: Arc<str>,
+    pub(crate) url: Arc<str>,
     pub(super) entry: EntryKey,
     http: HttpClient,
     timeout: Duration,
@@ -174,6 +175,15 @@ impl Client {
         if response.status.is_success() { Ok(()) } else { Err(response.status_text()) }
     }
 
+    /// The undecoded response to a `GET` below `/api/v2`.
+    pub(crate) async fn body(&self, path: &[&str], filter: Option<&str>) -> Result<Bytes, String> {
+        let mut url = self.endpoint(path)?;
+        if let Some(filter) = filter {
+            url.query_pairs_mut().append_pair("filter", filter);
+        }
+        Ok(self.send_get(url).await?.body)
+    }
+
     fn endpoint(&self, path: &[&str]) -> Result<Url, String> {
         let base = self.url.strip_suffix("/alerts").ok_or("not a push URL")?;
         let mut url = Url::parse(base).map_err(|error| error.to_string())?;
@@ -183,6 +193,12 @@ impl Client {
 
     /// Also returns the server's identity if it is a tocsin.
     async fn get<T: DeserializeOwned>(&self, url: Url) -> Result<(T, Option<PeerInfo>), String> {
+        let response = self.send_get(url).await?;
+        let value = serde_json::from_slice(&response.body).map_err(|error| error.to_string())?;
+        Ok((value, PeerInfo::of(&response.headers)))
+    }
+
+    async fn send_get(&self, url: Url) -> Result<Response, String> {
         let mut request = Request::new(Method::GET, url, self.timeout);
         let path = HeaderValue::from_str(&self.own_id);
         request.headers.extend(path.map(|path| (HeaderName::from_static(TOCSIN_PATH), path)));
@@ -194,7 +210,6 @@ impl Client {
         if response.truncated {
             return Err(format!("the response is larger than {MAX_RESPONSE_BYTES} bytes"));
         }
-        let value = serde_json::from_slice(&response.body).map_err(|error| error.to_string())?;
-        Ok((value, PeerInfo::of(&response.headers)))
+        Ok(response)
     }
 }

@@ -16,7 +16,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 pub use self::alert_status::UpstreamStatus;
-use self::client::{Client, Clients};
+use self::client::Clients;
+pub(crate) use self::client::{Client, MAX_RESPONSE_BYTES};
 use self::edit_log::EditLog;
 pub(crate) use self::plan::{is_handover_id, new_silence_id, superseded};
 use self::silenced::SilencedCache;
@@ -66,7 +67,7 @@ impl Upstream {
     }
 
     /// Returns `None` if a reload has just removed the Alertmanager's entry.
-    fn client(&self, destination: &Destination) -> Option<Client> {
+    pub(crate) fn client(&self, destination: &Destination) -> Option<Client> {
         self.clients.borrow().get(destination, &self.id)
     }
 

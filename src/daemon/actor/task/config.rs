@@ -21,6 +21,11 @@ impl EngineTask {
             _ => {}
         }
         self.handle_at(now, Event::Delivery(DeliveryEvent::ReceiversReloaded));
+        if let Some(entries) = &prepared.confirmed_entries {
+            self.deps.engine.track_acceptances(entries);
+        } else if let Some(changes) = self.deps.engine.forget_overdue() {
+            self.handle_at(now, Event::Delivery(DeliveryEvent::Overdue(changes)));
+        }
         let fallback_after = prepared.plan.as_ref().and_then(|plan| plan.options().fallback_after);
         self.deps.manager.set_probe_interval(fallback_after.map(probe_interval));
         // Earlier decisions must be recorded with the old rules' positions.

@@ -27,8 +27,8 @@ use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
 use crate::daemon::upstream::Upstream;
 use crate::engine::{
-    Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, Report, ReportLevel,
-    SilentRuleEngine,
+    Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, OverdueChanges, Report,
+    ReportLevel, SilentRuleEngine,
 };
 use crate::events::Recorder;
 use crate::forward::Manager;
@@ -257,6 +257,10 @@ impl EngineTask {
                 let now = self.now();
                 read(&ReadState { engine: &self.deps.engine, now, counters: &self.counters });
             }
+            Command::Confirmed { reports, overdue, reply } => {
+                self.confirmed(reports, overdue);
+                let _gone = reply.send(());
+            }
             Command::RetryRejected { wanted, reply } => {
                 let now = self.now();
                 let retried = self.deps.engine.retry_rejected(now, &wanted);
@@ -270,6 +274,18 @@ impl EngineTask {
             }
             Command::Stop { reply } => drop(reply),
         }
+    }
+
+    fn confirmed(&mut self, reports: Vec<Report>, overdue: Option<OverdueChanges>) {
+        let now = self.now();
+        reports.into_iter().for_each(|report| self.deps.engine.note(now, report));
+        let plan = self.deps.engine.delivery().plan();
+        let is_fallback = plan.is_some_and(|plan| plan.options().fallback_after.is_some());
+        if let Some(changes) = overdue.filter(|_| is_fallback) {
+            self.handle_at(now, Event::Delivery(DeliveryEvent::Overdue(changes)));
+        }
+        // The history gets the reports before anyone can see their result.
+        self.run_actions();
     }
 
     fn handle_now(&mut self, event: Event) {

@@ -1,0 +1,154 @@
+//! Asks an Alertmanager where it has routed some alerts, and what mutes them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Deserialize;
+use smol_str::SmolStr;
+
+use super::blocking;
+use crate::daemon::upstream::{Client, MAX_RESPONSE_BYTES};
+use crate::engine::ListedAlert;
+use crate::model::{MatchType, SilenceMatcher, UpstreamMute, truncate_for_display};
+
+/// The size of one filter in a URL. Proxies commonly reject a request line over 8 KiB.
+const MAX_FILTER_BYTES: usize = 4000;
+/// A longer alert name is matched by its beginning.
+const MAX_NAME_CHARS: usize = 200;
+/// The limit for all requests of one listing together.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Deserialize)]
+struct Group {
+    receiver: Receiver,
+    alerts: Vec<Alert>,
+}
+
+#[derive(Deserialize)]
+struct Receiver {
+    name: Arc<str>,
+}
+
+#[derive(Deserialize)]
+struct Alert {
+    labels: BTreeMap<SmolStr, SmolStr>,
+    receivers: Vec<Receiver>,
+    status: Status,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    silenced_by: Option<Vec<SmolStr>>,
+    inhibited_by: Option<Vec<SmolStr>>,
+    muted_by: Option<Vec<SmolStr>>,
+}
+
+/// Lists the alerts with these names, once for each of their groups. The error says why that
+/// failed, and what to change.
+pub(super) async fn list(
+    client: &Client,
+    names: &BTreeSet<SmolStr>,
+) -> Result<Vec<ListedAlert>, String> {
+    let listed = tokio::time::timeout(TIMEOUT, list_all(client, names)).await;
+    listed.unwrap_or_else(|_elapsed| Err(format!("timed out after {TIMEOUT:?}"))).map_err(|error| {
+        format!(
+            "GET /api/v2/alerts/groups failed ({}); check that it reaches the Alertmanager, and \
+             how many alerts fire there",
+            truncate_for_display(&error)
+        )
+    })
+}
+
+async fn list_all(client: &Client, names: &BTreeSet<SmolStr>) -> Result<Vec<ListedAlert>, String> {
+    let (mut alerts, mut bytes) = (Vec::new(), 0);
+    for filter in filters(names) {
+        let body = client.body(&["alerts", "groups"], Some(&filter)).await?;
+        bytes += body.len();
+        if bytes > MAX_RESPONSE_BYTES {
+            return Err(format!("the responses are larger than {MAX_RESPONSE_BYTES} bytes"));
+        }
+        alerts.extend(blocking(move || parse(&body)).await??);
+    }
+    Ok(alerts)
+}
+
+/// Matchers that together select these alert names, and no alert twice.
+fn filters(names: &BTreeSet<SmolStr>) -> Vec<String> {
+    let pattern = |name: &SmolStr| match name.char_indices().nth(MAX_NAME_CHARS) {
+        None => regex::escape(name),
+        Some((end, _)) => regex::escape(&name[..end]) + "(?s:.+)",
+    };
+    let mut patterns: Vec<String> = names.iter().map(pattern).collect();
+    patterns.dedup();
+    let mut batches: Vec<(usize, Vec<String>)> = Vec::new();
+    for pattern in patterns {
+        // A byte may be escaped in the matcher, and then percent-encoded.
+        let size = |byte: u8| if byte.is_ascii_alphanumeric() { 1 } else { 6 };
+        let size = 3 + pattern.bytes().map(size).sum::<usize>();
+        match batches.last_mut() {
+            Some((total, batch)) if *total + size <= MAX_FILTER_BYTES => {
+                *total += size;
+                batch.push(pattern);
+            }
+            _ => batches.push((size, vec![pattern])),
+        }
+    }
+    let filters = batches.into_iter().map(|(_, batch)| {
+        let value = batch.join("|").into();
+        SilenceMatcher { kind: MatchType::Regex, name: "alertname".into(), value }.to_string()
+    });
+    filters.collect()
+}
+
+fn parse(body: &[u8]) -> Result<Vec<ListedAlert>, String> {
+    let groups: Vec<Group> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
+    let alerts = groups.into_iter().flat_map(|Group { receiver, alerts }| {
+        alerts.into_iter().map(move |alert| ListedAlert {
+            labels: alert.labels.into_iter().collect(),
+            group_receiver: Arc::clone(&receiver.name),
+            receivers: alert.receivers.into_iter().map(|receiver| receiver.name).collect(),
+            mute: alert.status.mute(),
+        })
+    });
+    Ok(alerts.collect())
+}
+
+impl Status {
+    fn mute(self) -> Option<UpstreamMute> {
+        let first = |list: Option<Vec<SmolStr>>| list?.into_iter().min();
+        (first(self.silenced_by).map(UpstreamMute::Silence))
+            .or_else(|| first(self.inhibited_by).map(UpstreamMute::Inhibition))
+            .or_else(|| first(self.muted_by).map(UpstreamMute::Time))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::MatcherMode;
+
+    #[test]
+    fn each_name_is_selected_by_exactly_one_short_filter() {
+        let long = |end: &str| "é".repeat(MAX_NAME_CHARS) + end;
+        let odd = ["", "a.b", "(\"x\", \\ |\n{"].map(str::to_owned);
+        let names = (0..600).map(|n| format!("DiskFull{n}")).chain(odd);
+        let names = names.chain(["", "a", "\nb"].map(long)).chain(["x".repeat(100_000)]);
+        let names: BTreeSet<SmolStr> = names.map(SmolStr::from).collect();
+        let filters = filters(&names);
+        for filter in &filters {
+            let encoded: String = url::form_urlencoded::byte_serialize(filter.as_bytes()).collect();
+            assert!(encoded.len() < MAX_FILTER_BYTES + 100, "{}", encoded.len());
+        }
+        let parse = |filter: &String| MatcherMode::default().parse_list(filter).unwrap().value;
+        let parsed: Vec<_> = filters.iter().map(parse).collect();
+        let selecting = |name: &str| {
+            parsed.iter().filter(|matchers| matchers.as_slice()[0].matches_value(name)).count()
+        };
+        for name in &names {
+            assert_eq!(selecting(name), 1, "{name}");
+        }
+        assert_eq!(["aXb", "DiskFull600"].map(selecting), [0, 0]);
+    }
+}

@@ -1,0 +1,46 @@
+//! `--delivery.confirm`: reads the Alertmanagers' notification logs, and passes them to the engine's
+//! [`Confirmer`](crate::engine::Confirmer), which decides.
+//!
+//! It has its own task, and decodes and decides on blocking threads. Forwarding never waits for it.
+
+mod listing;
+mod metrics;
+mod source;
+mod status;
+mod summary;
+mod task;
+
+use std::sync::Arc;
+
+pub use self::status::DeliveryStatus;
+pub(crate) use self::summary::Summary;
+pub(crate) use self::task::ConfirmTask;
+use super::Options;
+use crate::config::{Config, Coordinator};
+
+/// Rejects flags that cannot work with the configuration.
+pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
+    let (is_enabled, is_limited) = (options.confirm, options.confirm_only.is_some());
+    coordinator.subscribe(move |config: &Arc<Config>| {
+        if is_limited && !is_enabled {
+            return Err("--delivery.confirm-only needs --delivery.confirm".into());
+        }
+        if is_enabled && config.prometheus.is_none() {
+            return Err("--delivery.confirm has no Alertmanager to read: pass a prometheus.yml \
+                        with --config.file, or remove the flag"
+                .into());
+        }
+        Ok(Box::new(|| {}))
+    });
+}
+
+/// Runs `work` on a blocking thread. Fails if it panics.
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, String> {
+    tokio::task::spawn_blocking(work).await.map_err(internal_error)
+}
+
+fn internal_error(error: tokio::task::JoinError) -> String {
+    format!("internal error ({error}); please report it")
+}

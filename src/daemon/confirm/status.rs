@@ -1,0 +1,290 @@
+//! What confirmation needs from an Alertmanager's `/api/v2/status`.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::config::alertmanager::Outline;
+use crate::engine::{Plan, PlanDefinition};
+use crate::model::{ApiTime, Timestamp, truncate_for_display};
+
+/// The field `tocsin` of a tocsin's status: what `config.original` does not show.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeliveryStatus {
+    /// `always`, `fallback`, `shadow`, or `never` without an `alertmanager.yml`.
+    pub(crate) notifies: String,
+    /// Whether it changes the labels of the alerts that it receives.
+    pub(crate) relabels: bool,
+    /// The kind of each integration, by receiver. `config.original` omits tocsin's own kinds and
+    /// those that use environment variables.
+    pub(crate) integrations: BTreeMap<String, Vec<String>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Response {
+    uptime: ApiTime,
+    #[serde(default)]
+    cluster: Cluster,
+    #[serde(default)]
+    config: Config,
+    #[serde(default)]
+    version_info: VersionInfo,
+    tocsin: Option<DeliveryStatus>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Cluster {
+    name: Option<String>,
+    peers: Option<Vec<Peer>>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Peer {
+    name: String,
+    address: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Config {
+    original: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct VersionInfo {
+    branch: String,
+    version: String,
+}
+
+/// An Alertmanager whose notification log can confirm alerts.
+#[derive(Debug)]
+pub(super) struct Status {
+    pub(super) started_at: Timestamp,
+    /// Its name in the cluster, and the address that it advertises there.
+    pub(super) name: String,
+    pub(super) address: SocketAddr,
+    pub(super) plan: Arc<Plan>,
+    pub(super) reports_time_mutes: bool,
+    pub(super) is_tocsin: bool,
+}
+
+/// Compiles an Alertmanager's configuration only when it changes.
+#[derive(Debug, Default)]
+pub(super) struct PlanCache {
+    source: (String, Option<DeliveryStatus>),
+    plan: Option<Result<Arc<Plan>, String>>,
+}
+
+impl Status {
+    /// The error says why the log cannot be used, and what to change.
+    pub(super) fn parse(body: &[u8], plans: &mut PlanCache) -> Result<Self, String> {
+        let response: Response = serde_json::from_slice(body).map_err(|error| {
+            let error = error.to_string();
+            format!(
+                "/api/v2/status is not an Alertmanager's status ({}); check the target",
+                truncate_for_display(&error)
+            )
+        })?;
+        let is_tocsin = response.version_info.branch == "tocsin";
+        if is_tocsin {
+            check_tocsin(response.tocsin.as_ref())?;
+        }
+        let (name, address) = response.cluster.own_address()?;
+        Ok(Self {
+            started_at: response.uptime.at,
+            name,
+            address,
+            plan: plans.get((response.config.original, response.tocsin))?,
+            reports_time_mutes: has_muted_by(&response.version_info.version),
+            is_tocsin,
+        })
+    }
+}
+
+fn check_tocsin(status: Option<&DeliveryStatus>) -> Result<(), String> {
+    let status = status.ok_or(
+        "the target is a tocsin that does not report whether it notifies; upgrade it to 0.3 or later",
+    )?;
+    if status.notifies != "always" {
+        return Err("the target is a tocsin that does not itself notify of all alerts; set \
+                    --delivery.confirm on the tocsin that forwards to the Alertmanagers"
+            .to_owned());
+    }
+    if status.relabels {
+        return Err("the target is a tocsin that changes the alerts' labels; start it with \
+                    --alerts.relabel=false, and relabel here"
+            .to_owned());
+    }
+    Ok(())
+}
+
+/// Alertmanager reports `mutedBy` from 0.28.
+fn has_muted_by(version: &str) -> bool {
+    let mut numbers = version.trim_start_matches('v').split('.').map(str::parse::<u32>);
+    matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (0, 28))
+}
+
+impl Cluster {
+    fn own_address(self) -> Result<(String, SocketAddr), String> {
+        let name = self.name.filter(|name| !name.is_empty()).ok_or(
+            "clustering is off, so there is no port to read the notification log from; set the \
+             Alertmanager's --cluster.listen-address, or forceEnableClusterMode under the operator",
+        )?;
+        let own = self.peers.into_iter().flatten().find(|peer| peer.name == name);
+        let address = own.and_then(|peer| peer.address.parse().ok()).ok_or(
+            "/api/v2/status does not list the Alertmanager's own cluster address; check its \
+             --cluster.advertise-address",
+        )?;
+        Ok((name, address))
+    }
+}
+
+impl PlanCache {
+    fn get(&mut self, source: (String, Option<DeliveryStatus>)) -> Result<Arc<Plan>, String> {
+        if self.source != source {
+            *self = Self { source, plan: None };
+        }
+        let (text, tocsin) = &self.source;
+        let compile = || {
+            compile(text, tocsin.as_ref()).map_err(|error| {
+                format!(
+                    "cannot read the configuration in /api/v2/status ({}); change that part, or \
+                     upgrade tocsin",
+                    truncate_for_display(error.lines().next().unwrap_or_default())
+                )
+            })
+        };
+        self.plan.get_or_insert_with(compile).clone()
+    }
+}
+
+fn compile(text: &str, tocsin: Option<&DeliveryStatus>) -> Result<Arc<Plan>, String> {
+    let mut outline = Outline::parse(text).map_err(|error| error.to_string())?;
+    if let Some(tocsin) = tocsin {
+        outline.integrations.clone_from(&tocsin.integrations);
+    }
+    let plan = Plan::new(PlanDefinition::from_outline(&outline));
+    plan.map(Arc::new).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::model::LabelSet;
+
+    const CONFIG: &str = "
+global: {future_key: 1, smtp_auth_password_file: /nonexistent}
+route:
+  receiver: rest
+  future_key: [1]
+  routes:
+  - receiver: unowned
+    match_re: {team: null, zone: a|b}
+    group_interval: 30m
+    mute_time_intervals: [never]
+  - receiver: db
+    matchers: ['team=\"db\"']
+receivers:
+- name: rest
+- name: unowned
+  pigeon_configs: [{loft: <secret>}]
+- name: db
+  webhook_configs: [{url: <secret>}, {url_file: /nonexistent}]
+templates: ['[']
+time_intervals:
+- {name: never, time_intervals: [{location: Nowhere/Known}]}
+";
+
+    fn response() -> Value {
+        json!({
+            "uptime": "2026-01-01T00:00:00.000Z",
+            "cluster": { "name": "b", "peers": [
+                { "name": "a", "address": "10.0.0.1:9094" },
+                { "name": "b", "address": "[fd00::2]:9095" },
+            ] },
+            "config": { "original": CONFIG },
+            "versionInfo": { "version": "0.28.1+ds" },
+        })
+    }
+
+    fn parse(response: &Value, plans: &mut PlanCache) -> Result<Status, String> {
+        Status::parse(response.to_string().as_bytes(), plans)
+    }
+
+    fn notified(plan: &Plan, labels: &[(&str, &str)]) -> String {
+        let receivers = plan.receivers_of(&labels.iter().copied().collect::<LabelSet>());
+        let integrations = &plan.receiver(&receivers[0]).unwrap().integrations;
+        let ids: Vec<_> = integrations.iter().map(|(id, _)| id.to_string()).collect();
+        ids.join(" ")
+    }
+
+    #[test]
+    fn a_newer_configuration_gives_each_alerts_integrations() {
+        let status = parse(&response(), &mut PlanCache::default()).unwrap();
+        assert_eq!(status.address.to_string(), "[fd00::2]:9095");
+        assert_eq!(notified(&status.plan, &[("zone", "a")]), "unowned/pigeon/0");
+        assert_eq!(notified(&status.plan, &[("zone", "a"), ("team", "web")]), "");
+        assert_eq!(notified(&status.plan, &[("team", "db")]), "db/webhook/0 db/webhook/1");
+        let route = status.plan.routes.iter().nth(1).unwrap();
+        assert_eq!(route.options.group_interval.as_secs(), 1800);
+        assert_eq!(route.options.mute_time_intervals, [Arc::from("never")]);
+    }
+
+    #[test]
+    fn the_plan_is_compiled_again_only_when_the_text_changes() {
+        let (mut response, mut plans) = (response(), PlanCache::default());
+        let first = parse(&response, &mut plans).unwrap().plan;
+        assert!(Arc::ptr_eq(&first, &parse(&response, &mut plans).unwrap().plan));
+        response["config"]["original"] = CONFIG.replace("team=\"db\"", "team=\"sql\"").into();
+        assert_eq!(notified(&parse(&response, &mut plans).unwrap().plan, &[("team", "db")]), "");
+    }
+
+    #[test]
+    fn a_tocsin_lists_the_integrations_that_its_configuration_omits() {
+        let mut response = response();
+        response["versionInfo"]["branch"] = "tocsin".into();
+        let integrations = json!({ "rest": ["exec"], "unowned": [], "db": [] });
+        response["tocsin"] =
+            json!({ "notifies": "always", "relabels": false, "integrations": integrations });
+        let status = parse(&response, &mut PlanCache::default()).unwrap();
+        assert_eq!(notified(&status.plan, &[]), "rest/exec/0");
+    }
+
+    #[test]
+    fn each_unusable_status_says_what_to_change() {
+        let tocsin = |notifies, relabels| json!({ "notifies": notifies, "relabels": relabels, "integrations": {} });
+        for (is_tocsin, key, value, advice) in [
+            (
+                false,
+                "cluster",
+                json!({ "status": "disabled", "peers": null }),
+                "forceEnableClusterMode",
+            ),
+            (false, "cluster", json!({ "name": "b", "peers": [] }), "--cluster.advertise-address"),
+            (false, "config", json!({ "original": "" }), "no route provided"),
+            (false, "config", json!({ "original": "route: {receiver: x}" }), "undefined receiver"),
+            (false, "uptime", Value::Null, "check the target"),
+            (true, "tocsin", Value::Null, "upgrade it"),
+            (true, "tocsin", tocsin("shadow", false), "does not itself notify"),
+            (true, "tocsin", tocsin("always", true), "--alerts.relabel=false"),
+        ] {
+            let mut response = response();
+            response["versionInfo"]["branch"] = if is_tocsin { "tocsin" } else { "HEAD" }.into();
+            response[key] = value;
+            let reason = parse(&response, &mut PlanCache::default()).unwrap_err();
+            assert!(reason.contains(advice), "{reason}");
+        }
+    }
+
+    #[test]
+    fn time_mutes_are_reported_from_0_28() {
+        let versions = ["0.27.0", "0.9.1", "", "main", "0.28.0-rc.0", "v0.33.1", "1.0.0"];
+        assert_eq!(versions.map(has_muted_by), [false, false, false, false, true, true, true]);
+    }
+}

@@ -1,0 +1,96 @@
+//! The result of the last round, for `/-/ready?verbose`, `tocsin queues` and the log.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use crate::engine::{ConfirmationCounts, ConfirmationStates};
+use crate::model::{Timestamp, printable_line};
+
+#[derive(Debug, Default)]
+pub(crate) struct Summary {
+    /// When the round began. `None` until the first one has ended.
+    pub(super) read_at: Option<Timestamp>,
+    pub(crate) counts: ConfirmationCounts,
+    pub(crate) states: ConfirmationStates,
+    /// The Alertmanagers by push URL, each with the reason why it cannot be read.
+    pub(super) logs: BTreeMap<Arc<str>, Option<Arc<str>>>,
+    /// Why alerts are unknown although a log is readable.
+    pub(super) other_reasons: Vec<Arc<str>>,
+}
+
+impl Summary {
+    pub(super) fn by_state(&self) -> [(&'static str, usize); 5] {
+        let counts = &self.counts;
+        [
+            ("confirmed", counts.confirmed),
+            ("waiting", counts.waiting),
+            ("muted", counts.muted),
+            ("overdue", counts.overdue),
+            ("unknown", counts.unknown),
+        ]
+    }
+
+    /// The lines of `/-/ready?verbose`.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        if self.read_at.is_none() {
+            return vec!["no notification log has been read yet".to_owned()];
+        }
+        let counts = self.by_state().map(|(state, count)| format!("{count} {state}")).join(", ");
+        let unreadable = (self.logs.iter())
+            .filter_map(|(url, reason)| Some(format!("unknown at {url}: {}", reason.as_ref()?)));
+        let others = self.other_reasons.iter().map(|reason| format!("unknown: {reason}"));
+        let problems = unreadable.chain(others).map(|line| printable_line(&line));
+        std::iter::once(counts).chain(problems).collect()
+    }
+
+    /// The field `confirmation` of `GET /api/v1/queues`.
+    pub(crate) fn json(&self) -> Value {
+        let logs =
+            self.logs.iter().map(|(url, error)| json!({ "alertmanager": url, "error": error }));
+        json!({
+            "readAt": self.read_at.map(Timestamp::to_rfc3339_millis),
+            "alerts": BTreeMap::from(self.by_state()),
+            "logs": logs.collect::<Vec<_>>(),
+            "unknownReasons": self.other_reasons,
+        })
+    }
+
+    pub(super) fn log_changes(&self, before: &Self) {
+        for (url, reason) in &self.logs {
+            match reason {
+                _ if before.logs.get(url) == Some(reason) => {}
+                None => tracing::info!(
+                    component = "confirmation",
+                    alertmanager = %url,
+                    "Reading the Alertmanager's notification log"
+                ),
+                Some(reason) => tracing::warn!(
+                    component = "confirmation",
+                    alertmanager = %url,
+                    err = &**reason,
+                    "Cannot confirm the Alertmanager's notifications"
+                ),
+            }
+        }
+        for reason in self.other_reasons.iter().filter(|new| !before.other_reasons.contains(new)) {
+            tracing::warn!(
+                component = "confirmation",
+                err = &**reason,
+                "Cannot confirm some alerts"
+            );
+        }
+        let overdue = self.counts.overdue;
+        if overdue > before.counts.overdue {
+            tracing::warn!(
+                component = "confirmation",
+                overdue,
+                "An Alertmanager has accepted alerts and has not notified their receivers in time. \
+                 Check its log, and see `tocsin explain`"
+            );
+        } else if overdue == 0 && before.counts.overdue > 0 {
+            tracing::info!(component = "confirmation", "No alert is overdue");
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! Both sides of `--delivery.confirm`: what this tocsin has read, and what it tells one that reads it.
+
+use std::sync::Arc;
+
+use super::Handle;
+use crate::daemon::confirm::{DeliveryStatus, Summary};
+use crate::model::{Confirmation, LabelSet};
+
+impl Handle {
+    /// What the Alertmanagers' logs show about a firing alert. `None` without `--delivery.confirm`.
+    #[must_use]
+    pub fn confirmations(&self, labels: &LabelSet) -> Option<Vec<Confirmation>> {
+        Some(self.confirmation()?.states.of(labels).to_vec())
+    }
+
+    pub(super) fn confirmation(&self) -> Option<Arc<Summary>> {
+        self.confirmation.as_ref().map(|summary| Arc::clone(&summary.borrow()))
+    }
+
+    /// The field `tocsin` of `GET /api/v2/status`.
+    #[must_use]
+    pub fn delivery_status(&self) -> DeliveryStatus {
+        let plan = self.prepared.borrow().plan.clone();
+        let notifies = match plan.as_ref().map(|plan| plan.options()) {
+            None => "never",
+            Some(options) if options.shadow => "shadow",
+            Some(options) if options.fallback_after.is_some() => "fallback",
+            Some(_) => "always",
+        };
+        let receivers = plan.iter().flat_map(|plan| &plan.definition().receivers);
+        let integrations = receivers.map(|receiver| {
+            let kinds =
+                receiver.integrations.iter().map(|integration| integration.kind.to_string());
+            (receiver.name.to_string(), kinds.collect())
+        });
+        DeliveryStatus {
+            notifies: notifies.to_owned(),
+            relabels: self.rules.borrow().changes_labels(),
+            integrations: integrations.collect(),
+        }
+    }
+}
