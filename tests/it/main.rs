@@ -17,6 +17,7 @@ mod cluster_flags;
 mod cluster_tls;
 mod command_line;
 mod config_validation;
+mod confirmation;
 mod dashboard;
 mod differential;
 mod discovery;

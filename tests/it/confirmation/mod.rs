@@ -1,0 +1,180 @@
+//! `--delivery.confirm` against real Alertmanagers. The full list of scenarios runs in virtual time
+//! in the engine's tests.
+//!
+//! To show that an alert pages no one, a test waits for a read that began after its deadline.
+
+mod long_cost;
+mod long_default_timers;
+mod reading;
+mod unknown;
+mod verdicts;
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use crate::harness::{
+    Alertmanager, Api, DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr,
+};
+
+/// Long enough for a healthy Alertmanager on a busy machine.
+const FALLBACK_AFTER: Duration = Duration::from_secs(8);
+/// With the `group_interval` of [`Receivers::alertmanager_yml`].
+const ALERT_DEADLINE: Duration = FALLBACK_AFTER.saturating_add(Duration::from_secs(1));
+
+/// The webhooks of the Alertmanagers and of the fallback.
+struct Receivers(Sink);
+
+impl Receivers {
+    async fn start() -> Self {
+        let sink = Sink::start().await;
+        sink.set_reply_at("/broken", Reply::Status(404));
+        sink.set_reply_at("/dead", Reply::Status(404));
+        Self(sink)
+    }
+
+    fn repair(&self) {
+        self.0.set_reply_at("/broken", Reply::Ok);
+    }
+
+    /// An alert's name says what happens to it. Any other alert is delivered.
+    fn alertmanager_yml(&self) -> String {
+        let at = self.0.address();
+        format!(
+            "route:
+  receiver: works
+  group_by: [alertname]
+  group_wait: 0s
+  group_interval: 1s
+  routes:
+  - {{matchers: ['alertname=\"Broken\"'], receiver: broken}}
+  - {{match: {{alertname: HalfBroken}}, receiver: half, group_by: []}}
+  - {{match_re: {{alertname: Discarded, team: ''}}, receiver: nobody}}
+  - {{matchers: ['alertname=~\"Silenced|Inhibited.*\"'], receiver: dead}}
+  - {{matchers: ['alertname=\"OffHours\"'], receiver: dead, mute_time_intervals: [always]}}
+inhibit_rules:
+- {{source_matchers: ['alertname=\"Delivered\"'], target_matchers: ['alertname=~\"Inhibited.*\"']}}
+time_intervals:
+- {{name: always, time_intervals: [{{times: [{{start_time: '00:00', end_time: '24:00'}}]}}]}}
+receivers:
+- {{name: works, webhook_configs: [{{url: 'http://{at}/works'}}]}}
+- {{name: broken, webhook_configs: [{{url: 'http://{at}/broken'}}]}}
+- {{name: dead, webhook_configs: [{{url: 'http://{at}/dead'}}]}}
+- {{name: nobody}}
+- name: half
+  webhook_configs: [{{url: 'http://{at}/half'}}]
+  slack_configs: [{{api_url: 'http://{at}/dead', channel: ops}}]
+"
+        )
+    }
+
+    /// A clustered Alertmanager that notifies these receivers.
+    async fn alertmanager(&self, version: &str, flags: &[String]) -> Alertmanager {
+        Alertmanager::start_with(version, &self.alertmanager_yml(), &cluster_flags(flags)).await
+    }
+
+    /// A sidecar with a fallback and `--delivery.confirm`.
+    fn fallback(&self, alertmanagers: &[String]) -> TocsinBuilder {
+        let config = format!(
+            "route: {{receiver: oncall, group_by: [alertname], group_wait: 0s, group_interval: 1s}}\n\
+             receivers: [{{name: oncall, webhook_configs: [{{url: 'http://{}/fallback'}}]}}]\n",
+            self.0.address()
+        );
+        sidecar(alertmanagers)
+            .file("alertmanager.yml", config)
+            .flag("--config.file=alertmanager.yml")
+    }
+
+    /// The alerts that `path` has accepted, sorted: `+A` is firing, and `-A` has resolved.
+    fn notified(&self, path: &str) -> Vec<String> {
+        let requests = self.0.received().into_iter();
+        let accepted = requests.filter(|request| request.accepted && request.path == path);
+        let alerts = accepted.flat_map(|it| it.body["alerts"].as_array().cloned().expect("alerts"));
+        let describe = |alert: Value| {
+            let sign = if alert["status"] == "firing" { '+' } else { '-' };
+            format!("{sign}{}", alert["labels"]["alertname"].as_str().expect("a name"))
+        };
+        let mut alerts: Vec<String> = alerts.map(describe).collect();
+        alerts.sort();
+        alerts
+    }
+
+    /// Waits for as many fallback notifications as `wanted` has, and compares them.
+    async fn wait_for_fallback(&self, wanted: &[&str]) {
+        let what = format!("{wanted:?} from the fallback");
+        let notified = eventually(&what, || async {
+            Some(self.notified("/fallback")).filter(|notified| notified.len() >= wanted.len())
+        });
+        assert_eq!(notified.await, wanted);
+    }
+}
+
+/// Turns clustering on, unless `flags` has a listen address.
+fn cluster_flags(flags: &[String]) -> Vec<String> {
+    let mut all = vec!["--cluster.settle-timeout=0s".to_owned()];
+    if !flags.iter().any(|flag| flag.starts_with("--cluster.listen-address")) {
+        all.push(format!("--cluster.listen-address={}", free_addr()));
+    }
+    all.extend_from_slice(flags);
+    all
+}
+
+fn sidecar(alertmanagers: &[String]) -> TocsinBuilder {
+    TocsinBuilder::forwarding_to(alertmanagers)
+        .flag("--delivery.confirm")
+        .flag("--delivery.confirm-interval=500ms")
+        .flag(format!("--delivery.fallback-after={}s", FALLBACK_AFTER.as_secs()))
+}
+
+async fn push(to: &Api, names: &[&str], ends_at: &str) {
+    let alert = |name: &&str| json!({ "labels": { "alertname": name }, "startsAt": "2026-01-01T00:00:00Z", "endsAt": ends_at });
+    assert_eq!(to.push(&names.iter().map(alert).collect()).await, Ok(200));
+}
+
+async fn fire(to: &Api, names: &[&str]) {
+    push(to, names, &ago(-3600)).await;
+}
+
+async fn resolve(to: &Api, names: &[&str]) {
+    push(to, names, &ago(0)).await;
+}
+
+async fn silence(at: &Api, name: &str, is_regex: bool) {
+    let silence = json!({
+        "startsAt": ago(0), "endsAt": ago(-3600), "createdBy": "test", "comment": "maintenance",
+        "matchers": [{ "name": "alertname", "value": name, "isRegex": is_regex, "isEqual": true }],
+    });
+    let response = at.request(Method::POST, "/api/v2/silences").json(&silence).send().await;
+    assert_eq!(response.expect("a response").status(), 200);
+}
+
+async fn readiness(tocsin: &Tocsin) -> String {
+    tocsin.get("/-/ready?verbose").await.expect("a response")
+}
+
+/// Waits for a line of `/-/ready?verbose` that contains all of `parts`.
+async fn wait_for_readiness(tocsin: &Tocsin, parts: &[&str]) {
+    let deadline = tokio::time::Instant::now() + DEADLINE;
+    loop {
+        let text = readiness(tocsin).await;
+        if text.lines().any(|line| parts.iter().all(|part| line.contains(part))) {
+            return;
+        }
+        assert!(tokio::time::Instant::now() < deadline, "no line with {parts:?} in:\n{text}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+/// Waits for the result of a read that begins more than `delay` from now.
+async fn wait_for_read_after(tocsin: &Tocsin, delay: Duration) {
+    let wanted = Timestamp::now() + delay;
+    tokio::time::sleep(delay).await;
+    eventually("a later read", || async {
+        let queues = tocsin.json("/api/v1/queues").await;
+        let read_at = queues["data"]["confirmation"]["readAt"].as_str()?.parse::<Timestamp>();
+        (read_at.expect("a time") > wanted).then_some(())
+    })
+    .await;
+}
