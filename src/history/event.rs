@@ -41,6 +41,12 @@ impl HistoryEvent {
                 }
                 Report::Silence(silence) => statepb::silence_len(silence, silence.ends_at),
                 Report::TimedOut(alert) | Report::Rejected { alert, .. } => listed(alert),
+                Report::Confirmations { alert, changed } => {
+                    listed(alert) + size_of_val(&changed[..])
+                }
+                Report::NotifiedByAlertmanager(notification) => {
+                    notification.firing.iter().chain(&notification.resolved).map(listed).sum()
+                }
                 Report::Forwarded { outcomes, .. } => {
                     outcomes.iter().map(|(alert, ..)| listed(alert)).sum()
                 }

@@ -1,13 +1,14 @@
 //! What the history records about a notification and about a forwarded change.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
 use serde::Serialize;
 
 use super::rules::Rule;
-use crate::model::{Outcome, Timestamp, format_duration};
+use crate::model::{IntegrationId, Outcome, Timestamp, format_duration};
 
 /// The reason of a notification that was in flight when tocsin was killed. It is stored and
 /// compared, so it must not change.
@@ -31,11 +32,25 @@ pub enum NotificationOutcome {
     Inhibited,
     /// Muted by a time interval.
     Muted,
+    /// An Alertmanager's log shows a notification with at least one firing alert.
+    UpstreamNotified,
+    /// An Alertmanager's log shows a notification with only resolved alerts.
+    UpstreamResolved,
+    /// This and the rest store a [`ConfirmationState`](crate::model::ConfirmationState).
+    UpstreamWaiting,
+    UpstreamConfirmed,
+    UpstreamOverdue,
+    UpstreamExcluded,
+    UpstreamSilenced,
+    UpstreamInhibited,
+    UpstreamMuted,
+    UpstreamNoIntegrations,
+    UpstreamUnknown,
 }
 
 impl NotificationOutcome {
     /// In the order of the discriminants.
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 19] = [
         Self::Pending,
         Self::Notified,
         Self::Resolved,
@@ -44,6 +59,17 @@ impl NotificationOutcome {
         Self::Silenced,
         Self::Inhibited,
         Self::Muted,
+        Self::UpstreamNotified,
+        Self::UpstreamResolved,
+        Self::UpstreamWaiting,
+        Self::UpstreamConfirmed,
+        Self::UpstreamOverdue,
+        Self::UpstreamExcluded,
+        Self::UpstreamSilenced,
+        Self::UpstreamInhibited,
+        Self::UpstreamMuted,
+        Self::UpstreamNoIntegrations,
+        Self::UpstreamUnknown,
     ];
 
     #[must_use]
@@ -57,6 +83,17 @@ impl NotificationOutcome {
             Self::Silenced => "silenced",
             Self::Inhibited => "inhibited",
             Self::Muted => "muted",
+            Self::UpstreamNotified => "alertmanager_notified",
+            Self::UpstreamResolved => "alertmanager_resolved",
+            Self::UpstreamWaiting => "alertmanager_waiting",
+            Self::UpstreamConfirmed => "alertmanager_confirmed",
+            Self::UpstreamOverdue => "alertmanager_overdue",
+            Self::UpstreamExcluded => "alertmanager_excluded",
+            Self::UpstreamSilenced => "alertmanager_silenced",
+            Self::UpstreamInhibited => "alertmanager_inhibited",
+            Self::UpstreamMuted => "alertmanager_muted",
+            Self::UpstreamNoIntegrations => "alertmanager_no_integrations",
+            Self::UpstreamUnknown => "alertmanager_unknown",
         }
     }
 
@@ -64,7 +101,30 @@ impl NotificationOutcome {
         if has_firing { Self::Notified } else { Self::Resolved }
     }
 
-    /// Returns true if the service accepted the notification.
+    /// Returns true if this describes what an Alertmanager did, and not tocsin or a cluster peer.
+    #[must_use]
+    pub const fn is_upstream(self) -> bool {
+        matches!(self, Self::UpstreamNotified | Self::UpstreamResolved) || self.is_confirmation()
+    }
+
+    /// Returns true if this is the state of an alert at an Alertmanager.
+    #[must_use]
+    pub const fn is_confirmation(self) -> bool {
+        matches!(
+            self,
+            Self::UpstreamWaiting
+                | Self::UpstreamConfirmed
+                | Self::UpstreamOverdue
+                | Self::UpstreamExcluded
+                | Self::UpstreamSilenced
+                | Self::UpstreamInhibited
+                | Self::UpstreamMuted
+                | Self::UpstreamNoIntegrations
+                | Self::UpstreamUnknown
+        )
+    }
+
+    /// Returns true if the service accepted the notification from tocsin or a cluster peer.
     #[must_use]
     pub const fn is_delivered(self) -> bool {
         matches!(self, Self::Notified | Self::Resolved)
@@ -190,6 +250,18 @@ pub struct ForwardRecord {
     pub reason: String,
     /// The relabelling rule that dropped the alert.
     pub rule: Rule,
+}
+
+/// A notification in an Alertmanager's log, as it concerns one alert.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UpstreamRecord {
+    /// The timestamp of the log entry.
+    pub at: Timestamp,
+    /// The push URL of the Alertmanager that was read.
+    pub url: Arc<str>,
+    pub integration: IntegrationId,
+    /// False if the entry lists the alert as resolved.
+    pub firing: bool,
 }
 
 /// Describes a delivery that needed retries or came `late` after its flush, as in `7 attempts, 14s

@@ -10,3 +10,4 @@ pub(super) mod lists;
 pub(super) mod notified;
 pub(super) mod schema;
 pub(super) mod texts;
+pub(super) mod upstream;

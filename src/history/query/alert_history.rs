@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
+use super::upstream::UpstreamHistory;
 use crate::history::error::HistoryError;
 use crate::history::format::lists::{self, Item};
 use crate::history::format::notified::{self, IndexEntry};
@@ -43,6 +44,8 @@ pub struct AlertHistory {
     pub skipped: usize,
     /// The forwarding outcomes of the latest firing, newest first.
     pub forwards: Vec<ForwardRecord>,
+    /// What the Alertmanagers did with the latest firing.
+    pub upstream: UpstreamHistory,
 }
 
 impl History {
@@ -100,7 +103,13 @@ fn alert_history(
     // The resolved notification may come long after the alert ended, so only the start is bounded
     // by the firing.
     let since = millis(newest.times.began());
-    let (notifications, skipped) = notifications(connection, alert, since, until)?;
+    let (mut own, mut upstream) = (Vec::new(), Vec::new());
+    notified::visit(connection, since, |entry, alerts| {
+        let this = alerts.iter().find(|(other, _)| *other == alert);
+        let found = if entry.outcome.is_upstream() { &mut upstream } else { &mut own };
+        found.extend(this.filter(|_| entry.at <= until).map(|(_, firing)| (entry, firing)));
+    })?;
+    let (notifications, skipped) = notifications(connection, alert, &own, until)?;
     Ok(AlertHistory {
         alert: Some(ContentReader::new(connection).get(newest.texts)?),
         firings: firings.iter().rev().take(MAX_RESULTS).map(|span| span.times).collect(),
@@ -109,6 +118,7 @@ fn alert_history(
         notifications,
         skipped,
         forwards: forwards(connection, alert, since, until)?,
+        upstream: UpstreamHistory::read(connection, &upstream)?,
     })
 }
 
@@ -116,14 +126,9 @@ fn alert_history(
 fn notifications(
     connection: &Connection,
     alert: u64,
-    since: i64,
+    found: &[(IndexEntry, bool)],
     until: i64,
 ) -> rusqlite::Result<(Vec<NotificationRecord>, usize)> {
-    let mut found: Vec<(IndexEntry, bool)> = Vec::new();
-    notified::visit(connection, since, |entry, alerts| {
-        let this = alerts.iter().find(|(other, _)| *other == alert);
-        found.extend(this.filter(|_| entry.at <= until).map(|(_, firing)| (entry, firing)));
-    })?;
     let (newest, older) = found.split_at(found.len().min(MAX_RESULTS));
     let firsts = first_of_each_result(connection, alert, older)?;
     let mut query = connection.prepare(

@@ -10,3 +10,4 @@ pub(super) mod notification;
 pub(super) mod recorded;
 pub(super) mod search;
 pub(super) mod transfer;
+pub(super) mod upstream;

@@ -116,7 +116,7 @@ impl HistoryReader {
         Ok(self.notifications(i64::MIN, Some(id))?.pop())
     }
 
-    /// Returns the notifications at or after `since`, oldest first.
+    /// Returns the notifications of tocsin and its peers at or after `since`, oldest first.
     pub fn notifications_since(
         &self,
         since: Timestamp,
@@ -199,7 +199,7 @@ impl HistoryReader {
             "SELECT id, at, receiver, integration, why, reason, attempts, answered_at IS NOT NULL, cause \
              FROM notifications \
              WHERE id >= ?1 AND id <= ?2 AND at >= ?3 \
-             AND (?4 OR integration != '') ORDER BY at, id",
+             AND (?4 OR integration != '' AND outcome NOT GLOB 'alertmanager_*') ORDER BY at, id",
         )?;
         let first = id.or_else(|| alerts.keys().copied().min()).unwrap_or(i64::MAX);
         let rows =

@@ -94,6 +94,8 @@ pub struct SearchEntry {
     /// True if tocsin notified as the fallback for the Alertmanagers.
     pub fallback: bool,
     pub rule: Rule,
+    /// The push URL of the Alertmanager, if the entry describes what one did.
+    pub alertmanager: Option<String>,
 }
 
 impl History {
@@ -123,7 +125,13 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
     let mut newest = NewestRows::new(limit + EXTRA_ROWS);
     let mut matches = 0_u64;
     notified::visit(connection, since.min(hours_from), |entry, alerts| {
-        let is_wanted = receiver.is_none_or(|receiver| entry.receiver == receiver)
+        // Every alert passes through these states, so they are listed only on request.
+        let is_routine = matches!(
+            entry.outcome,
+            NotificationOutcome::UpstreamWaiting | NotificationOutcome::UpstreamConfirmed
+        );
+        let is_wanted = (!is_routine || outcome == Some(entry.outcome.as_str()))
+            && receiver.is_none_or(|receiver| entry.receiver == receiver)
             && (entry.has_failed || !search.only_failures)
             && wanted
                 .as_ref()
@@ -189,8 +197,11 @@ fn page(
     let mut shown = 0;
     for Reverse((_, id, has_firing_match)) in newest.rows.into_sorted_vec() {
         let Some(mut entry) = entry_by_id(connection, id.into())? else { continue };
-        entry.are_matches_resolved =
-            !has_firing_match && entry.outcome == NotificationOutcome::Notified;
+        entry.are_matches_resolved = !has_firing_match
+            && matches!(
+                entry.outcome,
+                NotificationOutcome::Notified | NotificationOutcome::UpstreamNotified
+            );
         if !merge(&mut entries, &entry) {
             if entries.len() >= limit {
                 break;
@@ -224,7 +235,8 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         integrations: Vec::from_iter(
             (!integration.is_empty()).then(|| format!("{receiver}/{integration}")),
         ),
-        receivers: vec![receiver],
+        // The state of a whole alert at an Alertmanager has no receiver.
+        receivers: Vec::from_iter((!receiver.is_empty()).then_some(receiver)),
         alertname: row.get("name")?,
         summary: row.get("summary")?,
         fingerprint: row.get("fingerprint")?,
@@ -240,7 +252,8 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         warnings: details::warnings(row)?,
         escalation: details::escalation(row)?,
         fallback: row.get("fallback")?,
-        rule: Rule::from_row(row)?,
+        rule: if outcome.is_upstream() { Rule::default() } else { Rule::from_row(row)? },
+        alertmanager: outcome.is_upstream().then(|| row.get("file")).transpose()?,
     })
 }
 

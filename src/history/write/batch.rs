@@ -27,13 +27,20 @@ impl RowWriter<'_> {
                 self.write_event(event)?;
             }
         }
+        self.write_upstream(events)?;
         self.cache.block.write(self.transaction)?;
         self.cache.notified.write(self.transaction)?;
         self.cache.forwarded.write(self.transaction)?;
-        // Drops and rejections are timed by the intake, not the engine, and are not in the journal.
-        // They must not advance the recovery point.
+        // These events are not timed by the engine, and are not in the journal. They must not
+        // advance the recovery point.
         let last = events.iter().flatten().rfind(|event| {
-            !matches!(event.report, Report::Dropped { .. } | Report::PushRejected { .. })
+            !matches!(
+                event.report,
+                Report::Dropped { .. }
+                    | Report::PushRejected { .. }
+                    | Report::NotifiedByAlertmanager(_)
+                    | Report::Confirmations { .. }
+            )
         });
         let Some(last) = last else { return Ok(()) };
         self.transaction

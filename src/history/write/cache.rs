@@ -74,7 +74,7 @@ impl LastRows {
         }
         if !last.is_empty() {
             notified::visit(connection, since, |item, alerts| {
-                for (alert, _) in alerts.iter() {
+                for (alert, _) in alerts.iter().filter(|_| !item.outcome.is_upstream()) {
                     if let Some(known) = last.get_mut(&(alert ^ u64::from(item.receiver))) {
                         known.get_or_insert(item.id);
                     }

@@ -54,7 +54,12 @@ impl<'a> RowWriter<'a> {
 
     /// Records the alert of a notification if it is not known to be in the file. It may have fired
     /// before the history began.
-    fn ensure_recorded(&mut self, key: u64, alert: &Alert, at: Timestamp) -> rusqlite::Result<()> {
+    pub(super) fn ensure_recorded(
+        &mut self,
+        key: u64,
+        alert: &Alert,
+        at: Timestamp,
+    ) -> rusqlite::Result<()> {
         match self.cache.alerts.contains(key) {
             true => Ok(()),
             false if alert.is_resolved_at(at) => {
@@ -212,7 +217,7 @@ impl<'a> RowWriter<'a> {
             row.why,
             row.fallback,
             row.reason,
-            row.unconfirmed_at.is_some(),
+            row.unconfirmed_at.is_some() && !row.outcome.is_upstream(),
             row.retried,
             row.answered_at,
             row.duration,
@@ -222,7 +227,7 @@ impl<'a> RowWriter<'a> {
             file,
             (*line > 0).then_some(line),
             row.error(),
-            row.error().and(row.answered_at),
+            row.error().and(row.answered_at).or(row.deadline),
             row.unconfirmed_at,
             details::encode_warnings(row.warnings),
             details::encode_omitted(row.omitted),

@@ -13,4 +13,5 @@ pub(super) mod receiver_tests;
 pub(super) mod retention;
 mod room;
 mod row;
+mod upstream;
 pub(super) mod writer;

@@ -26,6 +26,8 @@ pub(super) struct NotificationRow<'a> {
     pub(super) duration: Option<i64>,
     pub(super) attempts: u32,
     pub(super) answered_at: Option<i64>,
+    /// When an Alertmanager's notification is overdue. It is stored as `failed_at`.
+    pub(super) deadline: Option<i64>,
     pub(super) cause: String,
     pub(super) rule: Cow<'a, Rule>,
     pub(super) warnings: &'a [String],

@@ -1,0 +1,89 @@
+//! How the `notifications` table stores what the Alertmanagers did.
+//!
+//! `file` holds the Alertmanager's push URL. A state uses `unconfirmed_at` for the acceptance,
+//! `failed_at` for the deadline, `answered_at` for the confirming log entry, `cause` for what mutes
+//! the alert, and `reason` for why it is unknown.
+
+use std::sync::Arc;
+
+use rusqlite::Row;
+
+use super::schema::timestamp;
+use crate::history::records::{NotificationOutcome as Stored, UpstreamRecord};
+use crate::model::{
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
+    Timestamp, UpstreamMute,
+};
+
+/// The outcome under which `state` is stored.
+pub(crate) fn outcome(state: &State) -> Stored {
+    match state {
+        State::Waiting { .. } => Stored::UpstreamWaiting,
+        State::Confirmed { .. } => Stored::UpstreamConfirmed,
+        State::Overdue { .. } => Stored::UpstreamOverdue,
+        State::Excluded { .. } => Stored::UpstreamExcluded,
+        State::Muted(UpstreamMute::Silence(_)) => Stored::UpstreamSilenced,
+        State::Muted(UpstreamMute::Inhibition(_)) => Stored::UpstreamInhibited,
+        State::Muted(UpstreamMute::Time(_)) => Stored::UpstreamMuted,
+        State::NoIntegrations => Stored::UpstreamNoIntegrations,
+        State::Unknown(_) => Stored::UpstreamUnknown,
+    }
+}
+
+/// Reads a row. Returns `None` unless it stores a state.
+pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmation>> {
+    let time = |column: &str| row.get(column).map(timestamp);
+    let accepted_at =
+        row.get::<_, Option<i64>>("unconfirmed_at")?.map_or(Timestamp::ZERO, timestamp);
+    let text = |column: &str| row.get::<_, String>(column);
+    let state = match row.get("outcome")? {
+        Stored::UpstreamWaiting => State::Waiting { accepted_at, deadline: time("failed_at")? },
+        Stored::UpstreamOverdue => State::Overdue { accepted_at, deadline: time("failed_at")? },
+        Stored::UpstreamExcluded => State::Excluded { accepted_at, deadline: time("failed_at")? },
+        Stored::UpstreamConfirmed => State::Confirmed { at: time("answered_at")? },
+        Stored::UpstreamSilenced => State::Muted(UpstreamMute::Silence(text("cause")?.into())),
+        Stored::UpstreamInhibited => State::Muted(UpstreamMute::Inhibition(text("cause")?.into())),
+        Stored::UpstreamMuted => State::Muted(UpstreamMute::Time(text("cause")?.into())),
+        Stored::UpstreamNoIntegrations => State::NoIntegrations,
+        Stored::UpstreamUnknown => State::Unknown(text("reason")?.into()),
+        _ => return Ok(None),
+    };
+    Ok(Some(Confirmation { url: text("file")?.into(), subject: subject(row)?, state }))
+}
+
+/// Reads a row for an alert that it lists as `firing` or resolved. Returns `None` unless it stores
+/// an Alertmanager's notification.
+pub(crate) fn notification(
+    row: &Row<'_>,
+    firing: bool,
+) -> rusqlite::Result<Option<UpstreamRecord>> {
+    let (Stored::UpstreamNotified | Stored::UpstreamResolved, Subject::Integration(integration)) =
+        (row.get::<_, Stored>("outcome")?, subject(row)?)
+    else {
+        return Ok(None);
+    };
+    let url = row.get::<_, String>("file")?.into();
+    Ok(Some(UpstreamRecord { at: timestamp(row.get("at")?), url, integration, firing }))
+}
+
+/// The values of the columns `receiver` and `integration`.
+pub(crate) fn columns(subject: &Subject) -> (&str, String) {
+    match subject {
+        Subject::Alert => ("", String::new()),
+        Subject::Receiver(name) => (name, String::new()),
+        Subject::Integration(id) => (&id.receiver, format!("{}[{}]", id.kind, id.index)),
+    }
+}
+
+fn subject(row: &Row<'_>) -> rusqlite::Result<Subject> {
+    let receiver: Arc<str> = row.get::<_, String>("receiver")?.into();
+    let integration: String = row.get("integration")?;
+    let parts = integration.strip_suffix(']').and_then(|rest| rest.rsplit_once('['));
+    Ok(match parts.and_then(|(kind, index)| Some((kind, index.parse().ok()?))) {
+        Some((kind, index)) => {
+            Subject::Integration(IntegrationId { receiver, kind: kind.into(), index })
+        }
+        None if receiver.is_empty() => Subject::Alert,
+        None => Subject::Receiver(receiver),
+    })
+}
