@@ -19,12 +19,19 @@ const MAX_ROUTES = 5;
  * The icon of each kind that has none of its own name.
  * @type {Record<string, string>}
  */
-const ICONS = { partial: 'warning', truncated: 'warning', nobody: 'warning', forwarded: 'sent' };
+const ICONS = {
+  partial: 'warning',
+  truncated: 'warning',
+  nobody: 'warning',
+  differs: 'warning',
+  forwarded: 'sent',
+  overdue: 'failed',
+};
 /**
  * Every other kind is amber.
  * @type {Record<string, string>}
  */
-const TONES = { notified: 'good', failed: 'failed' };
+const TONES = { notified: 'good', failed: 'failed', overdue: 'failed' };
 
 /** @param {Verdict} verdict */
 export function verdictBox({ kind, label, text, until, silence }) {

@@ -57,6 +57,7 @@ pub(crate) async fn get(
         Ok(found) => found,
         Err(rejection) => return *rejection,
     };
+    evidence.add_confirmations(daemon.confirmations(evidence.labels()));
     let statuses =
         daemon.upstream_statuses(&evidence.alertmanagers_to_ask(), evidence.labels()).await;
     evidence.add_upstream_statuses(statuses, &live);

@@ -26,6 +26,8 @@ pub struct StatusView {
     pub alerts: Vec<LiveAlert>,
     /// The alerts that have timed out since the last sweep, so that no report covers them yet.
     pub timed_out: Vec<Arc<Alert>>,
+    /// The alerts that have timed out, and whose resolve the fallback is holding back.
+    pub held: Vec<Arc<Alert>>,
     /// The aggregation groups with firing alerts, oldest first.
     pub groups: Vec<LiveGroup>,
     /// The push URLs of up to 64 Alertmanagers. An Alertmanager's index is its bit in each alert's
@@ -120,6 +122,7 @@ impl Engine {
             delivery: self.delivery.view(),
             alerts,
             timed_out,
+            held: self.delivery.held_alerts(now),
             groups,
             is_idle: self.delivery.is_idle(),
             escalations: NextEscalations::new(&self.delivery, now),

@@ -1,5 +1,6 @@
 //! What the engine knows about a firing alert.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,9 @@ use crate::engine::{
 };
 use crate::explain::mute::GroupMute;
 use crate::history::{Rule, Rules};
-use crate::model::{Alert, Silence, Timestamp, truncate_for_display};
+use crate::model::{Alert, MatchType, Silence, SilenceMatcher, Timestamp, truncate_for_display};
+
+const MAX_UNUSABLE_SILENCES: usize = 2;
 
 /// The state of a firing alert.
 #[derive(Debug)]
@@ -35,6 +38,12 @@ pub(crate) struct CurrentState {
     pub(crate) accepted_by: Vec<Arc<str>>,
     /// The push URLs of the Alertmanagers for which the alert is pending.
     pub(crate) pending_at: Vec<Arc<str>>,
+    /// The push URLs of the Alertmanagers that are not sent the alert.
+    pub(crate) not_sent_to: Vec<Arc<str>>,
+    /// The start of the oldest silence that belongs to every entry that gets the alert.
+    pub(crate) silenced_upstream_since: Option<Timestamp>,
+    /// The active silences that may be meant for the alert but cannot be applied, with the reason.
+    pub(crate) unusable_silences: Vec<(Arc<Silence>, String)>,
     /// The push URL and error of an Alertmanager that rejected the alert permanently.
     pub(crate) rejection: Option<(Arc<str>, String)>,
 }
@@ -163,6 +172,9 @@ impl CurrentState {
             is_in_grace: alert.is_in_grace,
             accepted_by: urls(ForwardStatus::Accepted),
             pending_at: urls(ForwardStatus::Pending),
+            not_sent_to: urls(ForwardStatus::NotSent),
+            silenced_upstream_since: silenced_upstream_since(live, alert),
+            unusable_silences: unusable_silences(live, alert),
             rejection: live.at_alertmanagers(alert).find_map(|(url, status)| match status {
                 ForwardStatus::Rejected(error) => Some((Arc::clone(url), error.to_owned())),
                 _ => None,
@@ -184,6 +196,34 @@ impl CurrentState {
     pub(crate) fn waits_for_peers(&self) -> bool {
         self.statuses.iter().any(|found| matches!(found.status, NotifyStatus::PeersFirst { .. }))
     }
+}
+
+fn silenced_upstream_since(live: &StatusView, alert: &LiveAlert) -> Option<Timestamp> {
+    let owners = live.delivery.as_ref()?.silences().owners();
+    let entries: BTreeSet<_> = owners.receivers(&alert.alert.labels).collect();
+    let is_everywhere = |silence: &&Arc<Silence>| {
+        !entries.is_empty() && owners.of(&silence.id).is_some_and(|own| own.is_superset(&entries))
+    };
+    live.silences(alert).into_iter().filter(is_everywhere).map(|silence| silence.starts_at).min()
+}
+
+fn unusable_silences(live: &StatusView, alert: &LiveAlert) -> Vec<(Arc<Silence>, String)> {
+    let Some(delivery) = live.delivery.as_ref().filter(|_| live.silences(alert).is_empty()) else {
+        return Vec::new();
+    };
+    let labels = &alert.alert.labels;
+    // Regexes are not run: they are what cannot be applied.
+    let may_match = |matcher: &SilenceMatcher| {
+        let is_equal = labels.get(&matcher.name).unwrap_or_default() == matcher.value;
+        matcher.kind.is_regex() || is_equal == (matcher.kind == MatchType::Equal)
+    };
+    let silences = delivery.silences().iter().filter_map(|(silence, _)| {
+        let is_candidate = silence.starts_at <= live.at
+            && !silence.is_acknowledgement()
+            && silence.matcher_sets.iter().any(|set| set.iter().all(may_match));
+        Some((Arc::clone(silence), is_candidate.then(|| silence.warning(live.at))??))
+    });
+    silences.take(MAX_UNUSABLE_SILENCES).collect()
 }
 
 fn timer(group: &LiveGroup) -> Timer {

@@ -2,7 +2,7 @@
 
 use super::current::CurrentState;
 use crate::engine::{NotifyStatus, StatusView};
-use crate::history::{AlertHistory, Firing, NotificationRecord};
+use crate::history::{AlertHistory, Firing, NotificationRecord, UpstreamHistory};
 use crate::model::LabelSet;
 
 /// Adds what the engine knows and the history does not: a timeout before the next sweep, or changes
@@ -30,6 +30,7 @@ pub(super) fn reconcile(
         past.firings.insert(0, Firing { starts_at, accepted_at: starts_at, ..Firing::default() });
         past.notifications.clear();
         past.forwards.clear();
+        past.upstream = UpstreamHistory::default();
     }
     // The engine attributes a peer's early notification to this firing. If the previous firing had
     // not ended by then, it belongs to that one.

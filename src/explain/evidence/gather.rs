@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::confirmation::Confirmations;
 use super::current::CurrentState;
 use super::episode::{reconcile, take_earlier};
 use super::lookup::{absence, find, last_dropped};
@@ -31,6 +32,9 @@ pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evide
         return Err(absence(sources, question, &gaps)?.into());
     };
     evidence.others = others;
+    let mut errors = std::mem::take(&mut evidence.alertmanagers.errors);
+    errors.retain(|url, _| !evidence.is_dropped_for(url));
+    evidence.alertmanagers.errors = errors;
     if let Some(receiver) = question.receiver {
         restrict_to(&mut evidence, sources, receiver)?;
     }
@@ -103,6 +107,9 @@ fn of_alert(
         },
         config: configurations(sources, labels, &configs, current.is_some()),
         alertmanagers: alertmanagers(sources, question),
+        confirmations: Confirmations::recorded(&past),
+        is_resolve_held: question.at.is_none()
+            && live.held.iter().any(|held| held.labels == *labels),
         retrying: match current {
             None if past.notifications.is_empty() => {
                 read(sources, |history| history.retrying(end))?
@@ -204,10 +211,12 @@ fn restrict_to(
     (evidence.past.notifications, evidence.to_others) =
         records.partition(|record| record.receiver == receiver);
     evidence.earlier.retain(|record| record.receiver == receiver);
+    evidence.confirmations.restrict_to(receiver);
     let routing = &mut evidence.config.routing;
     if routing.routes.iter().any(|route| *route.options.receiver == *receiver) {
         routing.routes.retain(|route| *route.options.receiver == *receiver);
     } else if evidence.past.notifications.is_empty()
+        && evidence.confirmations.is_empty()
         && routing.rules.plan().is_none_or(|plan| plan.receiver(receiver).is_none())
         && routing.disabled_escalations().iter().all(|rule| *rule.to != *receiver)
     {

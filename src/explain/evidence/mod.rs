@@ -1,5 +1,6 @@
 //! Collects what is known about one alert, and which of it is missing.
 
+mod confirmation;
 mod current;
 mod episode;
 mod gather;
@@ -8,6 +9,7 @@ mod question;
 mod routing;
 mod types;
 
+pub(super) use confirmation::receiver_of;
 pub(super) use current::{CurrentState, IntegrationStatus, Mute, MuteKind, Timer};
 pub(crate) use gather::gather;
 pub(crate) use question::{Absence, ExplainError, Question, Sources, check_receiver};

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::confirmation::Confirmations;
 use super::current::{CurrentState, Mute, MuteKind};
 use super::episode::interrupted;
 use super::lookup::Match;
@@ -13,7 +14,10 @@ use crate::history::{
     AlertContent, AlertHistory, Dropped, Firing, ForwardRecord, Gap, NotificationOutcome,
     NotificationRecord,
 };
-use crate::model::{Fingerprint, LabelSet, Outcome, Silence, Timestamp};
+use crate::model::{
+    Confirmation, ConfirmationState, Fingerprint, LabelSet, Outcome, Silence, Suppression,
+    Timestamp, UpstreamMute,
+};
 
 /// Everything that is known about an alert's latest firing.
 #[derive(Debug)]
@@ -35,6 +39,9 @@ pub(crate) struct Evidence {
     pub(crate) config: Configurations,
     pub(crate) missing: Missing,
     pub(crate) alertmanagers: Alertmanagers,
+    pub(crate) confirmations: Confirmations,
+    /// True if the alert has timed out, and the fallback is holding back its resolve.
+    pub(crate) is_resolve_held: bool,
     /// The receivers whose notifications were being retried at a past time.
     pub(crate) retrying: Vec<String>,
     /// The receiver in the question.
@@ -85,11 +92,11 @@ pub(crate) struct Alertmanagers {
     pub(crate) are_missing: bool,
     /// The relabeling rules that leave an entry without any.
     pub(crate) dropped_by: Vec<String>,
-    /// The last errors, by push URL. Empty if the question is about the past.
+    /// The last errors of those that get the alert, by push URL. Empty if the question is about the past.
     pub(crate) errors: HashMap<String, String>,
     /// What they report about the alert.
     pub(crate) statuses: Vec<UpstreamStatus>,
-    /// The names of the inhibiting alerts in `statuses`, by fingerprint.
+    /// The names of the alerts that inhibit it there, by fingerprint.
     pub(crate) inhibitors: HashMap<String, String>,
 }
 
@@ -177,6 +184,24 @@ impl Evidence {
         urls
     }
 
+    /// Returns true if the `alert_relabel_configs` of this Alertmanager's entry drop the alert.
+    pub(crate) fn is_dropped_for(&self, url: &str) -> bool {
+        let mut drops = self.forwarded(Outcome::Suppressed(Suppression::Relabel));
+        // The engine does not know why it will not send an alert.
+        let unsent = self.current.iter().filter(|_| !self.missing.is_history_complete());
+        drops.any(|record| record.url == url)
+            || unsent.flat_map(|current| &current.not_sent_to).any(|other| **other == *url)
+    }
+
+    /// Returns true if every Alertmanager that gets the alert has silenced it since it started, by
+    /// the fallback's copy of their silences.
+    pub(crate) fn is_silenced_everywhere(&self) -> bool {
+        let since = self.current.as_ref().and_then(|current| current.silenced_upstream_since);
+        // Without a history, the arrival of an alert with a future `startsAt` is unknown.
+        let is_start_known = self.firing().is_some() || self.began < self.at;
+        is_start_known && since.is_some_and(|since| since <= self.began)
+    }
+
     /// Returns true if an Alertmanager that accepted the alert has left service discovery.
     pub(crate) fn is_acceptor_gone(&self) -> bool {
         let is_discovered =
@@ -186,10 +211,35 @@ impl Evidence {
 
     /// Returns the Alertmanagers whose status of the alert could change the verdict.
     pub(crate) fn alertmanagers_to_ask(&self) -> Vec<Arc<str>> {
-        if self.current.is_none() || self.while_firing().any(NotificationRecord::was_delivered) {
+        let is_delivered = self.while_firing().any(NotificationRecord::was_delivered);
+        if self.current.is_none() || is_delivered || !self.confirmations.notified.is_empty() {
             return Vec::new();
         }
         self.accepted_by().into_iter().map(Arc::from).collect()
+    }
+
+    /// Adds the current states at the Alertmanagers, which are `None` without `--delivery.confirm`.
+    pub(crate) fn add_confirmations(&mut self, states: Option<Vec<Confirmation>>) {
+        self.confirmations.is_enabled = states.is_some() && self.receiver.is_none();
+        // Until the next read, the states may be those of the previous firing.
+        let is_stale = self.past.firings.len() > 1
+            && self.missing.is_history_complete()
+            && self.confirmations.is_empty();
+        let is_usable = self.current.is_some() && !is_stale;
+        if let Some(states) = states.filter(|states| is_usable && !states.is_empty()) {
+            self.confirmations.set_current(self.at, states);
+            if let Some(receiver) = &self.receiver {
+                self.confirmations.restrict_to(receiver);
+            }
+        }
+    }
+
+    /// Returns the author of an Alertmanager's silence, if it is known.
+    pub(crate) fn author_of(&self, id: &str) -> Option<&str> {
+        let reported =
+            self.alertmanagers.statuses.iter().filter_map(|found| found.silence.as_ref());
+        let mut silences = reported.chain(self.silences.iter().map(|silence| &**silence));
+        silences.find(|silence| silence.id == id).map(|silence| &*silence.created_by)
     }
 
     /// Adds the Alertmanagers' responses.
@@ -204,8 +254,14 @@ impl Evidence {
         };
         let sources =
             statuses.iter().filter_map(|found| found.status.inhibited_by.as_ref()?.first());
+        let confirmed = self.confirmations.states.iter().filter_map(|one| match &one.state {
+            ConfirmationState::Muted(UpstreamMute::Inhibition(source)) => Some(source.as_str()),
+            _ => None,
+        });
         self.alertmanagers.inhibitors = sources
-            .filter_map(|source| Some((source.clone(), name_of(source.parse().ok()?)?)))
+            .map(String::as_str)
+            .chain(confirmed)
+            .filter_map(|source| Some((source.to_owned(), name_of(source.parse().ok()?)?)))
             .collect();
         self.alertmanagers.statuses = statuses;
     }

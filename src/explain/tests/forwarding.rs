@@ -1,13 +1,21 @@
 //! The verdicts of an instance that forwards to Alertmanagers.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::instance::{Instance, Reply, assert_verdict, at, destination, question, rendered};
+use smol_str::SmolStr;
+
+use super::instance::{
+    Instance, Reply, assert_verdict, at, destination, labels, question, rendered,
+};
 use crate::daemon::UpstreamStatus;
-use crate::engine::{Event, Options};
+use crate::engine::{DeliveryEvent, EntryDefinition, Event, Options};
 use crate::explain::Question;
 use crate::explain::evidence::Mode;
-use crate::model::{Accepted, AlertStatus, ForwardOutcome, Outcome, Silence, Suppression};
+use crate::model::{
+    Accepted, Alert, AlertStatus, ForwardOutcome, MatchType, NameValidation, Outcome, Silence,
+    SilenceMatcher, Suppression, Timestamp,
+};
 
 fn sidecar(hosts: &[&str]) -> Instance {
     Instance::with(None, Some(hosts))
@@ -211,4 +219,113 @@ fn the_fallback_names_its_timer_and_its_trigger() {
     let mut evidence = tocsin.evidence("Broken");
     evidence.current.as_mut().unwrap().is_covered = false;
     assert_verdict(&rendered(&evidence), "unknown", 3, "stranded while Broken is firing");
+}
+
+fn fallback(hosts: &[&str], entries: Vec<EntryDefinition>) -> Instance {
+    let mut tocsin = sidecar(hosts);
+    tocsin.entries = entries;
+    let options = Options {
+        fallback_after: Some(Duration::from_mins(2)),
+        fallback_name: Some("a".into()),
+        ..Options::default()
+    };
+    tocsin.reload_with("route: {receiver: pager}", options);
+    tocsin
+}
+
+fn copy_silence(tocsin: &mut Instance, id: &str, matchers: &[(&str, MatchType, &str)]) {
+    let matchers = matchers.iter().map(|&(name, kind, value)| SilenceMatcher {
+        kind,
+        name: name.into(),
+        value: value.into(),
+    });
+    let silence = Box::new(Silence {
+        id: id.into(),
+        matcher_sets: vec![matchers.collect::<Vec<_>>()].into(),
+        starts_at: tocsin.now,
+        updated_at: tocsin.now,
+        ends_at: at(3600),
+        created_by: "bob".into(),
+        ..Silence::default()
+    });
+    tocsin.handle(Event::Delivery(DeliveryEvent::PeerSilence {
+        silence,
+        expires_at: Timestamp::MAX,
+    }));
+}
+
+#[test]
+fn an_alertmanager_whose_entry_drops_the_alert_is_not_blamed() {
+    let mut tocsin = fallback(&["prod", "staging"], Vec::new());
+    for (host, error) in [("prod", "refused"), ("staging", "is it a login?")] {
+        tocsin.forwarding_errors.insert(destination(host).url.to_string(), error.into());
+    }
+    for name in ["Disk", "Blip"] {
+        let state = tocsin.fire(name);
+        report(&mut tocsin, "prod", &state, Outcome::Suppressed(Suppression::Relabel));
+    }
+    tocsin.run_until(at(9));
+    tocsin.resolve("Blip", 0);
+    tocsin.run_until(at(121));
+    tocsin.silence("Disk", Duration::from_hours(1));
+    let mut stranded = tocsin.evidence("Disk");
+    stranded.current.as_mut().unwrap().is_covered = false;
+    for response in [rendered(&stranded), tocsin.explain("Blip")] {
+        let text = response["verdict"]["text"].as_str().unwrap();
+        assert!(text.contains("staging") && !text.contains("prod"), "{text}");
+        assert!(text.ends_with("is it a login?"), "{text}");
+    }
+}
+
+#[test]
+fn a_copied_silence_decides_while_its_alertmanager_is_down() {
+    let entry = EntryDefinition::new(destination("am").set, &[], NameValidation::Utf8);
+    let mut tocsin = fallback(&["am"], vec![entry.clone()]);
+    let owners = ["Early", "Late"].map(|id| (SmolStr::new(id), BTreeSet::from([entry.key()])));
+    tocsin.handle(Event::Delivery(DeliveryEvent::SilenceOwners(Vec::from(owners))));
+    copy_silence(&mut tocsin, "Early", &[("alertname", MatchType::Equal, "Early")]);
+    copy_silence(&mut tocsin, "Unowned", &[("alertname", MatchType::Equal, "Unowned")]);
+    tocsin.run_until(at(10));
+    for name in ["Early", "Late", "Unowned"] {
+        tocsin.fire(name);
+    }
+    tocsin.run_until(at(20));
+    copy_silence(&mut tocsin, "Late", &[("alertname", MatchType::Equal, "Late")]);
+    tocsin.run_until(at(200));
+    assert_verdict(&tocsin.explain("Early"), "silenced", 1, "silenced by bob");
+    assert_verdict(&tocsin.explain("Late"), "unknown", 3, "Prometheus may have");
+    assert_verdict(&tocsin.explain("Unowned"), "unknown", 3, "Prometheus may have");
+}
+
+#[test]
+fn a_held_resolve_is_named() {
+    let mut tocsin = fallback(&["am"], Vec::new());
+    let alert = Alert {
+        labels: labels("Disk"),
+        annotations: labels("summary=full"),
+        starts_at: at(0),
+        ends_at: at(240),
+        updated_at: at(0),
+        generator_url: "http://prometheus:9090/graph".into(),
+        timeout: false,
+    };
+    tocsin.handle(Event::Alerts { alerts: vec![alert], path: None });
+    tocsin.run_until(at(900));
+    let text = "The fallback is holding back the resolve, so the incident stays open at pager.";
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+    tocsin.run_until(at(25 * 3600));
+    assert!(!tocsin.explain("Disk").to_string().contains("holding back"));
+}
+
+#[test]
+fn a_silence_that_cannot_be_applied_is_named() {
+    let mut tocsin = Instance::new("route: {receiver: pager}");
+    let matchers = [("alertname", MatchType::Equal, "Disk"), ("node", MatchType::Regex, "(")];
+    copy_silence(&mut tocsin, "3f2c", &matchers);
+    tocsin.fire("Disk");
+    tocsin.fire("Load");
+    tocsin.run_until(at(40));
+    let text = "The silence 3f2c by bob may be meant for this alert. This silence does not apply: ";
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+    assert!(!tocsin.explain("Load").to_string().contains("3f2c"));
 }

@@ -10,8 +10,8 @@ use tempfile::TempDir;
 
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Cluster, DeliveryEvent, Engine, EscalationDefinition, Event, Options, Plan, PlanDefinition,
-    Report, ReportLevel, Scheduled, StoreLimits, VirtualRun,
+    Cluster, DeliveryEvent, Engine, EntryDefinition, EscalationDefinition, Event, Options, Plan,
+    PlanDefinition, Report, ReportLevel, Scheduled, StoreLimits, VirtualRun,
 };
 use crate::explain::evidence::Evidence;
 use crate::explain::{ExplainError, Question, Sources, Zone, gather, render, render_absence};
@@ -93,6 +93,8 @@ pub(super) struct Instance {
     pub(super) latency: Duration,
     pub(super) pages: Vec<Page>,
     pub(super) has_peers: bool,
+    /// The `alertmanagers` entries of the next reload.
+    pub(super) entries: Vec<EntryDefinition>,
     pub(super) forwarding_errors: HashMap<String, String>,
     responses: Scheduled,
     /// The receipts of the responses to come.
@@ -125,6 +127,7 @@ impl Instance {
             latency: Duration::from_millis(10),
             pages: Vec::new(),
             has_peers: false,
+            entries: Vec::new(),
             forwarding_errors: HashMap::new(),
             responses: Scheduled::default(),
             receipts: HashMap::new(),
@@ -198,7 +201,11 @@ impl Instance {
         let yaml = format!("{yaml}{RECEIVERS}");
         let file =
             AlertmanagerFile::parse(Path::new("am.yml"), &yaml, MatcherMode::default()).unwrap();
-        let plan = PlanDefinition { escalations, ..PlanDefinition::from_config(&file, options) };
+        let plan = PlanDefinition {
+            escalations,
+            entries: self.entries.clone(),
+            ..PlanDefinition::from_config(&file, options)
+        };
         let plan = Arc::new(Plan::new(plan).unwrap());
         self.rules = Rules::for_test(Some(&file), Some(Arc::clone(&plan)), self.rules.forwards());
         self.handle(Event::PlanApplied(plan));

@@ -1,5 +1,6 @@
 //! Tests `explain` against a real engine and a real history, on a virtual clock.
 
+mod confirmation;
 mod course;
 mod escalations;
 mod forwarding;

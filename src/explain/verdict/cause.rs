@@ -1,7 +1,8 @@
 //! Finds what decided whether a receiver was notified.
 
+use super::confirmation;
 use super::escalations::{excluded, not_escalated};
-use super::types::{Cause, Delivery, Failure, Hold, RuleKind, UpstreamMute, Wait};
+use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, UpstreamMute, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode};
@@ -14,14 +15,31 @@ pub(super) fn causes<'a>(
     failures: &[Failure<'_>],
 ) -> (Cause<'a>, Option<Cause<'a>>) {
     if let Some(delivery) = delivery(evidence, false) {
-        return (Cause::Delivered(delivery), None);
+        return (Cause::Delivered(delivery), confirmation::shadow_mute(evidence));
     }
+    let upstream = confirmation::kind(evidence);
     if let Some(delivery) = delivery(evidence, true) {
-        return (Cause::Withheld(delivery), None);
+        return match upstream.filter(|kind| confirmation::is_conclusive(*kind)) {
+            Some(kind) => (Cause::Upstream(kind), Some(Cause::Withheld(delivery))),
+            None => (Cause::Withheld(delivery), None),
+        };
     }
-    let local = local(evidence, failures);
-    if let Some(forwarded) = forwarded(evidence) {
-        let notifies = evidence.config.routing.mode == Mode::Always || evidence.is_stranded();
+    let mut local = local(evidence, failures);
+    // The fallback's copy of a silence stands in for Alertmanagers that do not respond.
+    let is_unanswered = upstream.is_none() && evidence.alertmanagers.statuses.is_empty();
+    if is_unanswered
+        && evidence.is_silenced_everywhere()
+        && let Some(muted) = local.take_if(|local| matches!(local, Cause::Muted(_)))
+    {
+        return (muted, None);
+    }
+    if let Some(forwarded) = at_alertmanagers(evidence, upstream) {
+        let mode = evidence.config.routing.mode;
+        let shows_both = mode == Mode::Shadow && upstream.is_some();
+        if shows_both && local.is_none() {
+            local = Some(unattempted(evidence));
+        }
+        let notifies = mode == Mode::Always || evidence.is_stranded() || shows_both;
         let is_relevant = |local: &Cause<'_>| {
             notifies || matches!(local, Cause::Failed | Cause::Sending(_) | Cause::NotRouted(_))
         };
@@ -147,6 +165,19 @@ fn no_integrations(evidence: &Evidence) -> Option<Cause<'_>> {
     Some(Cause::NoIntegrations(receivers))
 }
 
+/// Returns the cause if it lies with the Alertmanagers. `logged` is what their logs show.
+fn at_alertmanagers(evidence: &Evidence, logged: Option<Kind>) -> Option<Cause<'_>> {
+    match (forwarded(evidence), logged) {
+        // What they report at present says more than a log that shows nothing.
+        (
+            Some(muted @ (Cause::SilencedUpstream { .. } | Cause::Forwarded { mute: Some(_), .. })),
+            Some(kind),
+        ) if !confirmation::is_conclusive(kind) => Some(muted),
+        (_, Some(kind)) => Some(Cause::Upstream(kind)),
+        (forwarded, None) => forwarded,
+    }
+}
+
 /// Returns the cause if an Alertmanager accepted the alert.
 fn forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
     let urls = evidence.accepted_by();
@@ -214,7 +245,12 @@ fn not_forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
     if are_missing && current.is_some() {
         return Some(Cause::NoAlertmanager);
     }
-    evidence.forwarded(Outcome::Suppressed(Suppression::Relabel)).next().map(Cause::RelabelledAway)
+    let dropped = evidence.forwarded(Outcome::Suppressed(Suppression::Relabel)).next()?;
+    // A drop is not the cause if the alert is meant for another entry.
+    let discovered = &evidence.alertmanagers.discovered;
+    let is_meant_for_another = discovered.iter().any(|url| **url == *dropped.url)
+        && discovered.iter().any(|url| !evidence.is_dropped_for(url));
+    (!is_meant_for_another).then_some(Cause::RelabelledAway(dropped))
 }
 
 /// Returns the cause if nothing was attempted or decided.

@@ -13,6 +13,8 @@ use crate::model::Outcome;
 /// Prometheus sends a firing alert at once and resends it every minute, so a longer delay means
 /// that pushes were lost.
 const LATE_THRESHOLD: Duration = Duration::from_mins(2);
+/// The fallback may notify of an overdue alert before the history receives that state.
+const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
 const MAX_WARNINGS: usize = 3;
 const MAX_ESCALATIONS: usize = 2;
 
@@ -47,7 +49,7 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
             caveats.extend(forward_pending(evidence));
             caveats.extend(delays(evidence));
         }
-        Cause::RelabelledAway(_) => caveats.extend(forward_pending(evidence)),
+        Cause::RelabelledAway(_) | Cause::Upstream(_) => caveats.extend(forward_pending(evidence)),
         _ => {}
     }
     if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence) {
@@ -59,6 +61,8 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
             .filter(|found| matches!(found.why, Hold::Acknowledged(_) | Hold::NothingToDeliver));
         caveats.extend(notable.take(MAX_ESCALATIONS).map(Caveat::NotEscalated));
     }
+    let unusable = evidence.current.iter().flat_map(|current| &current.unusable_silences);
+    caveats.extend(unusable.map(|(silence, why)| Caveat::UnusableSilence(silence, why)));
     caveats.extend(evidence.is_stranded().then_some(Caveat::Stranded));
     caveats
 }
@@ -87,7 +91,13 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
     caveats.extend(received_late(evidence));
     if let Some(first) = delivery.first.filter(|first| first.fallback) {
         let forwarded_first = evidence.forwarded(Outcome::Delivered).any(|sent| sent.at < first.at);
-        caveats.push(Caveat::Fallback { forwarded_first });
+        let was_overdue =
+            evidence.confirmations.overdue_at.is_some_and(|at| at <= first.at + OVERDUE_TOLERANCE);
+        caveats.push(if was_overdue {
+            Caveat::FallbackForOverdue
+        } else {
+            Caveat::Fallback { forwarded_first }
+        });
     }
     if let Some(current) = &evidence.current {
         let mut pending = current.receivers(|status| {

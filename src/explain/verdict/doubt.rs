@@ -1,10 +1,10 @@
 //! Decides whether the evidence is complete. "Not notified" is certain only if every notification
 //! would have been recorded.
 
-use super::types::{Cause, Doubt, Wait};
-use crate::explain::evidence::{CurrentState, Evidence};
+use super::confirmation::is_conclusive;
+use super::types::{Cause, Doubt, Kind, Wait};
+use crate::explain::evidence::{CurrentState, Evidence, Mode};
 use crate::history::Gap;
-use crate::model::{Outcome, Suppression};
 
 /// Returns why the result is uncertain, or `None` if it is certain.
 pub(super) fn doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Doubt<'a>> {
@@ -15,8 +15,19 @@ pub(super) fn doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Dou
         return Some(Doubt::Gap(gap));
     }
     let forwards = evidence.config.routing.rules.forwards();
+    let notifies = matches!(evidence.config.routing.mode, Mode::Always | Mode::Fallback);
     match cause {
-        Cause::Delivered(_) | Cause::DeliveredBeforeHistory(_) => None,
+        Cause::Delivered(_)
+        | Cause::DeliveredBeforeHistory(_)
+        | Cause::Upstream(Kind::Notified) => None,
+        Cause::Upstream(kind) if !is_conclusive(*kind) => Some(Doubt::Unlogged),
+        // The logs decide for a firing alert, unless tocsin notifies too.
+        Cause::Upstream(_) if evidence.current.is_some() && !notifies => None,
+        Cause::Upstream(_) => local_doubt(evidence, cause),
+        Cause::Forwarded { .. } | Cause::Withheld(_) if !evidence.confirmations.is_empty() => {
+            Some(Doubt::Unlogged)
+        }
+        Cause::Muted(_) if evidence.is_silenced_everywhere() => local_doubt(evidence, cause),
         Cause::Forwarded { .. } => Some(Doubt::Alertmanagers),
         Cause::Withheld(_) if !evidence.accepted_by().is_empty() => Some(Doubt::Alertmanagers),
         Cause::Withheld(_) if missing.has_peers => Some(Doubt::Peers),
@@ -35,11 +46,7 @@ pub(super) fn doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Dou
 
 /// Returns true if relabelling drops the alert for every Alertmanager.
 fn is_dropped_for_all(evidence: &Evidence) -> bool {
-    evidence.alertmanagers.discovered.iter().all(|url| {
-        evidence
-            .forwarded(Outcome::Suppressed(Suppression::Relabel))
-            .any(|record| *record.url == **url)
-    })
+    evidence.alertmanagers.discovered.iter().all(|url| evidence.is_dropped_for(url))
 }
 
 /// Returns why tocsin or its peers may have notified after all.

@@ -2,6 +2,7 @@
 
 mod cause;
 mod caveats;
+mod confirmation;
 mod doubt;
 mod escalations;
 mod failures;
@@ -30,7 +31,12 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict<'_> {
     let mut caveats = caveats::caveats(evidence, &cause);
     caveats.extend(obsolete.into_iter().map(Caveat::FailedBeforeReload));
     let rule = cause::deciding_rule(evidence, local.as_ref().unwrap_or(&cause), &failures);
+    if matches!((&cause, &local), (Cause::Delivered(_), Some(Cause::Muted(_)))) {
+        caveats.retain(|caveat| !matches!(caveat, Caveat::Muted(MuteEffect::Later, _)));
+    }
     Verdict {
+        missed_by_shadow: confirmation::missed_by_shadow(evidence, &cause, local.as_ref()),
+        unconfirmed: confirmation::unconfirmed(evidence),
         cause,
         local,
         doubt,

@@ -5,6 +5,12 @@ use crate::explain::evidence::Evidence;
 
 /// Returns nothing while the alert is firing. A failed resolve is a failure, not a caveat.
 pub(super) fn caveats<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
+    if evidence.is_resolve_held {
+        return vec![Caveat::UnsentResolve(
+            receivers(delivery.targets.iter()),
+            UnsentResolve::Held,
+        )];
+    }
     let muted = muted(evidence, delivery);
     let is_muted = |name: &str| matches!(&muted, Some(Caveat::UnsentResolve(names, _)) if names.contains(&name));
     let pending = pending(evidence, delivery, is_muted);

@@ -6,17 +6,21 @@ use serde::Serialize;
 
 use crate::explain::evidence::{Evidence, Mute, MuteKind, Timer};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Rule};
-use crate::model::{Escalation, Matcher, Timestamp};
+use crate::model::{Confirmation, ConfirmationState, Escalation, Matcher, Silence, Timestamp};
 
 /// Whether a receiver was notified that the alert fires, and why or why not.
 #[derive(Debug)]
 pub(crate) struct Verdict<'a> {
     pub(crate) cause: Cause<'a>,
-    /// Why tocsin did not notify, if Alertmanagers have the alert and tocsin notifies too.
+    /// tocsin's own side, if `cause` lies with the Alertmanagers or peers and tocsin decides too.
     pub(crate) local: Option<Cause<'a>>,
     /// Why the result is uncertain. `None` if it is certain.
     pub(crate) doubt: Option<Doubt<'a>>,
     pub(crate) failures: Vec<Failure<'a>>,
+    /// The states at the Alertmanagers other than notified, the most serious first.
+    pub(crate) unconfirmed: Vec<&'a Confirmation>,
+    /// The receivers that were notified, but that this shadow would not have notified.
+    pub(crate) missed_by_shadow: Vec<&'a str>,
     pub(crate) caveats: Vec<Caveat<'a>>,
     /// The part of the configuration that decided `local`, or else `cause`.
     pub(crate) rule: Option<(RuleKind, Rule)>,
@@ -60,6 +64,8 @@ pub(crate) enum Cause<'a> {
         urls: Vec<&'a str>,
         mute: Option<(&'a str, UpstreamMute<'a>)>,
     },
+    /// What the Alertmanagers' notification logs show. The evidence has the details.
+    Upstream(Kind),
     /// Every Alertmanager that has the alert has silenced it since it started.
     SilencedUpstream {
         url: &'a str,
@@ -165,6 +171,8 @@ pub(crate) enum Doubt<'a> {
     Peers,
     /// An Alertmanager accepted the alert.
     Alertmanagers,
+    /// The Alertmanagers' logs cannot be read, or showed no notification at the last read.
+    Unlogged,
     /// The rule engine may have pushed to an Alertmanager too.
     DirectDelivery,
 }
@@ -272,6 +280,10 @@ pub(crate) enum Caveat<'a> {
     Fallback {
         forwarded_first: bool,
     },
+    /// The fallback notified of an overdue alert.
+    FallbackForOverdue,
+    /// This silence may be meant for the alert, but cannot be applied for the given reason.
+    UnusableSilence(&'a Silence, &'a str),
     Stranded,
     AlertmanagersReplaced,
     /// These receivers were retrying other notifications, which delays a group's next flush.
@@ -285,6 +297,8 @@ pub(crate) enum Caveat<'a> {
 #[derive(Debug)]
 pub(crate) enum UnsentResolve {
     Muted(Mute),
+    /// The alert has only timed out, and the fallback waits for its rule engine.
+    Held,
     /// `send_resolved: false`
     Disabled,
     /// This `group_interval` has not elapsed since the alert ended.
@@ -325,6 +339,10 @@ pub(crate) enum Kind {
     Failed,
     Pending,
     Forwarded,
+    /// An Alertmanager accepted the alert and did not notify by the deadline.
+    Overdue,
+    /// A receiver was notified, but this shadow would not have notified it.
+    Differs,
     /// No integration is configured to receive the alert.
     Nobody,
     Resolved,
@@ -347,12 +365,29 @@ impl Verdict<'_> {
     /// Returns true if a receiver was certainly notified that the alert fires.
     pub(crate) fn is_notified(&self) -> bool {
         self.doubt.is_none()
-            && matches!(self.cause, Cause::Delivered(_) | Cause::DeliveredBeforeHistory(_))
+            && matches!(
+                self.cause,
+                Cause::Delivered(_)
+                    | Cause::DeliveredBeforeHistory(_)
+                    | Cause::Upstream(Kind::Notified)
+            )
     }
 
     /// Returns true if a receiver was notified, but an integration missed the alert or its resolve.
     pub(crate) fn is_partial(&self) -> bool {
-        self.is_notified() && self.failures.iter().any(|failure| failure.impact != Impact::Repeat)
+        let has_failed = self.failures.iter().any(|failure| failure.impact != Impact::Repeat);
+        self.is_notified() && (has_failed || self.is_overdue_upstream())
+    }
+
+    /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.
+    pub(crate) fn is_overdue_upstream(&self) -> bool {
+        let is_overdue = |one: &&Confirmation| {
+            matches!(
+                one.state,
+                ConfirmationState::Overdue { .. } | ConfirmationState::Excluded { .. }
+            )
+        };
+        matches!(self.cause, Cause::Upstream(_)) && self.unconfirmed.iter().any(is_overdue)
     }
 
     pub(crate) fn kind(&self) -> Kind {
@@ -360,12 +395,14 @@ impl Verdict<'_> {
             || self.failures.iter().all(|failure| failure.impact == Impact::Truncated);
         match (self.kind_of_cause(), &self.doubt) {
             _ if self.is_partial() => Kind::Partial,
+            _ if self.is_notified() && !self.missed_by_shadow.is_empty() => Kind::Differs,
+            (Kind::Overdue, _) => Kind::Overdue,
             (kind @ (Kind::Forwarded | Kind::Withheld), Some(doubt))
                 if !doubt.is_about_history() =>
             {
                 kind
             }
-            (Kind::Pending, Some(Doubt::InFlight)) => Kind::Pending,
+            (Kind::Pending, Some(Doubt::InFlight | Doubt::Unlogged)) => Kind::Pending,
             (_, Some(_)) => Kind::Unknown,
             (Kind::Failed, None) if matches!(self.cause, Cause::Failed) && is_truncated() => {
                 Kind::Truncated
@@ -374,14 +411,15 @@ impl Verdict<'_> {
         }
     }
 
-    /// Returns the value of the JSON field `answer`. Its set of values is frozen, so it has neither
-    /// `partial` nor `truncated`, and most doubts show only in the field `known`.
+    /// Returns the value of the JSON field `answer`. Its set of values is frozen, so it lacks
+    /// `partial`, `truncated`, `overdue` and `differs`, and most doubts show only in the field `known`.
     pub(crate) fn answer(&self) -> Kind {
         let misses_resolve = self.failures.iter().any(|failure| failure.impact == Impact::Resolve);
         match (self.kind_of_cause(), &self.doubt) {
             (Kind::Notified, None) if misses_resolve => Kind::Failed,
             (_, Some(Doubt::Peers)) if !matches!(self.cause, Cause::Withheld(_)) => Kind::Unknown,
             (_, Some(doubt)) if doubt.is_about_history() && !self.is_firing_now => Kind::Unknown,
+            (Kind::Overdue, _) => Kind::Failed,
             (kind, _) => kind,
         }
     }
@@ -404,6 +442,7 @@ impl Verdict<'_> {
             | Cause::RelabelledAway(_) => Kind::Nobody,
             Cause::ResolvedFirst { .. } | Cause::ExpiredDuringDowntime(_) => Kind::Resolved,
             Cause::Forwarded { .. } => Kind::Forwarded,
+            Cause::Upstream(kind) => *kind,
             Cause::NoEvidence => Kind::Unknown,
         }
     }

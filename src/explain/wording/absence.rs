@@ -58,7 +58,9 @@ fn text(absence: &Absence, zone: &Zone) -> String {
             let arrived = asked.map(|at| format!("had arrived by {}", zone.date_time(at)));
             let arrived = arrived.as_deref().unwrap_or("has arrived");
             let first = match gap {
-                Some(gap) => format!("It is unknown whether an alert {selector} {arrived}: {gap}."),
+                Some(gap) => {
+                    sentence(&format!("It is unknown whether an alert {selector} {arrived}: {gap}"))
+                }
                 None => format!("No alert {selector} {arrived}, or its history has expired."),
             };
             vec![Some(first), rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone))]

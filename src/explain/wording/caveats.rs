@@ -5,7 +5,7 @@ use super::text::{capitalize, host, list, seconds, sentence, subject};
 use crate::explain::evidence::Mute;
 use crate::explain::verdict::{Caveat, MuteEffect, UnsentResolve};
 use crate::history::NotificationRecord;
-use crate::model::format_duration;
+use crate::model::{format_duration, truncate_for_display};
 
 impl Sentences<'_> {
     pub(super) fn caveat(&self, caveat: &Caveat<'_>) -> String {
@@ -63,6 +63,14 @@ impl Sentences<'_> {
             Caveat::Fallback { forwarded_first: true } => "tocsin notified as the fallback. An \
                 Alertmanager had accepted the alert and may have notified earlier."
                 .to_owned(),
+            Caveat::FallbackForOverdue => {
+                "tocsin notified as the fallback, because the alert was overdue.".to_owned()
+            }
+            Caveat::UnusableSilence(silence, why) => sentence(&format!(
+                "The silence {} by {} may be meant for this alert. {why}",
+                silence.id,
+                truncate_for_display(&silence.created_by)
+            )),
             Caveat::Stranded => self.stranded(),
             Caveat::AlertmanagersReplaced => "The Alertmanagers have changed since; a new one \
                 gets the alert with the next resend."
@@ -87,6 +95,11 @@ impl Sentences<'_> {
                 "{} not sent the resolve, so the incident stays open there: the alert was {}",
                 subject(receivers, "was", "were"),
                 self.mute(mute)
+            ),
+            UnsentResolve::Held => format!(
+                "The fallback is holding back the resolve, so the incident stays open at {names}. It \
+                 sends the resolve once the rule engine has pushed for three of the alert's \
+                 validities without it, or after a day."
             ),
             UnsentResolve::Disabled => {
                 format!("No resolve is sent to {names} (send_resolved: false).")

@@ -6,7 +6,7 @@ use super::absence::dropped_sentence;
 use super::caveats::warning;
 use super::sentences::Sentences;
 use super::text::{Zone, add_rule, gap_notes, label, list, route_name, seconds};
-use super::timeline;
+use super::{confirmation, timeline};
 use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched};
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
 use crate::history::{NotificationRecord, Rule};
@@ -53,6 +53,10 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
         "matches": matches.collect::<Vec<_>>(),
         "notes": notes(evidence, &verdict, zone),
     });
+    let states = &evidence.confirmations.states;
+    if !states.is_empty() {
+        response["confirmations"] = states.iter().map(confirmation::to_json).collect();
+    }
     if let Some(all) = &evidence.unmatched {
         response["unmatched"] = all.iter().map(|rule| unmatched(rule, evidence.labels())).collect();
     }

@@ -2,6 +2,7 @@
 
 mod absence;
 mod caveats;
+mod confirmation;
 mod json;
 mod sentences;
 mod text;

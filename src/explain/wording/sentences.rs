@@ -31,9 +31,15 @@ impl Sentences<'_> {
             Cause::Delivered(_) => parts.extend([self.cause(cause), self.failures()]),
             _ => parts.push(self.cause(cause)),
         }
+        if !matches!(cause, Cause::Upstream(_)) {
+            parts.push(self.upstream());
+        }
         match local {
+            Some(local) if self.evidence.config.routing.mode == Mode::Shadow => {
+                parts.push(self.shadow(local));
+            }
             // No Alertmanager covers a stranded alert, so the fallback's decision comes first.
-            Some(local) if self.evidence.is_stranded() => {
+            Some(local) if self.evidence.is_stranded() && !matches!(cause, Cause::Upstream(_)) => {
                 parts.insert(0, format!("The fallback has not notified. {}", self.cause(local)));
             }
             Some(local) => {
@@ -47,6 +53,20 @@ impl Sentences<'_> {
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
         parts.retain(|part| !part.is_empty());
         parts.join(" ")
+    }
+
+    /// Returns a shadow's own side.
+    fn shadow(&self, local: &Cause<'_>) -> String {
+        let missed = &self.verdict.missed_by_shadow;
+        let side = match local {
+            _ if !missed.is_empty() => format!("tocsin would not have notified {}.", list(missed)),
+            Cause::Withheld(_) => return format!("By tocsin, {}", self.cause(local)),
+            Cause::Waiting { .. } | Cause::NotYet => {
+                "tocsin would not have notified yet.".to_owned()
+            }
+            _ => "tocsin would not have notified.".to_owned(),
+        };
+        format!("{side} {}", self.cause(local))
     }
 
     fn failures(&self) -> String {
@@ -101,6 +121,7 @@ impl Sentences<'_> {
             Cause::NotYet => self.not_yet(),
             Cause::NoEvidence => "No notification is recorded.".to_owned(),
             Cause::Forwarded { urls, mute } => forwarded(urls, mute.as_ref()),
+            Cause::Upstream(_) => self.upstream(),
             Cause::SilencedUpstream { url, id, author } => {
                 format!("The alert is silenced by {author} at {} (silence {id}).", host(url))
             }
@@ -311,7 +332,7 @@ impl Sentences<'_> {
     }
 
     fn doubt(&self, doubt: &Doubt<'_>) -> String {
-        let unknown = |why: &str| format!("The history is incomplete: {why}.");
+        let unknown = |why: &str| sentence(&format!("The history is incomplete: {why}"));
         match doubt {
             Doubt::Gap(gap) => unknown(&gap.to_string()),
             Doubt::BeforeHistory => unknown("the alert was already firing when it began"),
@@ -327,6 +348,12 @@ impl Sentences<'_> {
             Doubt::Peers => "A cluster peer may have notified; run explain there too.".to_owned(),
             Doubt::DirectDelivery => {
                 "Prometheus may have sent the alert to an Alertmanager directly.".to_owned()
+            }
+            // The Alertmanagers' side has said it.
+            Doubt::Unlogged => String::new(),
+            Doubt::Alertmanagers if self.evidence.confirmations.is_enabled => {
+                let is = if self.evidence.ended().is_some() { "was never" } else { "is not yet" };
+                format!("The alert {is} confirmed: no notification by an Alertmanager is recorded.")
             }
             Doubt::Alertmanagers if matches!(self.verdict.cause, Cause::Forwarded { .. }) => {
                 "tocsin cannot see which notifications an Alertmanager has sent.".to_owned()

@@ -51,6 +51,8 @@ pub(super) const fn label(kind: Kind) -> &'static str {
         Kind::Failed => "FAILED",
         Kind::Pending => "PENDING",
         Kind::Forwarded => "FORWARDED",
+        Kind::Overdue => "OVERDUE",
+        Kind::Differs => "DIFFERS",
         Kind::Nobody | Kind::Resolved => "NOT NOTIFIED",
         Kind::Dropped => "DROPPED",
         Kind::Rejected => "REJECTED",
@@ -69,9 +71,10 @@ pub(super) fn capitalize(phrase: &str) -> String {
     }
 }
 
-/// Ends a sentence whose last part, such as an error, may have its own full stop.
+/// Ends a sentence whose last part, such as an error, may have its own punctuation.
 pub(super) fn sentence(text: &str) -> String {
-    format!("{}.", text.trim_end().trim_end_matches('.'))
+    let text = text.trim_end().trim_end_matches(['.', ',', ':', ';', ' ']);
+    if text.ends_with(['?', '!', '…']) { text.to_owned() } else { format!("{text}.") }
 }
 
 /// Returns a sentence for each gap. Of several in a row of the same kind, only the first is named.
@@ -79,6 +82,13 @@ pub(crate) fn gap_notes<'a>(gaps: impl Iterator<Item = &'a Gap>) -> Vec<String> 
     let mut gaps: Vec<&Gap> = gaps.collect();
     gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
     gaps.into_iter().map(|gap| sentence(&capitalize(&gap.to_string()))).collect()
+}
+
+/// An item of the timeline, with its time.
+pub(super) type Event = (Timestamp, Value);
+
+pub(super) fn event(at: Timestamp, kind: &str, text: &str, detail: &str) -> Event {
+    (at, json!({ "at": at.to_rfc3339_millis(), "kind": kind, "text": text, "detail": detail }))
 }
 
 /// Adds the known parts of a rule to a JSON object.

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::text::{Zone, add_rule, capitalize, host, list, seconds};
+use super::confirmation;
+use super::text::{Event, Zone, add_rule, capitalize, event, host, list, seconds};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{Evidence, Mode};
 use crate::history::{
@@ -19,13 +20,12 @@ const MAX_SEPARATE_TARGETS: usize = 5;
 /// A shorter delay in forwarding is not worth a mention.
 const MIN_FORWARD_DELAY: Duration = Duration::from_secs(5);
 
-type Event = (Timestamp, Value);
-
 /// Returns the events, newest first.
 pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Value> {
     let mut events = notifications(evidence, zone);
     events.extend(evidence.past.forwards.iter().map(|record| forwarded(evidence, record)));
     events.extend(evidence.silences.iter().flat_map(|silence| silence_events(evidence, silence)));
+    events.extend(confirmation::events(evidence, zone));
     events.extend(reloads(evidence));
     events.extend(changes(evidence));
     events.sort_by_key(|(at, _)| Reverse(*at));
@@ -79,10 +79,6 @@ pub(super) fn next(evidence: &Evidence) -> Vec<Value> {
     next.sort();
     next.dedup();
     next.iter().map(|(at, text)| json!({ "at": at.to_rfc3339_millis(), "text": text })).collect()
-}
-
-fn event(at: Timestamp, kind: &str, text: &str, detail: &str) -> Event {
-    (at, json!({ "at": at.to_rfc3339_millis(), "kind": kind, "text": text, "detail": detail }))
 }
 
 /// Returns when the alert ended, arrived and started.

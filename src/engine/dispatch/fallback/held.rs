@@ -4,6 +4,8 @@
 //! others. It is not stranded, so it causes no repeats or escalations. Everywhere else, including
 //! inhibition, it has ended.
 
+use std::sync::Arc;
+
 use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::firing::Firings;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
@@ -12,7 +14,7 @@ use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::nflog::Nflog;
 use crate::engine::fallback::coverage::Coverage;
 use crate::engine::routing::integration_set::IntegrationSet;
-use crate::model::{LogEntry, Timestamp};
+use crate::model::{Alert, LogEntry, Timestamp};
 
 /// Returns true if a member that is not firing at `at` is held.
 pub(in crate::engine::dispatch) fn is_held(
@@ -43,6 +45,17 @@ impl LocalDelivery {
     ) -> bool {
         self.grace.is_firing(&member.alert, at)
             || is_held(group, member, (self.coverage.as_ref(), &self.firings, &self.nflog), at)
+    }
+
+    /// The held alerts, once for each of their groups.
+    pub(in crate::engine) fn held_alerts(&self, now: Timestamp) -> Vec<Arc<Alert>> {
+        let groups = self.dispatcher.groups().filter(|group| group.has_fallback_key());
+        let held = groups.flat_map(|group| {
+            group.members.iter().filter(move |member| {
+                !self.grace.is_firing(&member.alert, now) && self.keeps_open(group, member, now)
+            })
+        });
+        held.map(|member| Arc::clone(&member.alert)).collect()
     }
 
     /// Turns the resolves of the held alerts in a new batch into firing alerts.

@@ -1,0 +1,95 @@
+//! What `--delivery.confirm` shows about an alert at the Alertmanagers.
+
+use super::episode::interrupted;
+use crate::history::AlertHistory;
+use crate::model::{
+    Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, Timestamp,
+};
+
+/// Empty without `--delivery.confirm`.
+#[derive(Debug, Default)]
+pub(crate) struct Confirmations {
+    /// The latest state of each integration.
+    pub(crate) states: Vec<Confirmation>,
+    /// The integrations that an Alertmanager notified of this firing, each with the first time,
+    /// oldest first.
+    pub(crate) notified: Vec<(IntegrationId, Timestamp)>,
+    /// When the alert was first seen to be overdue.
+    pub(crate) overdue_at: Option<Timestamp>,
+    /// True if tocsin is reading the notification logs.
+    pub(crate) is_enabled: bool,
+}
+
+impl Confirmations {
+    pub(super) fn recorded(past: &AlertHistory) -> Self {
+        let upstream = &past.upstream;
+        // A resumed firing inherits a confirmation, unless the Alertmanager sent the resolve.
+        let resumed_at = interrupted(&past.firings).and_then(|_| past.firings.first());
+        let closed_at = resumed_at.and_then(|firing| {
+            let mut resolves = upstream.notifications.iter().filter(|record| !record.firing);
+            resolves.find(|record| record.at <= firing.accepted_at).map(|record| record.at)
+        });
+        let counts = |at: Timestamp| closed_at.is_none_or(|closed_at| at > closed_at);
+        let mut found = Self::default();
+        for record in &upstream.notifications {
+            if record.firing && counts(record.at) {
+                found.add_notified(&record.integration, record.at);
+            }
+        }
+        for (at, new) in upstream.states.iter().rev().filter(|(at, _)| counts(*at)) {
+            // An alert has either one state for all of it, or one for each integration.
+            let is_whole = |one: &Confirmation| one.subject == ConfirmationSubject::Alert;
+            found
+                .states
+                .retain(|old| old.subject != new.subject && !is_whole(old) && !is_whole(new));
+            found.add_state(*at, new.clone());
+        }
+        found
+    }
+
+    /// Replaces the recorded states with the current ones.
+    pub(super) fn set_current(&mut self, now: Timestamp, states: Vec<Confirmation>) {
+        self.states.clear();
+        states.into_iter().for_each(|state| self.add_state(now, state));
+    }
+
+    /// Removes what concerns other receivers.
+    pub(super) fn restrict_to(&mut self, receiver: &str) {
+        self.notified.retain(|(id, _)| *id.receiver == *receiver);
+        self.states.retain(|one| receiver_of(&one.subject).is_none_or(|name| name == receiver));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.states.is_empty() && self.notified.is_empty()
+    }
+
+    fn add_state(&mut self, at: Timestamp, new: Confirmation) {
+        match (&new.subject, &new.state) {
+            (ConfirmationSubject::Integration(id), ConfirmationState::Confirmed { at }) => {
+                self.add_notified(id, *at);
+            }
+            (_, ConfirmationState::Overdue { .. }) => {
+                self.overdue_at = self.overdue_at.or(Some(at))
+            }
+            _ => {}
+        }
+        self.states.push(new);
+    }
+
+    fn add_notified(&mut self, id: &IntegrationId, at: Timestamp) {
+        match self.notified.iter_mut().find(|(other, _)| other == id) {
+            Some((_, first)) => *first = at.min(*first),
+            None => self.notified.push((id.clone(), at)),
+        }
+        self.notified.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
+    }
+}
+
+/// Returns `None` if the subject is the whole alert.
+pub(crate) fn receiver_of(subject: &ConfirmationSubject) -> Option<&str> {
+    match subject {
+        ConfirmationSubject::Alert => None,
+        ConfirmationSubject::Receiver(name) => Some(name),
+        ConfirmationSubject::Integration(id) => Some(&id.receiver),
+    }
+}

@@ -1,0 +1,228 @@
+//! The verdicts with `--delivery.confirm`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
+use crate::engine::{Event, Options, Report};
+use crate::explain::Question;
+use crate::model::{
+    Accepted, Alert, Confirmation, ConfirmationState as State, ConfirmationSubject as Subject,
+    ForwardOutcome, IntegrationId, LabelSet, Outcome, Timestamp, UpstreamMute,
+    UpstreamNotification,
+};
+
+fn integration(receiver: &str) -> IntegrationId {
+    IntegrationId { receiver: receiver.into(), kind: "pagerduty".into(), index: 0 }
+}
+
+fn of(receiver: &str, state: State) -> Confirmation {
+    let subject = match state {
+        State::NoIntegrations => Subject::Receiver(receiver.into()),
+        State::Unknown(_) => Subject::Alert,
+        _ => Subject::Integration(integration(receiver)),
+    };
+    Confirmation { url: destination("am").url, subject, state }
+}
+
+fn waiting() -> State {
+    State::Waiting { accepted_at: at(0), deadline: at(450) }
+}
+
+fn overdue() -> State {
+    State::Overdue { accepted_at: at(0), deadline: at(450) }
+}
+
+/// Fires an alert that the Alertmanager accepts.
+fn forward(tocsin: &mut Instance, name: &str) -> Arc<Alert> {
+    let Accepted { id, sequence, change, alert, .. } = tocsin.fire(name);
+    let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
+    tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
+    alert
+}
+
+fn sidecar() -> (Instance, Arc<Alert>) {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let alert = forward(&mut tocsin, "Disk");
+    (tocsin, alert)
+}
+
+fn set(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, state: State) {
+    let changed = vec![of(receiver, state)];
+    tocsin.note(Report::Confirmations { alert: Arc::clone(alert), changed });
+}
+
+fn notify(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, second: u64) {
+    tocsin.note(Report::NotifiedByAlertmanager(Box::new(UpstreamNotification {
+        url: destination("am").url,
+        at: at(second),
+        group_key: "{}:{}".into(),
+        group_labels: LabelSet::default(),
+        integration: integration(receiver),
+        firing: vec![Arc::clone(alert)],
+        resolved: Vec::new(),
+    })));
+    set(tocsin, alert, receiver, State::Confirmed { at: at(second) });
+}
+
+fn explain_with(tocsin: &Instance, states: Vec<Confirmation>) -> Value {
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.add_confirmations(Some(states));
+    evidence.add_upstream_statuses(Vec::new(), &tocsin.sources().live);
+    rendered(&evidence)
+}
+
+#[test]
+fn an_alert_waits_becomes_overdue_and_is_confirmed() {
+    let (mut tocsin, alert) = sidecar();
+    assert_verdict(&explain_with(&tocsin, Vec::new()), "forwarded", 3, "is not yet confirmed");
+    tocsin.run_until(at(10));
+    set(&mut tocsin, &alert, "oncall", waiting());
+    let text = "has not notified oncall (pagerduty) yet. The deadline is 12:07:30 UTC.";
+    assert_verdict(&tocsin.explain("Disk"), "pending", 3, text);
+    tocsin.run_until(at(490));
+    set(&mut tocsin, &alert, "oncall", overdue());
+    let response = tocsin.explain("Disk");
+    let text =
+        "Alertmanager accepted the alert at 12:00:00 UTC and has not notified oncall (pagerduty).";
+    assert_verdict(&response, "overdue", 1, text);
+    assert_eq!(
+        [&response["verdict"]["label"], &response["verdict"]["answer"]],
+        ["OVERDUE", "failed"]
+    );
+    let expected = json!([{
+        "alertmanager": "http://am/api/v2/alerts", "receiver": "oncall", "integration": "pagerduty[0]",
+        "state": "overdue", "acceptedAt": "2026-01-06T12:00:00.000Z", "deadline": "2026-01-06T12:07:30.000Z",
+    }]);
+    assert_eq!(response["confirmations"], expected);
+
+    tocsin.run_until(at(610));
+    notify(&mut tocsin, &alert, "oncall", 601);
+    tocsin.resolve("Disk", 0);
+    let response = tocsin.explain("Disk");
+    assert_verdict(
+        &response,
+        "notified",
+        0,
+        "Alertmanager notified oncall (pagerduty) at 12:10:01 UTC.",
+    );
+    assert_eq!(
+        timeline(&response)[3..5],
+        ["12:08:10 Overdue at am", "12:10:01 Alertmanager notified oncall"]
+    );
+    assert_verdict(&tocsin.explain_at("Disk", 500), "overdue", 1, "had not notified oncall");
+}
+
+#[test]
+fn each_current_state_has_its_verdict() {
+    let (mut tocsin, _) = sidecar();
+    let source = tocsin.fire("Down").alert.fingerprint().to_string();
+    let excluded = State::Excluded { accepted_at: at(0), deadline: at(450) };
+    for (state, kind, exit_code, text) in [
+        (
+            State::Muted(UpstreamMute::Silence("3f2c".into())),
+            "silenced",
+            1,
+            "(silence 3f2c) for oncall",
+        ),
+        (
+            State::Muted(UpstreamMute::Inhibition(source.into())),
+            "inhibited",
+            1,
+            "inhibited by Down",
+        ),
+        (State::Muted(UpstreamMute::Time("nights".into())), "muted", 1, "is muted by nights"),
+        (State::NoIntegrations, "nobody", 1, "to oncall, without integrations."),
+        (State::Unknown("clustering is off".into()), "unknown", 3, "anyone: clustering is off."),
+        (
+            State::Overdue { accepted_at: Timestamp::ZERO, deadline: at(450) },
+            "overdue",
+            1,
+            "before tocsin started and",
+        ),
+        (excluded, "overdue", 1, "--delivery.confirm-only excludes"),
+    ] {
+        assert_verdict(&explain_with(&tocsin, vec![of("oncall", state)]), kind, exit_code, text);
+    }
+}
+
+#[test]
+fn one_overdue_receiver_makes_the_verdict_partial() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(490));
+    notify(&mut tocsin, &alert, "chat", 30);
+    set(&mut tocsin, &alert, "oncall", overdue());
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "partial",
+        0,
+        "12:07:30 UTC. Alertmanager notified chat",
+    );
+    let ask = |name| tocsin.ask(&Question { receiver: Some(name), ..question("Disk") });
+    assert_verdict(&ask("oncall"), "overdue", 1, "oncall");
+    assert_verdict(&ask("chat"), "notified", 0, "chat");
+}
+
+#[test]
+fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(10));
+    set(&mut tocsin, &alert, "oncall", waiting());
+    tocsin.run_until(at(20));
+    tocsin.resolve("Disk", 0);
+    let text = "ended before its deadline and was never confirmed";
+    assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
+
+    tocsin.run_until(at(40));
+    let alert = forward(&mut tocsin, "Disk");
+    let stale = vec![of("oncall", State::Confirmed { at: at(15) })];
+    assert_verdict(&explain_with(&tocsin, stale), "forwarded", 3, "is not yet confirmed");
+    notify(&mut tocsin, &alert, "oncall", 15);
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "notified",
+        0,
+        "12:00:15 UTC, before this firing began.",
+    );
+}
+
+#[test]
+fn a_fallback_page_says_that_the_alert_was_overdue() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let after = Some(Duration::from_mins(2));
+    let options =
+        Options { fallback_after: after, fallback_name: Some("a".into()), ..Options::default() };
+    tocsin.reload_with("route: {receiver: pager}", options);
+    let alert = tocsin.fire("Disk").alert;
+    tocsin.run_until(at(100));
+    set(&mut tocsin, &alert, "oncall", overdue());
+    tocsin.run_until(at(200));
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "notified", 0, "as the fallback, because the alert was overdue.");
+    assert_verdict(&response, "notified", 0, "has not notified oncall (pagerduty).");
+}
+
+#[test]
+fn a_shadow_shows_both_sides() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    tocsin.reload_with("route: {receiver: pager}", Options { shadow: true, ..Options::default() });
+    tocsin.silence("Quiet", Duration::from_hours(1));
+    let [both, quiet, lost, other] =
+        ["Both", "Quiet", "Lost", "Other"].map(|name| forward(&mut tocsin, name));
+    tocsin.run_until(at(20));
+    notify(&mut tocsin, &both, "pager", 10);
+    assert_verdict(&tocsin.explain("Both"), "notified", 0, "tocsin would not have notified yet.");
+    tocsin.run_until(at(490));
+    notify(&mut tocsin, &quiet, "pager", 30);
+    notify(&mut tocsin, &other, "chat", 30);
+    set(&mut tocsin, &lost, "pager", overdue());
+    let agreed = "By tocsin, pager would have been notified after 30s.";
+    assert_verdict(&tocsin.explain("Both"), "notified", 0, agreed);
+    assert_verdict(&tocsin.explain("Lost"), "overdue", 1, agreed);
+    let text = "UTC. tocsin would not have notified pager. The alert is silenced by ana";
+    assert_verdict(&tocsin.explain("Quiet"), "differs", 0, text);
+    let text = "tocsin would not have notified chat. pager would have been notified";
+    assert_verdict(&tocsin.explain("Other"), "differs", 0, text);
+}

@@ -1,0 +1,95 @@
+//! Decides what the Alertmanagers' notification logs show, and whether a shadow agrees.
+
+use super::types::{Cause, Kind};
+use crate::engine::NotifyStatus;
+use crate::explain::evidence::{Evidence, Mode};
+use crate::history::NotificationOutcome;
+use crate::model::{Confirmation, ConfirmationState as State, ConfirmationSubject, UpstreamMute};
+
+/// Returns the states that a notification does not supersede, the most serious first.
+pub(super) fn unconfirmed(evidence: &Evidence) -> Vec<&Confirmation> {
+    let all = &evidence.confirmations;
+    let is_notified = |subject: &ConfirmationSubject| match subject {
+        ConfirmationSubject::Integration(id) => all.notified.iter().any(|(other, _)| other == id),
+        _ => false,
+    };
+    let states = all.states.iter().filter(|one| match one.state {
+        State::Confirmed { .. } => false,
+        State::Waiting { .. } | State::Unknown(_) => !is_notified(&one.subject),
+        _ => true,
+    });
+    let mut states: Vec<_> = states.collect();
+    states.sort_by_key(|one| (rank(&one.state), &one.subject));
+    states
+}
+
+fn rank(state: &State) -> u8 {
+    match state {
+        State::Overdue { .. } | State::Excluded { .. } => 0,
+        State::Unknown(_) => 1,
+        State::Waiting { .. } => 2,
+        State::Muted(_) => 3,
+        State::NoIntegrations | State::Confirmed { .. } => 4,
+    }
+}
+
+/// Returns the Alertmanagers' side in a word, or `None` if nothing is known about it.
+pub(super) fn kind(evidence: &Evidence) -> Option<Kind> {
+    if !evidence.confirmations.notified.is_empty() {
+        return Some(Kind::Notified);
+    }
+    Some(match unconfirmed(evidence).first()?.state {
+        State::Overdue { .. } | State::Excluded { .. } => Kind::Overdue,
+        State::Waiting { .. } if evidence.ended().is_some() => Kind::Forwarded,
+        State::Waiting { .. } => Kind::Pending,
+        State::Muted(UpstreamMute::Silence(_)) => Kind::Silenced,
+        State::Muted(UpstreamMute::Inhibition(_)) => Kind::Inhibited,
+        State::Muted(UpstreamMute::Time(_)) => Kind::Muted,
+        State::NoIntegrations => Kind::Nobody,
+        State::Unknown(_) | State::Confirmed { .. } => Kind::Unknown,
+    })
+}
+
+/// Returns true if the Alertmanagers' side says whether they notified.
+pub(super) const fn is_conclusive(kind: Kind) -> bool {
+    !matches!(kind, Kind::Forwarded | Kind::Pending | Kind::Unknown)
+}
+
+/// Returns the notified receivers that a shadow would not have notified, and is not about to.
+pub(super) fn missed_by_shadow<'a>(
+    evidence: &'a Evidence,
+    cause: &Cause<'a>,
+    local: Option<&Cause<'_>>,
+) -> Vec<&'a str> {
+    if evidence.config.routing.mode != Mode::Shadow {
+        return Vec::new();
+    }
+    let mut receivers: Vec<&str> = match (cause, local) {
+        (Cause::Upstream(_), _) => {
+            evidence.confirmations.notified.iter().map(|(id, _)| &*id.receiver).collect()
+        }
+        (Cause::Delivered(delivery), Some(_)) => {
+            return delivery.targets.iter().map(|(receiver, _)| *receiver).take(1).collect();
+        }
+        _ => Vec::new(),
+    };
+    let is_withheld = |name: &str| matches!(local, Some(Cause::Withheld(own)) if own.targets.iter().any(|(to, _)| *to == name));
+    let unmuted = evidence.current.iter().filter(|current| current.mute.is_none());
+    let waiting: Vec<&str> = unmuted
+        .flat_map(|current| current.receivers(|status| *status != NotifyStatus::Forwarded))
+        .collect();
+    receivers.retain(|name| !is_withheld(name) && !waiting.contains(name));
+    receivers.sort_unstable();
+    receivers.dedup();
+    receivers
+}
+
+/// Returns what kept a shadow from notifying of an alert that, by the cluster's log, a peer sent.
+pub(super) fn shadow_mute<'a>(evidence: &Evidence) -> Option<Cause<'a>> {
+    let would_have_sent = evidence
+        .while_firing()
+        .any(|record| record.was_delivered() || record.outcome == NotificationOutcome::Withheld);
+    let is_shadow = evidence.config.routing.mode == Mode::Shadow;
+    let applies = is_shadow && !would_have_sent && evidence.missing.is_history_complete();
+    evidence.last_mute().filter(|_| applies).map(Cause::Muted)
+}
