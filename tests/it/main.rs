@@ -29,6 +29,7 @@ mod events;
 mod eventual_state;
 mod example_configs;
 mod expand_env;
+mod explain_confirmation;
 mod fallback;
 mod file_systems;
 mod forwarding;

@@ -39,9 +39,18 @@ export const OUTCOMES = {
   silenced: 'Silenced',
   inhibited: 'Inhibited',
   muted: 'Muted',
+  alertmanager_notified: 'Alertmanager notified',
+  alertmanager_resolved: 'Alertmanager resolved',
+  alertmanager_overdue: 'Overdue',
+  alertmanager_excluded: 'Overdue, excluded',
+  alertmanager_silenced: 'Alertmanager silenced',
+  alertmanager_inhibited: 'Alertmanager inhibited',
+  alertmanager_muted: 'Alertmanager muted',
+  alertmanager_no_integrations: 'No integrations',
+  alertmanager_unknown: 'Unconfirmed',
 };
-/** The `reason` of these outcomes is the service's response. */
-const ATTEMPTED = ['notified', 'resolved', 'failed'];
+/** The `reason` of these outcomes is not about what muted the alert. */
+const ATTEMPTED = ['notified', 'resolved', 'failed', 'alertmanager_notified', 'alertmanager_resolved'];
 /** A shorter delay is ordinary latency. */
 const LATE = 5000;
 
@@ -60,7 +69,7 @@ export function foldRepeats(entries) {
     const keys = entry.receivers.map(receiver => `${entry.fingerprint} ${receiver}`);
     const kind = JSON.stringify([entry.outcome, entry.count, targets(entry).toSorted(), problem(entry), mutedBy(entry)]);
     const run = runs.get(keys[0]);
-    if (run?.kind === kind && entry.outcome !== 'resolved' && keys.every(key => runs.get(key) === run)) {
+    if (run?.kind === kind && !entry.outcome.endsWith('resolved') && keys.every(key => runs.get(key) === run)) {
       Object.assign(run.row, { times: (run.row.times ?? 1) + 1, firstAt: entry.at });
       continue;
     }
@@ -82,7 +91,7 @@ export function entryRow(entry, params) {
     <li class=${outcome}>
       <a data-row href=${linkTo('history', params, { alert: fingerprint })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
-        ${icon(outcome)}
+        ${icon(outcome.replace('alertmanager_', '').replace(/overdue|excluded/, 'failed'))}
         <span class="what">
           <span><b>${alertname}</b> ${count > 1 && html`<span class="count">${number(count)}</span>`} ${plainLabels(ownLabels(labels))}</span>
           <span class="faint"><bdi>${summary}</bdi></span>
@@ -104,7 +113,7 @@ function result(entry) {
     times && `${number(times)} times since ${clock(firstAt)}`,
   ];
   return html`
-    <span title=${targets(entry).join(', ')}>${OUTCOMES[outcome]}: <b>${nameList(targets(entry), 3)}</b></span>
+    <span title=${targets(entry).join(', ')}>${OUTCOMES[outcome] ?? outcome}${entry.receivers.length > 0 && ': '}<b>${nameList(targets(entry), 3)}</b></span>
     <small>${details.filter(Boolean).join(' · ')}</small>
     <small class="error">${problem(entry)}</small>
   `;

@@ -134,6 +134,7 @@ pub(super) fn event(entry: &SearchEntry) -> Value {
         ("deliveredAt", json!(entry.delivered_at.map(Timestamp::to_rfc3339_millis))),
         ("lastError", json!(entry.last_error)),
         ("escalation", json!(entry.escalation)),
+        ("alertmanager", json!(entry.alertmanager)),
         ("labels", json!(entry.labels)),
     ];
     for (name, value) in optional.into_iter().filter(|(_, value)| !value.is_null()) {

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::explain::host;
 use crate::history::describe_attempts;
 use crate::model::Timestamp;
 
@@ -18,7 +19,10 @@ pub(super) fn result(entry: &Value) -> String {
     let mut parts = vec![match (text(&entry["outcome"]), attempts) {
         ("failed", 2..) => format!("{failed} {attempts}×: {reason}"),
         ("failed", _) => format!("{failed}: {reason}"),
-        _ => reason.to_owned(),
+        _ => match entry["alertmanager"].as_str().filter(|url| !url.is_empty()) {
+            Some(url) => format!("{reason} ({})", host(url)),
+            None => reason.to_owned(),
+        },
     }];
     if let Some((delivered, flushed)) = time(&entry["deliveredAt"]).zip(time(&entry["at"])) {
         parts.extend(describe_attempts(

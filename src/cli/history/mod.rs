@@ -196,8 +196,10 @@ fn events(response: &Value) -> impl Iterator<Item = &Value> {
 
 fn row(event: &Value) -> [String; 6] {
     let outcome = text(&event["outcome"]);
-    // Name the integration that had trouble, because the receiver's others may have had none.
+    // Name the integration that had trouble, because the receiver's others may have had none. An
+    // Alertmanager logs each integration separately.
     let had_trouble = outcome == "failed"
+        || event["alertmanager"].is_string() && list(&event["integrations"]).next().is_some()
         || event["lastError"].is_string()
         || list(&event["warnings"]).next().is_some();
     let receivers = list(&event[if had_trouble { "integrations" } else { "receivers" }]).map(text);
@@ -210,7 +212,7 @@ fn row(event: &Value) -> [String; 6] {
             name => format!("{name} ×{}", event["count"]),
         },
         match text(&event["why"]) {
-            "" => outcome.to_owned(),
+            "" => outcome_name(outcome),
             why if event["matchesResolved"] == true => {
                 format!("{why}; the matching alerts only as resolved")
             }
@@ -220,6 +222,15 @@ fn row(event: &Value) -> [String; 6] {
         result(event),
     ];
     cells.map(|cell| printable_line(&cell))
+}
+
+/// Turns `alertmanager_notified` into `notified by Alertmanager`.
+fn outcome_name(outcome: &str) -> String {
+    match outcome.strip_prefix("alertmanager_") {
+        Some(sent @ ("notified" | "resolved")) => format!("{sent} by Alertmanager"),
+        Some(state) => format!("{} at Alertmanager", state.replace('_', " ")),
+        None => outcome.to_owned(),
+    }
 }
 
 /// Prints the notes about gaps in the history. They go to standard error, because programs parse
@@ -241,7 +252,7 @@ fn render(response: &Value) -> String {
     let has_unconfirmed = events(response).any(|event| event["unconfirmed"] == true);
     let counts = counts.map(|(outcome, count)| match outcome.as_str() {
         "failed" if has_unconfirmed => format!("{count} failed or unconfirmed"),
-        _ => format!("{count} {outcome}"),
+        _ => format!("{count} {}", outcome_name(outcome)),
     });
     let counts: Vec<String> = counts.collect();
     let counts = match text(&response["notifies"]) {
@@ -284,6 +295,19 @@ mod tests {
             text.lines().last().unwrap().to_owned()
         };
         assert_eq!([total(false), total(true)], ["1 failed.", "1 failed or unconfirmed."]);
+    }
+
+    #[test]
+    fn an_alertmanagers_notification_is_marked() {
+        let event = json!({
+            "outcome": "alertmanager_notified", "reason": "sent by Alertmanager",
+            "integrations": ["team/slack[0]"], "alertmanager": "http://am:9093/api/v2/alerts",
+        });
+        let row = row(&event);
+        assert_eq!(
+            [&row[2], &row[4], &row[5]],
+            ["team/slack[0]", "notified by Alertmanager", "sent by Alertmanager (am:9093)"]
+        );
     }
 
     #[test]

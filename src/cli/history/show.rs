@@ -47,6 +47,12 @@ impl Show {
             print!("{}", render(&response, requested));
             return Ok(ExitCode::SUCCESS);
         }
+        if response["event"]["alertmanager"].is_string() {
+            bail!(
+                "cannot write a test: entry {} is about an Alertmanager; choose one of tocsin's own",
+                self.id
+            );
+        }
         let scenario = scenario(&response, requested).context(UNEXPECTED_FORMAT)?;
         if scenario.alerts.is_empty() {
             bail!("cannot write a test: the alerts of this notification have expired");
@@ -63,7 +69,9 @@ fn render(response: &Value, requested: &Value) -> String {
     let [receiver, integration, why] =
         ["receiver", "integration", "why"].map(|name| text(&requested[name]));
     let what = if is_sent(requested) {
-        format!("/{integration}  {why}")
+        format!("/{integration}  {why}").trim_end().to_owned()
+    } else if response["event"]["alertmanager"].is_string() {
+        String::new()
     } else {
         "  not notified".to_owned()
     };
