@@ -6,12 +6,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
-use crate::engine::{Event, Options, Report};
+use crate::engine::{DeliveryEvent, Event, Options, Report, alert_hash};
 use crate::explain::Question;
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState as State, ConfirmationSubject as Subject,
-    ForwardOutcome, IntegrationId, LabelSet, Outcome, Timestamp, UpstreamMute,
-    UpstreamNotification,
+    ForwardOutcome, IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, Outcome, Timestamp,
+    UpstreamMute, UpstreamNotification,
 };
 
 fn integration(receiver: &str) -> IntegrationId {
@@ -225,4 +225,33 @@ fn a_shadow_shows_both_sides() {
     assert_verdict(&tocsin.explain("Quiet"), "differs", 0, text);
     let text = "tocsin would not have notified chat. pager would have been notified";
     assert_verdict(&tocsin.explain("Other"), "differs", 0, text);
+}
+
+#[test]
+fn a_clustered_shadow_does_not_take_a_peers_notification_for_its_own() {
+    let mut tocsin = Instance::with(None, None);
+    tocsin.has_peers = true;
+    let config = "route: {receiver: pager}\n\
+        inhibit_rules: [{source_matchers: [alertname=Down], target_matchers: [alertname=Disk]}]";
+    tocsin.reload_with(config, Options { shadow: true, ..Options::default() });
+    let firing = ["Down", "Disk"].map(|name| alert_hash(&tocsin.fire(name).alert.labels));
+    tocsin.run_until(at(20));
+    let integration = IntegrationId { kind: "webhook".into(), ..integration("pager") };
+    let mut firing = firing.to_vec();
+    firing.sort_unstable();
+    let entry = LogEntry {
+        timestamp: at(20),
+        expires_at: at(7200),
+        firing: firing.into(),
+        resolved: Arc::default(),
+        receiver_data: None,
+        by: NotifiedBy::Peer,
+        peer: None,
+    };
+    let key = LogKey { group_key: "{}:{}".into(), integration };
+    tocsin.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
+    tocsin.run_until(at(60));
+    let text = "tocsin would not have notified pager. The alert is inhibited by Down.";
+    assert_verdict(&tocsin.explain("Disk"), "differs", 0, text);
+    assert_eq!(tocsin.explain("Down")["verdict"]["kind"], "notified");
 }
