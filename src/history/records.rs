@@ -107,6 +107,10 @@ impl NotificationOutcome {
         matches!(self, Self::UpstreamNotified | Self::UpstreamResolved) || self.is_confirmation()
     }
 
+    pub(super) const fn is_overdue(self) -> bool {
+        matches!(self, Self::UpstreamOverdue | Self::UpstreamExcluded)
+    }
+
     /// Returns true if this is the state of an alert at an Alertmanager.
     #[must_use]
     pub const fn is_confirmation(self) -> bool {

@@ -744,5 +744,10 @@ fn each_change_of_a_confirmation_is_stored_once() {
     assert_eq!(Vec::from_iter(stored), states.map(confirmation));
     let listed = history.search(&Search::default()).unwrap().entries;
     assert_eq!(listed.len(), 7);
+    let failures = history.search(&Search { only_failures: true, ..Search::default() }).unwrap();
+    assert_eq!(
+        Vec::from_iter(failures.counts),
+        [("alertmanager_excluded", 1), ("alertmanager_overdue", 1)]
+    );
     assert!(listed.iter().all(|entry| !entry.unconfirmed && entry.delivered_at.is_none()));
 }

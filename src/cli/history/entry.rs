@@ -2,7 +2,6 @@
 
 use serde_json::Value;
 
-use crate::explain::host;
 use crate::history::describe_attempts;
 use crate::model::Timestamp;
 
@@ -20,7 +19,7 @@ pub(super) fn result(entry: &Value) -> String {
         ("failed", 2..) => format!("{failed} {attempts}×: {reason}"),
         ("failed", _) => format!("{failed}: {reason}"),
         _ => match entry["alertmanager"].as_str().filter(|url| !url.is_empty()) {
-            Some(url) => format!("{reason} ({})", host(url)),
+            Some(url) => format!("{reason} ({})", url.trim_end_matches("/api/v2/alerts")),
             None => reason.to_owned(),
         },
     }];

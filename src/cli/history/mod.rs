@@ -306,7 +306,7 @@ mod tests {
         let row = row(&event);
         assert_eq!(
             [&row[2], &row[4], &row[5]],
-            ["team/slack[0]", "notified by Alertmanager", "sent by Alertmanager (am:9093)"]
+            ["team/slack[0]", "notified by Alertmanager", "sent by Alertmanager (http://am:9093)"]
         );
     }
 

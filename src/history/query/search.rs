@@ -31,7 +31,7 @@ pub struct Search {
     pub text: String,
     pub receiver: Option<String>,
     pub outcome: Option<String>,
-    /// Only notifications with a failed attempt, even if a retry succeeded.
+    /// Only notifications with a failed attempt, even if a retry succeeded, and overdue ones.
     pub only_failures: bool,
     /// Requests [`SearchEntry::labels`].
     pub with_labels: bool,
@@ -132,7 +132,7 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
         );
         let is_wanted = (!is_routine || outcome == Some(entry.outcome.as_str()))
             && receiver.is_none_or(|receiver| entry.receiver == receiver)
-            && (entry.has_failed || !search.only_failures)
+            && (entry.has_failed || entry.outcome.is_overdue() || !search.only_failures)
             && wanted
                 .as_ref()
                 .is_none_or(|wanted| alerts.iter().any(|(alert, _)| wanted.contains_key(&alert)));
