@@ -16,6 +16,8 @@ use crate::model::{
 pub enum Action {
     /// Make one delivery attempt, and report its outcome exactly once.
     Deliver(Box<Notification>),
+    /// Render a notification that shadow mode withholds, to find its warnings. Send nothing.
+    Render(Box<Notification>),
     /// Abort the attempt. Its outcome must still be reported.
     Cancel(DeliveryId),
     /// Broadcast this version of a silence, with the end of its retention.

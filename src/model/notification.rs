@@ -159,6 +159,8 @@ pub struct Receipt {
 
 impl Receipt {
     pub const MAX_RESPONSE_BYTES: usize = 200;
+    /// Starts a shadow's warning that is an error. It is stored and compared, so it must not change.
+    pub const RENDER_ERROR: &str = "cannot be rendered: ";
     const MAX_WARNINGS: usize = 8;
     const MAX_WARNING_BYTES: usize = 200;
 

@@ -10,6 +10,7 @@ mod view;
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -62,6 +63,10 @@ pub struct Attempt {
     deadline: Instant,
     template_errors: Vec<TemplateError>,
     redactor: Redactor,
+    /// Whether the message is only rendered, as in shadow mode.
+    is_preview: bool,
+    /// Whether a preview got as far as sending.
+    is_withheld: AtomicBool,
 }
 
 impl Attempt {
@@ -89,7 +94,33 @@ impl Attempt {
             deadline,
             template_errors: Vec::new(),
             redactor: Redactor::default(),
+            is_preview: false,
+            is_withheld: AtomicBool::new(false),
         }
+    }
+
+    /// Makes [`Self::permit_sending`] fail.
+    pub(super) fn into_preview(self) -> Self {
+        Self { is_preview: true, ..self }
+    }
+
+    /// Returns true if a request that precedes the rendering, such as for a token, must be skipped.
+    pub(super) fn is_preview(&self) -> bool {
+        self.is_preview
+    }
+
+    /// Ends a preview. Call this before opening a connection or starting a program.
+    pub(super) fn permit_sending(&self) -> Result<(), Failure> {
+        if self.is_preview {
+            self.is_withheld.store(true, Ordering::Relaxed);
+            return Err(Failure::permanent("not sent: --delivery.local=shadow"));
+        }
+        Ok(())
+    }
+
+    /// Returns true if a preview has rendered its whole message.
+    pub(super) fn is_withheld(&self) -> bool {
+        self.is_withheld.load(Ordering::Relaxed)
     }
 
     pub(super) fn notification(&self) -> &Notification {

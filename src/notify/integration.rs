@@ -2,6 +2,7 @@
 //! and redaction.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -26,6 +27,8 @@ use crate::template::Template;
 
 /// How often one attempt omits fields. Some services name only the first invalid field.
 const MAX_OMISSIONS: usize = 3;
+/// A preview may have waited for its turn beyond the notification's deadline.
+const PREVIEW_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// An integration that is ready to notify.
 #[derive(Debug)]
@@ -187,11 +190,34 @@ impl Integration {
         (outcome, Receipt { omitted, ..receipt })
     }
 
-    async fn run(
-        &self,
-        notification: Notification,
-        metrics: &Metrics,
-    ) -> (Result<Delivered, Failure>, Attempt) {
+    /// Renders the message without sending it. Returns the warnings, after the errors that would
+    /// have kept it from being sent as configured.
+    pub async fn preview(&self, notification: Notification, metrics: &Metrics) -> Receipt {
+        let deadline = (self.context.clock)() + PREVIEW_TIMEOUT;
+        let mut attempt = self.begin(Notification { deadline, ..notification }).into_preview();
+        attempt.add_client_secrets(self.config.http_config.as_ref()).await;
+        let rendered =
+            tokio::time::timeout_at(attempt.deadline(), self.notifier.notify(&mut attempt)).await;
+        let failure = rendered.unwrap_or_else(|_elapsed| Err(Failure::retryable("timeout"))).err();
+        if let Some(failure) = failure.filter(|_| !attempt.is_withheld()) {
+            attempt.warn(WarningKind::TemplateFailed, failure.error);
+            tracing::error!(
+                component = "notify",
+                receiver = &*self.id.receiver,
+                integration = format!("{}[{}]", self.id.kind, self.id.index),
+                "Cannot render a notification; see `tocsin history`"
+            );
+        }
+        let (errors, warnings): (Vec<_>, Vec<_>) = self
+            .report(&attempt, metrics)
+            .into_iter()
+            .partition(|warning| warning.kind == WarningKind::TemplateFailed);
+        let errors = errors.iter().map(|error| format!("{}{}", Receipt::RENDER_ERROR, error.text));
+        let warnings = warnings.into_iter().map(|warning| warning.text);
+        Receipt::default().with_warnings(errors.chain(warnings).collect())
+    }
+
+    fn begin(&self, notification: Notification) -> Attempt {
         let deadline = attempt::deadline(&notification, &self.context);
         let max_alerts = self.notifier.max_alerts();
         let mut attempt = Attempt::new(notification, max_alerts, deadline, &self.context);
@@ -203,6 +229,15 @@ impl Integration {
                 format!("{limit} left out {} of {all} alerts", all - kept),
             );
         }
+        attempt
+    }
+
+    async fn run(
+        &self,
+        notification: Notification,
+        metrics: &Metrics,
+    ) -> (Result<Delivered, Failure>, Attempt) {
+        let mut attempt = self.begin(notification);
         // Secret files can rotate during the attempt, so they are read both before and after it.
         attempt.add_client_secrets(self.config.http_config.as_ref()).await;
         let timer = metrics.latency(&self.id).start_timer();

@@ -23,6 +23,8 @@ const RELOAD_GRACE: Duration = Duration::from_secs(5);
 const TEXT_BUDGET_KIB: usize = 64 << 10;
 /// How long a large notification waits for the budget, which hung attempts may be holding.
 const TEXT_BUDGET_TIMEOUT: Duration = Duration::from_secs(2);
+/// How many previews may wait. Further notifications are not rendered.
+const MAX_PREVIEWS: usize = 50_000;
 
 /// The result of a finished attempt.
 pub type AttemptResult = (DeliveryId, DeliveryOutcome, Receipt);
@@ -39,6 +41,9 @@ pub struct Runner {
     unstarted: Vec<AttemptResult>,
     /// The unused part of [`TEXT_BUDGET_KIB`].
     text_budget: Arc<Semaphore>,
+    previews: JoinSet<Option<(Notification, Receipt)>>,
+    /// Previews take turns, which limits their memory and leaves a core for forwarding.
+    preview_turn: Arc<Semaphore>,
 }
 
 impl Runner {
@@ -52,6 +57,8 @@ impl Runner {
             handles: HashMap::new(),
             unstarted: Vec::new(),
             text_budget: Arc::new(Semaphore::new(TEXT_BUDGET_KIB)),
+            previews: JoinSet::new(),
+            preview_turn: Arc::new(Semaphore::new(1)),
         }
     }
 
@@ -112,6 +119,26 @@ impl Runner {
             (delivery, outcome, receipt)
         };
         self.handles.insert(delivery, (self.running.spawn(attempt), integration));
+    }
+
+    /// Renders a notification without sending it. [`Self::try_next_preview`] returns the result.
+    pub fn preview(&mut self, integration: Arc<Integration>, notification: Notification) {
+        if self.previews.len() >= MAX_PREVIEWS {
+            return;
+        }
+        let (metrics, turn) = (Arc::clone(&self.metrics), Arc::clone(&self.preview_turn));
+        self.previews.spawn(async move {
+            let _turn = turn.acquire().await.ok()?;
+            let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
+            let preview = integration.preview(notification.clone(), &metrics);
+            let receipt = Box::pin(run_blocking_if_large(bytes, preview)).await;
+            (!receipt.warnings.is_empty()).then_some((notification, receipt))
+        });
+    }
+
+    /// Returns a finished preview that has warnings, if there is one.
+    pub fn try_next_preview(&mut self) -> Option<(Notification, Receipt)> {
+        std::iter::from_fn(|| self.previews.try_join_next()).find_map(|ended| ended.ok()?)
     }
 
     /// Aborts an attempt that timed out. It is reported as failed unless it has already succeeded.

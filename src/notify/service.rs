@@ -68,6 +68,7 @@ impl Service {
         attempt: &Attempt,
         mut request: Request,
     ) -> Result<Response, Failure> {
+        attempt.permit_sending()?;
         let Self { name, timeout, .. } = *self;
         let left = attempt.time_left();
         let uses_own_timeout = !timeout.is_zero() && timeout < left;

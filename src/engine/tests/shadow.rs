@@ -2,7 +2,7 @@
 
 use super::sim::{Sim, plan, root, secs, sent};
 use crate::engine::report::{Report, RequestStatus};
-use crate::engine::{Options, PlanDefinition, ReportLevel};
+use crate::engine::{Action, Options, PlanDefinition, ReportLevel};
 use crate::model::{Outcome, Suppression, Timestamp};
 
 fn definition(shadow: bool) -> PlanDefinition {
@@ -33,7 +33,9 @@ fn decides_as_if_it_had_notified_and_gossips_nothing() {
     sim.advance(secs(600));
     assert_eq!(withheld(&mut sim), [(30, 1), (14730, 1), (18030, 1)], "including repeats");
     assert_eq!((sim.take_sent(), sim.attempts), (vec![], 0));
-    assert!(sim.gossip.is_empty(), "{:?}", sim.gossip);
+    let is_only_rendered =
+        matches!(sim.gossip[..], [Action::Render(_), Action::Render(_), Action::Render(_)]);
+    assert!(is_only_rendered, "{:?}", sim.gossip);
     let balance = sim.engine.delivery().balance();
     assert!(balance.is_balanced());
     assert_eq!((balance.pending, balance.count(Outcome::Suppressed(Suppression::Shadow))), (0, 2));

@@ -90,6 +90,9 @@ impl<'a> RowWriter<'a> {
         request: &NotifyRequest,
         answer: &RequestStatus,
     ) -> rusqlite::Result<()> {
+        if let (RequestStatus::Withheld, Some(receipt)) = (answer, &event.receipt) {
+            return self.add_warnings(request, &receipt.warnings);
+        }
         let is_first = request.attempts == 1 && *answer == RequestStatus::InFlight;
         let known = self.cache.open.get(&request.delivery.0).copied();
         let known = match known {
@@ -153,6 +156,23 @@ impl<'a> RowWriter<'a> {
             id,
         ])?;
         self.add_to_index(at, id, ("", row.outcome), &[])
+    }
+
+    /// Completes a withheld notification, whose message is rendered after its row is written.
+    fn add_warnings(&self, request: &NotifyRequest, warnings: &[String]) -> rusqlite::Result<()> {
+        let IntegrationId { receiver, kind, index } = &request.integration;
+        let mut update = self.transaction.prepare_cached(
+            "UPDATE notifications SET warnings = ? WHERE id = (SELECT id FROM notifications \
+             WHERE at = ? AND alert = ? AND receiver = ? AND integration = ? ORDER BY id DESC LIMIT 1)",
+        )?;
+        update.execute(params![
+            details::encode_warnings(warnings),
+            millis(request.flushed_at),
+            request.alerts.first().map_or(0, |alert| key(&alert.labels)),
+            &**receiver,
+            format!("{kind}[{index}]"),
+        ])?;
+        Ok(())
     }
 
     /// Records a retry. The previous attempt's outcome stays until this one has a response.

@@ -92,6 +92,7 @@ impl Notifier for Exec {
             for value in self.environment.values() {
                 attempt.add_secret(value);
             }
+            attempt.permit_sending()?;
             let child = self.spawn().map_err(|error| spawn_failure(&self.program, &error))?;
             match tokio::time::timeout(self.timeout, run(child, input)).await {
                 Ok(Ok((status, stdout, stderr))) => self.check_exit(status, stdout, &stderr),

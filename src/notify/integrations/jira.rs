@@ -91,6 +91,9 @@ impl Jira {
 
     /// Finds the group's open or reopenable issue.
     async fn search(&self, attempt: &Attempt, project: &str) -> Result<Option<Issue>, Failure> {
+        if attempt.is_preview() {
+            return Ok(None);
+        }
         // Jira Cloud can include a new issue that its index does not have yet.
         let is_cloud = self.search_url.path().ends_with("/search/jql");
         let reconcile_issues = created_id(attempt).filter(|_| is_cloud).map(|id| [id]);

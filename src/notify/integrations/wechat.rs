@@ -91,6 +91,10 @@ impl Wechat {
     async fn fetch_token(&self, attempt: &mut Attempt) -> Result<Secret, Failure> {
         let secret = attempt.secret(&self.api_secret).await?;
         let corp_id = attempt.render_required(&self.corp_id)?;
+        if attempt.is_preview() {
+            // Any token will do for a message that is not sent.
+            return Ok(secret);
+        }
         let parameters = [("corpid", corp_id.as_str()), ("corpsecret", secret.expose())];
         let url = self.url("gettoken", &parameters);
         let request = service::request(Method::GET, url.as_str(), Bytes::new())?;

@@ -102,7 +102,7 @@ impl Simulation {
                     engine.handle(self.now, Event::Alerts { alerts: vec![alert], path: None });
                 }
             }
-            Action::Notice(_) => {}
+            Action::Render(_) | Action::Notice(_) => {}
         }
     }
 

@@ -1,9 +1,12 @@
 //! Carries out the engine's actions and passes on its reports.
 
+use std::sync::Arc;
+
 use super::EngineTask;
 use crate::daemon::telemetry::{debug_log, notices};
-use crate::engine::{Action, DeliveryRole, Report};
+use crate::engine::{Action, DeliveryRole, GroupOrigin, NotifyRequest, Report, RequestStatus};
 use crate::history::HistoryEvent;
+use crate::model::{Notification, Timestamp};
 
 impl EngineTask {
     /// Carries out the engine's pending actions.
@@ -18,6 +21,7 @@ impl EngineTask {
             self.deps.journal.append(record);
         }
         self.report();
+        self.report_previews(now);
         while let Some(action) = self.deps.engine.next_action() {
             match action {
                 Action::Deliver(notification) => {
@@ -25,6 +29,7 @@ impl EngineTask {
                     // followed by its resolve.
                     self.deps.runner.deliver(*notification, self.deps.journal.all_durable());
                 }
+                Action::Render(notification) => self.render(*notification),
                 Action::Cancel(delivery) => self.deps.runner.cancel(delivery),
                 Action::GossipSilence(silence, expires_at) => {
                     self.deps
@@ -85,6 +90,25 @@ impl EngineTask {
         }
     }
 
+    fn render(&mut self, notification: Notification) {
+        let prepared = self.deps.prepared.borrow();
+        let mut integrations = prepared.integrations.iter().chain(&prepared.unrouted);
+        if let Some(found) = integrations.find(|known| *known.id() == notification.integration) {
+            self.deps.runner.preview(Arc::clone(found), notification);
+        }
+    }
+
+    /// Adds the warnings of rendered messages to the withheld notifications in the history.
+    fn report_previews(&mut self, now: Timestamp) {
+        while let Some((notification, receipt)) = self.deps.runner.try_next_preview() {
+            let Some(history) = &self.deps.history else { continue };
+            let request = Box::new(request_of(notification));
+            let report = Report::Notify { request, answer: RequestStatus::Withheld };
+            let event = HistoryEvent::new(now, report, &self.rule_positions);
+            history.record([HistoryEvent { receipt: Some(Box::new(receipt)), ..event }]);
+        }
+    }
+
     /// Records the decisions that the history missed because the last run was killed.
     pub(super) fn report_recovered(&mut self) {
         let reports = self.deps.engine.take_reports();
@@ -96,5 +120,25 @@ impl EngineTask {
                 reports.into_iter().map(|(at, report)| HistoryEvent::new(at, report, rules)),
             );
         }
+    }
+}
+
+/// Enough of the engine's report for the history to find the notification's row.
+fn request_of(notification: Notification) -> NotifyRequest {
+    NotifyRequest {
+        delivery: notification.delivery,
+        group: GroupOrigin {
+            key: notification.group_key,
+            labels: notification.group_labels,
+            receiver: Arc::clone(&notification.integration.receiver),
+            route: None,
+        },
+        integration: notification.integration,
+        reason: notification.reason,
+        fallback: notification.fallback,
+        attempts: notification.attempt,
+        flushed_at: notification.at,
+        alerts: notification.alerts.to_vec(),
+        muted: Vec::new(),
     }
 }

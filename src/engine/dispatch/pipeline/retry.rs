@@ -61,7 +61,10 @@ fn withhold(run: &mut IntegrationRun, batch: &mut FlushBatch, context: &mut Flus
         context.counts_of(&run.integration).withheld += 1;
         run.delivery = context.outbox.withhold();
         run.attempts = 1;
+        run.started = context.now;
         report(run, RequestStatus::Withheld, batch, context);
+        let notification = notification(run, batch, context);
+        context.outbox.push(Action::Render(Box::new(notification)));
     }
     set_notifies(run, NotifiedBy::Nobody, None, batch, context);
 }
@@ -93,7 +96,17 @@ pub(super) fn attempt(
     run.attempts += 1;
     run.started = context.now;
     run.state = RunState::InFlight;
-    let notification = Notification {
+    let notification = notification(run, batch, context);
+    context.outbox.send(notification, context.slot, index);
+    report(run, RequestStatus::InFlight, batch, context);
+}
+
+fn notification(
+    run: &IntegrationRun,
+    batch: &FlushBatch,
+    context: &FlushContext<'_>,
+) -> Notification {
+    Notification {
         delivery: run.delivery,
         attempt: run.attempts,
         integration: run.integration.clone(),
@@ -109,9 +122,7 @@ pub(super) fn attempt(
         receiver_data: run.receiver_data.clone(),
         deadline: context.group.attempt_deadline(run, batch),
         fallback: is_fallback(batch, context),
-    };
-    context.outbox.send(notification, context.slot, index);
-    report(run, RequestStatus::InFlight, batch, context);
+    }
 }
 
 fn newly_firing(

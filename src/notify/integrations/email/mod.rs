@@ -130,7 +130,7 @@ impl Email {
         if let Some(secret) = &self.secret {
             credentials.secret = Some(attempt.secret(secret).await?);
         }
-        if let Some(tokens) = &self.tokens {
+        if let Some(tokens) = self.tokens.as_ref().filter(|_| !attempt.is_preview()) {
             let token = access_token(tokens, timeouts(attempt).next_step()).await?;
             attempt.add_secret(&token);
             attempt.add_secret(&Secret::new(&xoauth2_response(&self.username, &token)));
@@ -326,6 +326,7 @@ impl Notifier for Email {
             let credentials = self.credentials(attempt).await?;
             let message = self.message(attempt, &from);
             let envelope = Envelope { from: &from, to: &to, message: message.as_bytes() };
+            attempt.permit_sending()?;
             let sent =
                 deliver(&self.server, credentials.as_ref(), envelope, timeouts(attempt)).await;
             let sent = match sent {

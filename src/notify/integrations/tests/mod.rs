@@ -2,6 +2,7 @@
 
 mod escaping;
 mod limits;
+mod previews;
 mod rejections;
 mod repairs;
 mod responses;

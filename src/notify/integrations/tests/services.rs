@@ -55,9 +55,9 @@ type Intercept = dyn Fn(&Value) -> Option<MockResponse> + Send + Sync;
 /// An integration and its mock service.
 pub(super) struct Service {
     pub(super) name: &'static str,
-    integration: Integration,
+    pub(super) integration: Integration,
     log: Arc<Mutex<Log>>,
-    _server: MockService,
+    pub(super) server: MockService,
 }
 
 #[derive(Debug, Default)]
@@ -111,7 +111,7 @@ impl Service {
             }),
             _ => testing::integration(&yaml),
         };
-        Self { name, integration, log, _server: server }
+        Self { name, integration, log, server }
     }
 
     pub(super) async fn send(&self, notification: Notification) -> Sent {
