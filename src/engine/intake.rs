@@ -111,13 +111,13 @@ impl Engine {
     }
 
     /// Logs each rule engine that has stopped pushing, and raises an alert for it if there is a
-    /// plan.
+    /// plan. A shadow raises none: it would forward the alert, and page, when its trial ends.
     pub(super) fn check_rule_engines(&mut self, now: Timestamp) {
         if self.rule_engines.next_check().is_none_or(|at| at > now) {
             return;
         }
         for silent in self.rule_engines.check(now, self.delivery.grace.started_at, &self.alerts) {
-            if self.delivery.plan.is_some() {
+            if self.delivery.plan.as_ref().is_some_and(|plan| !plan.options().shadow) {
                 let alert = rule_engines::silent_alert(&silent, now);
                 self.delivery.outbox.push(Action::Raise(Box::new(alert)));
             }

@@ -85,6 +85,17 @@ fn a_silent_rule_engine_is_notified_and_resolved_when_it_returns() {
     assert_eq!(notified(&mut sim), [(1590, "http://one:9090".to_owned(), true)]);
 }
 
+#[test]
+fn a_shadow_logs_a_silent_rule_engine_and_raises_no_alert() {
+    let mut definition = plan(vec![root(&["alertname"])]);
+    definition.options.shadow = true;
+    let mut sim = Sim::new(definition);
+    repeat(&mut sim, ONE, &["a"], 10);
+    sim.advance(secs(700));
+    assert!(matches!(&sim.notices[..], [Notice::RuleEngineSilent(_)]));
+    assert!(sim.engine.firing(sim.now).is_empty());
+}
+
 /// The store remembers the extension, so this also holds for a snapshot and the journal.
 #[test]
 fn the_timeout_grace_does_not_delay_the_silent_alert() {
