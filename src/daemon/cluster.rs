@@ -17,7 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::actor::mailbox::EngineHandle;
 use super::storage::state_files::{SharedState, private_file};
-use super::{Options, clock};
+use super::{DeliveryMode, Options, clock};
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryEvent, Event};
 use crate::gossip::{
@@ -39,6 +39,8 @@ pub(crate) struct Broadcaster {
     /// The name under which peers show this instance as the sender of a notification.
     name: Arc<str>,
     rejoin: Arc<Notify>,
+    /// A shadow only listens. Its own silences would mute the peers.
+    is_shadow: bool,
 }
 
 impl Broadcaster {
@@ -49,7 +51,9 @@ impl Broadcaster {
 
     /// Sends a new version of a silence to the peers.
     pub(crate) fn silence(&self, silence: &Silence, expires_at: Timestamp) {
-        broadcast(&self.silences, statepb::encode_silence(silence, expires_at));
+        if !self.is_shadow {
+            broadcast(&self.silences, statepb::encode_silence(silence, expires_at));
+        }
     }
 
     /// Sends a new notification log entry to the peers.
@@ -84,6 +88,13 @@ impl ClusterPeer {
         registry: &Registry,
     ) -> anyhow::Result<Option<Self>> {
         if !options.cluster.is_enabled() {
+            if !options.cluster.peers.is_empty() {
+                tracing::warn!(
+                    component = "cluster",
+                    "--cluster.peer has no effect, because the empty --cluster.listen-address \
+                     disables clustering"
+                );
+            }
             registry.register(Box::new(disabled_gauge()?))?;
             return Ok(None);
         }
@@ -122,6 +133,7 @@ impl ClusterPeer {
         let broadcaster = Broadcaster {
             name,
             rejoin: Arc::default(),
+            is_shadow: options.local == DeliveryMode::Shadow,
             silences: peer.add_state(StateKey::Silences),
             log: peer.add_state(StateKey::Log),
         };
@@ -155,8 +167,10 @@ impl ClusterPeer {
         engine: EngineHandle,
         settle_timeout: Duration,
     ) -> anyhow::Result<AbortOnDropHandle<()>> {
-        let state = engine.shared_state().await.context("the engine has stopped")?;
-        self.peer.restore(entries(&state)).await?;
+        if !self.broadcaster.is_shadow {
+            let state = engine.shared_state().await.context("the engine has stopped")?;
+            self.peer.restore(entries(&state)).await?;
+        }
         let this = self.clone();
         Ok(AbortOnDropHandle::new(tokio::spawn(async move {
             let settling = async {

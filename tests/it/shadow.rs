@@ -2,8 +2,9 @@
 //! nor a later run treat those notifications as sent.
 
 use serde_json::{Value, json};
+use tokio::process::Command;
 
-use crate::harness::{Sink, TocsinBuilder, ago, eventually, free_addr};
+use crate::harness::{Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr};
 
 fn alertmanager_yml(sink: &Sink, group_wait: &str) -> String {
     format!(
@@ -83,4 +84,64 @@ async fn shadow_mode_records_notifications_without_sending_them() {
     sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Late").await;
     sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Only").await;
     assert!(!sink.bodies().iter().any(|body| body["groupLabels"]["alertname"] == "Down"));
+}
+
+#[tokio::test]
+async fn a_shadow_records_template_errors() {
+    let sink = Sink::start().await;
+    let config =
+        alertmanager_yml(&sink, "0s").replace("{url:", "{payload: {text: '{{ .Nope }}'}, url:");
+    let shadow = TocsinBuilder::new(&config)
+        .flag("--delivery.local=shadow")
+        .flag("--cluster.listen-address=")
+        .flag(format!("--cluster.peer={}", sink.address()))
+        .start()
+        .await;
+    shadow.wait_for_log(&["WARN", "--cluster.peer has no effect"]).await;
+    shadow.push(&firing("Down")).await.unwrap();
+    let listed = eventually("the history has the error", || async {
+        Some(shadow.printed(&["history"]).await).filter(|listed| listed.contains("Nope"))
+    })
+    .await;
+    assert!(listed.contains("cannot be rendered: the template of payload.text failed"), "{listed}");
+    assert!(listed.contains("1 withheld."), "{listed}");
+    assert!(sink.received().is_empty());
+}
+
+#[tokio::test]
+async fn a_shadows_silences_stay_out_of_its_cluster() {
+    let sink = Sink::start().await;
+    let gossip = [free_addr(), free_addr()];
+    let peer = |own: usize| {
+        TocsinBuilder::new(&alertmanager_yml(&sink, "0s"))
+            .flag(format!("--cluster.listen-address={}", gossip[own]))
+            .flag(format!("--cluster.peer={}", gossip[1 - own]))
+            .flag("--cluster.pushpull-interval=200ms")
+    };
+    let silence = async |tocsin: &Tocsin, name: &str| {
+        let url = format!("--alertmanager.url={}", tocsin.url(""));
+        let mut add = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+        add.args(["silence", "add", name, "--comment=test", "--author=test", &url]);
+        assert!(add.output().await.unwrap().status.success());
+    };
+    let real = peer(0).start().await;
+    silence(&real, "Shared").await;
+    let mut shadow = peer(1).flag("--delivery.local=shadow").start().await;
+    silence(&shadow, "BeforeRestart").await;
+    assert_eq!(shadow.stop().await, Some(0));
+    shadow.start().await;
+    silence(&shadow, "AfterRestart").await;
+
+    let exchanges = async || {
+        let name = "alertmanager_cluster_messages_received_total";
+        real.metric(name, &["full_state"]).await.unwrap_or_default()
+    };
+    let before = exchanges().await;
+    eventually("the peers have exchanged their states", || async {
+        let has_copy = shadow.get("/api/v2/silences").await?.contains("Shared");
+        (has_copy && exchanges().await > before + 15.0).then_some(())
+    })
+    .await;
+    let silences = real.json("/api/v2/silences").await;
+    assert_eq!(silences.as_array().map(Vec::len), Some(1), "{silences}");
 }
