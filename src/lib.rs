@@ -27,6 +27,7 @@ mod backoff;
 cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {
         mod cli;
+        mod compare;
         mod events;
         mod explain;
         mod forward;

@@ -61,6 +61,8 @@ pub struct ApiConfig {
     pub get_limit: GetLimit,
     /// `--web.timeout`; zero means no timeout.
     pub timeout: Duration,
+    /// `--delivery.fallback-after`, or `None` without `--delivery.confirm`.
+    pub confirm_margin: Option<Duration>,
     /// The prefix of all paths: `/`, or `/some/path`.
     pub route_prefix: String,
     /// The registry that `/metrics` exposes.
@@ -259,6 +261,7 @@ impl Api {
             Route::Explain => {
                 v1::explain::get(daemon, intake.drops().list(), uri, headers, mode).await
             }
+            Route::Compare => v1::compare::get(daemon, self.config.confirm_margin, query).await,
             Route::UiGroups => v1::groups::list(daemon, tables, query, headers, mode).await,
             Route::Acknowledgements => {
                 v1::acknowledgements::list(daemon, tables, query, headers, mode).await

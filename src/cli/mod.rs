@@ -15,6 +15,7 @@ mod alert;
 mod amtool;
 mod check_config;
 mod cluster;
+mod compare;
 mod config;
 mod connection;
 mod demo;
@@ -105,6 +106,7 @@ enum Command {
     Rejected(rejected::Rejected),
     Explain(explain::Explain),
     History(history::History),
+    Compare(compare::Compare),
     /// Send test notifications.
     #[command(subcommand)]
     Notify(notify_test::Notify),
@@ -124,7 +126,7 @@ pub fn command() -> clap::Command {
 /// Runs the program and returns its exit code. The first of `arguments` is the program name.
 ///
 /// As in Prometheus, a usage error exits with 2 and any other failure with 1. The amtool-compatible
-/// commands use 1 for both, and `explain` uses 2 for both.
+/// commands use 1 for both, and `explain` and `compare` use 2 for both.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments = expand_negations(arguments).collect();
     let arguments = match amtool::normalise(arguments, CommandLine::command) {
@@ -143,8 +145,10 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::from(if error.use_stderr() { usage_exit_code } else { 0 });
         }
     };
-    // `explain` reserves 1 for "not notified".
-    let failure = if matches!(command_line.command, Some(Command::Explain(_))) { 2 } else { 1 };
+    // These reserve 1 for a verdict.
+    let has_verdict =
+        matches!(command_line.command, Some(Command::Explain(_) | Command::Compare(_)));
+    let failure = if has_verdict { 2 } else { 1 };
     let result = match command_line.command {
         None => serve::run(command_line.options),
         Some(Command::Demo(command)) => command.run(),
@@ -159,6 +163,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Rejected(command)) => command.run(),
         Some(Command::Explain(command)) => command.run(),
         Some(Command::History(command)) => command.run(),
+        Some(Command::Compare(command)) => command.run(),
         Some(Command::Notify(command)) => command.run(),
         Some(Command::Test(command)) => command.run(),
         Some(Command::Replay(command)) => command.run(),

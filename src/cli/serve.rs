@@ -150,6 +150,7 @@ fn api(
         user_source: options.user_source.clone(),
         get_limit: GetLimit::new(options.get_concurrency),
         timeout: options.request_timeout,
+        confirm_margin: options.confirm.then_some(options.fallback_after),
         route_prefix: route_prefix(options)?,
         metrics: ApiMetrics::new(&registry)?,
         registry,

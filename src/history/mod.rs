@@ -27,6 +27,7 @@ pub use query::dropped::Dropped;
 pub use query::notification::NotificationDetail;
 pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};
+pub use query::shadow::{ShadowPeriod, ShadowRecord};
 pub use query::transfer::ExportWriter;
 pub use query::upstream::UpstreamHistory;
 pub use rebuild::replay_journal;

@@ -16,6 +16,7 @@ mod attacks;
 mod cluster_flags;
 mod cluster_tls;
 mod command_line;
+mod compare;
 mod config_validation;
 mod confirmation;
 mod dashboard;

@@ -9,5 +9,6 @@ mod gaps;
 pub(super) mod notification;
 pub(super) mod recorded;
 pub(super) mod search;
+pub(super) mod shadow;
 pub(super) mod transfer;
 pub(super) mod upstream;

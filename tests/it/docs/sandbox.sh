@@ -63,9 +63,11 @@ stop() {
   wait "$1"
 }
 
-# Runs the server in the background, after stopping the previous one as a reader would with Ctrl-C.
+# Runs the server in the background, after stopping the previous one as a reader would with Ctrl-C. A reader would also
+# wait for the next read of the notification logs.
 tocsin() {
   [[ $1 == --* ]] || { command tocsin "$@"; return; }
+  [[ $* != *--delivery.confirm* ]] || set -- "$@" --delivery.confirm-interval=1s
   [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
   : >"$work/tocsin.log"
   /usr/local/bin/tocsin "$@" 2>>"$work/tocsin.log" &

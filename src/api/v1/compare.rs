@@ -1,0 +1,78 @@
+//! `GET /api/v1/compare`: whether a shadow would have notified the same receivers as the
+//! Alertmanagers.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use http::StatusCode;
+use serde_json::json;
+
+use super::error::{error_response, history_error, shutting_down};
+use super::params::{has_peers, time};
+use crate::api::http::query::{Query, run_query};
+use crate::api::http::response::{self, Response};
+use crate::compare::{CompareError, report};
+use crate::daemon::{Handle, clock};
+use crate::explain::{Sources, Zone};
+
+const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
+
+/// `margin` is `--delivery.fallback-after`, or `None` without `--delivery.confirm`.
+pub(crate) async fn get(
+    daemon: &Handle,
+    margin: Option<Duration>,
+    query: Option<&str>,
+) -> Response {
+    let Some(sources) = sources(daemon).await else { return *shutting_down() };
+    let is_shadow = sources.rules.plan().is_some_and(|plan| plan.options().shadow);
+    let Some(margin) = margin.filter(|_| is_shadow && sources.rules.forwards()) else {
+        return without_evidence(
+            "Comparing needs --delivery.local=shadow, --delivery.confirm, an alertmanager.yml and a \
+             prometheus.yml with the Alertmanagers.",
+        );
+    };
+    if has_peers(daemon) {
+        return without_evidence(
+            "This shadow is in a cluster, so it leaves notifications to its peers. Start it \
+             without --cluster.peer and --cluster.listen-address.",
+        );
+    }
+    let Some(history) = sources.history.clone() else {
+        return without_evidence("The history is disabled (--history.enabled=false).");
+    };
+    let query = Query::new(query);
+    let result = run_query(move || {
+        let since = time(&query, "since")?.unwrap_or(sources.now - DEFAULT_PERIOD);
+        let zone = Zone::named(query.last("tz"));
+        report(&sources, &history, since, margin, &zone).map_err(|error| match &error {
+            CompareError::TooLarge => error_response(StatusCode::BAD_REQUEST, &error.to_string()),
+            CompareError::History(error) => history_error(error),
+        })
+    });
+    match result.await {
+        Ok(report) => response::json(StatusCode::OK, format!("{report}\n")),
+        Err(rejection) => *rejection,
+    }
+}
+
+/// Current forwarding problems are left out, because they explain no difference.
+async fn sources(daemon: &Handle) -> Option<Sources> {
+    let live = daemon.live().await?;
+    Some(Sources {
+        now: clock::now().max(live.at),
+        live,
+        history: daemon.history().cloned(),
+        rules: daemon.rules(),
+        has_failed_reload: daemon.has_failed_reload(),
+        drops: Vec::new(),
+        lacks_alertmanagers: false,
+        targets_dropped_by: Vec::new(),
+        forwarding_errors: HashMap::new(),
+        has_peers: false,
+    })
+}
+
+fn without_evidence(reason: &str) -> Response {
+    let report = json!({ "verdict": "unknown", "unknownReason": reason });
+    response::json(StatusCode::OK, format!("{report}\n"))
+}

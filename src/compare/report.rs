@@ -1,0 +1,149 @@
+//! Builds the response of `GET /api/v1/compare`.
+
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use super::classify::Class;
+use super::trial::{self, Finding, Unrendered};
+use crate::explain::{ExplainError, Question, Sources, Zone, gather, render};
+use crate::history::{History, HistoryError};
+use crate::model::{Fingerprint, LabelSet, Timestamp};
+
+/// How many of the newest differences, and how many errors, are listed.
+const MAX_LISTED: usize = 1000;
+/// The time for explaining differences. The older ones then have no reason.
+const EXPLAIN_BUDGET: Duration = Duration::from_secs(5);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CompareError {
+    #[error("The period has too many notifications. Choose a shorter one with --since.")]
+    TooLarge,
+    #[error(transparent)]
+    History(#[from] HistoryError),
+}
+
+/// Compares the firings from `since`. `margin` is `--delivery.fallback-after`. Blocks on I/O.
+pub(crate) fn report(
+    sources: &Sources,
+    history: &History,
+    since: Timestamp,
+    margin: Duration,
+    zone: &Zone,
+) -> Result<Value, CompareError> {
+    history.flush();
+    let gaps = history.gaps()?;
+    let period = history.shadow_period(since, sources.now)?.ok_or(CompareError::TooLarge)?;
+    let causes = trial::causes(&period);
+    let deadline = |labels: &LabelSet| longest_wait(sources, labels) + margin;
+    let findings = trial::findings(&period, &causes, &gaps, &(since..sources.now), deadline);
+    let unrendered = trial::unrendered(&period);
+
+    let count = |class| findings.iter().filter(|finding| finding.class == class).count();
+    let explain_until = Instant::now() + EXPLAIN_BUDGET;
+    let differences = findings.iter().rev().filter(|finding| is_difference(finding));
+    let differences = differences.take(MAX_LISTED).map(|finding| {
+        let reason = match finding.class {
+            Class::OnlyAlertmanager if Instant::now() < explain_until => {
+                explain(sources, finding, zone)?
+            }
+            _ => finding.upstream.clone(),
+        };
+        Ok(difference(finding, reason.as_deref()))
+    });
+    let differences = differences.collect::<Result<Vec<_>, HistoryError>>()?;
+    let mut unknown = findings.iter().rev().filter(|finding| finding.class == Class::Unknown);
+    Ok(json!({
+        "since": since.max(period.started_at).to_rfc3339_millis(),
+        "verdict": verdict(&findings, &unrendered),
+        "counts": {
+            "both": count(Class::Both),
+            "onlyAlertmanager": count(Class::OnlyAlertmanager),
+            "onlyTocsin": count(Class::OnlyTocsin),
+            "timing": count(Class::Timing),
+            "unknown": count(Class::Unknown),
+            "alreadyFiring": count(Class::AlreadyFiring),
+        },
+        "unknownReason": unknown.find_map(|finding| finding.upstream.as_ref()),
+        "differences": differences,
+        "unrendered": unrendered.iter().take(MAX_LISTED).map(render_error).collect::<Vec<_>>(),
+    }))
+}
+
+/// Agreement needs more evidence for it than is missing.
+pub(super) fn verdict(findings: &[Finding<'_>], unrendered: &[Unrendered<'_>]) -> &'static str {
+    let count = |class| findings.iter().filter(|finding| finding.class == class).count();
+    if findings.iter().any(is_difference) || !unrendered.is_empty() {
+        "different"
+    } else if count(Class::Both) > count(Class::Unknown) {
+        "same"
+    } else {
+        "unknown"
+    }
+}
+
+fn is_difference(finding: &Finding<'_>) -> bool {
+    matches!(finding.class, Class::OnlyAlertmanager | Class::OnlyTocsin)
+}
+
+/// The longest that the shadow's routes can delay an alert's first notification.
+fn longest_wait(sources: &Sources, labels: &LabelSet) -> Duration {
+    let Some(plan) = sources.rules.plan() else { return Duration::ZERO };
+    let routes = plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at));
+    let waits = routes.map(|route| {
+        route.options.group_wait + route.options.group_wait.max(route.options.group_interval)
+    });
+    waits.max().unwrap_or_default()
+}
+
+/// Why the shadow would not have notified, according to `explain`.
+fn explain(
+    sources: &Sources,
+    finding: &Finding<'_>,
+    zone: &Zone,
+) -> Result<Option<String>, HistoryError> {
+    let fingerprint = Fingerprint::of(finding.labels).to_string();
+    // The alert can fire again at the moment of its end.
+    let at = finding.firing.resolved_at.map(|end| end - Duration::from_millis(1));
+    for receiver in [Some(finding.target.0), None] {
+        let question =
+            Question { fingerprint: Some(&fingerprint), at, receiver, ..Question::default() };
+        match gather(sources, &question) {
+            Ok(evidence) => {
+                let response = render(&evidence, zone);
+                let receivers = response["receivers"].as_array().into_iter().flatten();
+                let receivers: Vec<_> = receivers.filter_map(Value::as_str).collect();
+                if !receivers.contains(&finding.target.0) {
+                    return Ok(Some(format!("tocsin routes it to {}", receivers.join(", "))));
+                }
+                return Ok(response["verdict"]["text"].as_str().map(str::to_owned));
+            }
+            Err(ExplainError::History(error)) => return Err(error),
+            Err(ExplainError::UnknownReceiver(_) | ExplainError::Absent(_)) => {}
+        }
+    }
+    Ok(None)
+}
+
+fn difference(finding: &Finding<'_>, reason: Option<&str>) -> Value {
+    json!({
+        "only": if finding.class == Class::OnlyTocsin { "tocsin" } else { "alertmanager" },
+        "fingerprint": Fingerprint::of(finding.labels),
+        "labels": finding.labels,
+        "startsAt": finding.firing.began().to_rfc3339_millis(),
+        "endsAt": finding.firing.resolved_at.map(Timestamp::to_rfc3339_millis),
+        "receiver": finding.target.0,
+        "integration": finding.target.1,
+        "reason": reason,
+    })
+}
+
+fn render_error(unrendered: &Unrendered<'_>) -> Value {
+    json!({
+        "receiver": unrendered.target.0,
+        "integration": unrendered.target.1,
+        "error": unrendered.error,
+        "labels": unrendered.labels,
+        "lastAt": unrendered.at.to_rfc3339_millis(),
+    })
+}
