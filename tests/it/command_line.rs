@@ -62,7 +62,12 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
     let (stdout_text, errors) =
         (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     assert!(status.success() && errors.is_empty(), "{stdout_text}{errors}");
-    for arrived in ["alertmanager  firing ", "pager         firing ", "pager         resolved "] {
+    for arrived in [
+        "alertmanager  firing ",
+        "pager         firing ",
+        "pager         resolved ",
+        "backup        firing    ShopDown",
+    ] {
         assert!(stdout_text.contains(arrived), "{arrived:?} is not in {stdout_text}");
     }
     assert_eq!(std::fs::read_dir(temporary.path()).expect("a directory").count(), 0);

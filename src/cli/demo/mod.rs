@@ -1,5 +1,6 @@
 //! `tocsin demo`: the real daemon with a simulated rule engine, Alertmanager and receivers.
 
+mod confirmation;
 mod files;
 mod rule_engine;
 mod stand_ins;
@@ -20,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::files::TemporaryDirectory;
 use self::rule_engine::RuleEngine;
-use self::stand_ins::StandIns;
+use self::stand_ins::{ONCALL, StandIns};
 use super::listen::bind;
 use super::serve::{serve_on, until_signalled};
 use crate::client::{Client, Endpoint, PushOptions};
@@ -33,7 +34,7 @@ use crate::net::{ClientOptions, HttpClient, ListenAddress, Listener, Request};
 const STAND_INS: SocketAddr = loopback(19093);
 /// The preferred address of tocsin.
 const TOCSIN: SocketAddr = loopback(19095);
-/// Without a terminal, the time allowed for one firing and one resolved notification.
+/// Without a terminal, the time allowed for the notifications that the demo waits for.
 const DEADLINE: Duration = Duration::from_secs(120);
 
 const fn loopback(port: u16) -> SocketAddr {
@@ -70,7 +71,7 @@ async fn run_stand_ins(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let listener = TcpListener::bind(STAND_INS).await.with_context(|| STAND_INS.to_string())?;
     let stand_ins = StandIns::new();
     tokio::spawn(Arc::clone(&stand_ins).serve(listener));
-    simulate(TOCSIN, &stand_ins, &stop).await
+    simulate(TOCSIN, &stand_ins, &stop, async {}).await
 }
 
 /// Runs the simulation and tocsin.
@@ -87,7 +88,7 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     files::write(directory.path(), address)?;
     let mut options = options(directory.path());
     start_logging(options.log_level, options.log_format);
-    let (listeners, tocsin) = listen(&mut options).await?;
+    let (listeners, tocsin) = listen(&mut options, TOCSIN.port()).await?;
     print_line(&what_to_try(tocsin, address, directory.path()));
 
     let files = Disk::in_storage(&options.storage_path);
@@ -97,12 +98,23 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
         served
     };
     let simulating = async {
-        let simulated = simulate(tocsin, &stand_ins, &stop).await;
+        let fallback = async {
+            print_line(stand_ins.set_failing(ONCALL, true).trim_end());
+            stand_ins.backup_notified().await;
+            print_line("The Alertmanager did not deliver ShopDown, so its sidecar paged backup.");
+        };
+        let simulated = simulate(tocsin, &stand_ins, &stop, fallback).await;
         stop.cancel();
         simulated
     };
-    let (served, simulated) = tokio::join!(serving, simulating);
-    served.and(simulated)
+    let confirming = async {
+        let second_site = directory.path().join("confirmation");
+        let confirmed = confirmation::run(&second_site, address, &stand_ins, &stop).await;
+        stop.cancel();
+        confirmed
+    };
+    let (served, confirmed, simulated) = tokio::join!(serving, confirming, simulating);
+    served.and(confirmed).and(simulated)
 }
 
 fn options(directory: &Path) -> Options {
@@ -119,10 +131,10 @@ fn options(directory: &Path) -> Options {
     }
 }
 
-/// Binds tocsin's socket, on a random port if the preferred one is taken.
-async fn listen(options: &mut Options) -> anyhow::Result<(Vec<Listener>, SocketAddr)> {
+/// Binds tocsin's socket, on a random port if `port` is taken.
+async fn listen(options: &mut Options, port: u16) -> anyhow::Result<(Vec<Listener>, SocketAddr)> {
     let at = |port| ListenAddress::Tcp { host: TOCSIN.ip().to_string(), port };
-    options.listen_addresses = vec![at(TOCSIN.port())];
+    options.listen_addresses = vec![at(port)];
     let listeners = match bind(options).await {
         Ok(listeners) => listeners,
         Err(_taken) => {
@@ -136,14 +148,16 @@ async fn listen(options: &mut Options) -> anyhow::Result<(Vec<Listener>, SocketA
 }
 
 /// Plays the day. On a terminal it runs until `stop`; otherwise until an alert has been notified as
-/// firing and as resolved.
+/// firing and as resolved, and `steps` are done.
 async fn simulate(
     tocsin: SocketAddr,
     stand_ins: &StandIns,
     stop: &CancellationToken,
+    steps: impl Future<Output = ()>,
 ) -> anyhow::Result<ExitCode> {
     let is_interactive = std::io::stdin().is_terminal();
     let seen = async {
+        steps.await;
         stand_ins.notified().await;
         check_ui(tocsin).await
     };
@@ -151,7 +165,7 @@ async fn simulate(
         never = rule_engine(tocsin) => never,
         () = stop.cancelled() => Ok(if is_interactive { ExitCode::SUCCESS } else { ExitCode::FAILURE }),
         seen = tokio::time::timeout(DEADLINE, seen), if !is_interactive => {
-            seen.context("timed out waiting for a firing and a resolved notification")??;
+            seen.context("timed out waiting for the notifications")??;
             print_line("An alert was notified as firing and as resolved. In a terminal, the demo runs until Ctrl-C.");
             Ok(ExitCode::SUCCESS)
         }
@@ -198,6 +212,9 @@ One simulated hour takes 12 seconds. Press Ctrl-C to stop; the demo deletes its 
 
 Open http://{tocsin}/ to see firing alerts and notifications. In another terminal, try:
 
+  curl -X POST http://{stand_ins}/oncall/fail
+      Break oncall, the receiver of a second Alertmanager, and fire ShopDown there. Its sidecar sees
+      that no one was notified, and pages backup within 10 seconds. POST to /oncall/work to fix it.
   {program} queues --tocsin.url=http://{tocsin}
       Show the Alertmanager's queue and the alerts that relabelling dropped.
   {program} alert query --alertmanager.url=http://{tocsin}

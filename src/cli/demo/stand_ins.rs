@@ -1,5 +1,5 @@
-//! A mock Alertmanager and the mock receivers `pager`, `chat` and `lead`, all on one port. Each
-//! prints what it receives and can be told to fail.
+//! A mock Alertmanager and the mock receivers, all on one port. Each prints what it receives and
+//! can be told to fail.
 
 use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
@@ -21,7 +21,10 @@ use crate::daemon::clock;
 use crate::model::{Timestamp, printable};
 
 pub(super) const ALERTMANAGER: &str = "alertmanager";
-const NAMES: [&str; 4] = [ALERTMANAGER, "pager", "chat", "lead"];
+/// The receivers of the Alertmanager and of the fallback in [`super::confirmation`].
+pub(super) const ONCALL: &str = "oncall";
+pub(super) const BACKUP: &str = "backup";
+const NAMES: [&str; 6] = [ALERTMANAGER, "pager", "chat", "lead", ONCALL, BACKUP];
 const MAX_BODY_BYTES: usize = 16 << 20;
 
 pub(super) struct StandIns {
@@ -29,6 +32,8 @@ pub(super) struct StandIns {
     state: Mutex<State>,
     /// Whether a receiver has been notified of an alert as firing and then as resolved.
     has_notified: watch::Sender<bool>,
+    has_notified_backup: watch::Sender<bool>,
+    oncall_fails: watch::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -51,6 +56,8 @@ impl StandIns {
             started: clock::now(),
             state: Mutex::default(),
             has_notified: watch::Sender::new(false),
+            has_notified_backup: watch::Sender::new(false),
+            oncall_fails: watch::Sender::new(false),
         })
     }
 
@@ -58,6 +65,15 @@ impl StandIns {
     pub(super) async fn notified(&self) {
         // Cannot fail: `self` owns the sender.
         drop(self.has_notified.subscribe().wait_for(|notified| *notified).await);
+    }
+
+    pub(super) async fn backup_notified(&self) {
+        drop(self.has_notified_backup.subscribe().wait_for(|notified| *notified).await);
+    }
+
+    /// Waits until `oncall` fails, or works.
+    pub(super) async fn until_oncall(&self, fails: bool) {
+        drop(self.oncall_fails.subscribe().wait_for(|now| *now == fails).await);
     }
 
     /// Serves requests. Never returns.
@@ -108,8 +124,11 @@ impl StandIns {
         Ok(response)
     }
 
-    fn set_failing(&self, name: &'static str, fails: bool) -> String {
+    pub(super) fn set_failing(&self, name: &'static str, fails: bool) -> String {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if name == ONCALL {
+            self.oncall_fails.send_replace(fails);
+        }
         if fails {
             state.failing.insert(name);
             format!("{name} is failing all requests\n")
@@ -136,6 +155,9 @@ impl StandIns {
             print_line(&received.line(name, fails));
             if !fails {
                 state.known.insert(key, received.fires);
+                if name == BACKUP {
+                    self.has_notified_backup.send_replace(true);
+                }
                 if name != ALERTMANAGER && before == Some(true) {
                     self.has_notified.send_replace(true);
                 }
