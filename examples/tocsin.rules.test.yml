@@ -123,3 +123,64 @@ tests:
               runbook: docs/runbooks.md#tocsinreceiverfailing
       - eval_time: 12m
         alertname: TocsinReceiverFailing
+
+  - name: two alerts are overdue for three minutes, while others wait
+    interval: 1m
+    input_series:
+      - series: 'tocsin_confirmation_alerts{job="tocsin", instance="a", state="overdue"}'
+        values: 0 2x2 0x2
+      - series: 'tocsin_confirmation_alerts{job="tocsin", instance="a", state="waiting"}'
+        values: 5x6
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: TocsinAlertsOverdue
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, state: overdue, severity: critical }
+            exp_annotations:
+              summary: "An Alertmanager has accepted alerts and not delivered them"
+              description: "2 alerts from tocsin a are overdue. `tocsin history` names them and their receivers."
+              runbook: docs/runbooks.md#tocsinalertsoverdue
+      - eval_time: 5m
+        alertname: TocsinAlertsOverdue
+
+  - name: one cluster port is blocked, and another Alertmanager is down
+    interval: 1m
+    input_series:
+      - series: 'tocsin_confirmation_log_readable{job="tocsin", instance="a", alertmanager="blocked"}'
+        values: 0x20
+      - series: 'tocsin_alertmanager_failing{job="tocsin", instance="a", alertmanager="blocked"}'
+        values: 0x20
+      - series: 'tocsin_confirmation_log_readable{job="tocsin", instance="a", alertmanager="down"}'
+        values: 0x20
+      - series: 'tocsin_alertmanager_failing{job="tocsin", instance="a", alertmanager="down"}'
+        values: 1x20
+      - series: 'tocsin_confirmation_log_readable{job="tocsin", instance="a", alertmanager="healthy"}'
+        values: 1x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: TocsinNotificationLogUnreadable
+      - eval_time: 16m
+        alertname: TocsinNotificationLogUnreadable
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, alertmanager: blocked, severity: warning }
+            exp_annotations:
+              summary: "tocsin a cannot read the notification log of blocked"
+              description: "It cannot detect undelivered alerts. /-/ready?verbose shows the reason."
+              runbook: docs/runbooks.md#tocsinnotificationlogunreadable
+
+  - name: a reload removes the receiver of two escalation rules
+    interval: 1m
+    input_series:
+      - series: 'tocsin_escalation_rules_broken{job="tocsin", instance="a"}'
+        values: 0x9 2x10
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: TocsinEscalationRulesBroken
+      - eval_time: 16m
+        alertname: TocsinEscalationRulesBroken
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, severity: warning }
+            exp_annotations:
+              summary: "Escalation rules of tocsin a name an unknown receiver"
+              description: "2 rules do not escalate as configured. /-/ready?verbose names them."
+              runbook: docs/runbooks.md#tocsinescalationrulesbroken

@@ -1,8 +1,8 @@
 # Alert rules for tocsin itself, for a scrape job named "tocsin" (see prometheus.yml in this directory).
 # The `runbook` annotations point into tocsin's manual.
 #
-# TocsinDown, TocsinAlertmanagersUnreachable and TocsinRuleEngineSilent report on the path that would deliver them.
-# Evaluate them in a second Prometheus that has its own path to a receiver.
+# TocsinDown, TocsinAlertmanagersUnreachable, TocsinAlertsOverdue and TocsinRuleEngineSilent report on the path that would
+# deliver them. Evaluate them in a second Prometheus that has its own path to a receiver.
 
 groups:
   - name: tocsin
@@ -98,6 +98,28 @@ groups:
           description: "{{ $value }} firing alerts are stranded. Run `tocsin queues` and `tocsin rejected` to see why."
           runbook: docs/runbooks.md#tocsinalertsstranded
 
+      - alert: TocsinAlertsOverdue
+        expr: tocsin_confirmation_alerts{job="tocsin", state="overdue"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "An Alertmanager has accepted alerts and not delivered them"
+          description: "{{ $value }} alerts from tocsin {{ $labels.instance }} are overdue. `tocsin history` names them and their receivers."
+          runbook: docs/runbooks.md#tocsinalertsoverdue
+
+      # An Alertmanager that is down has its own alert.
+      - alert: TocsinNotificationLogUnreadable
+        expr: |
+          tocsin_confirmation_log_readable{job="tocsin"} == 0
+            unless on (job, instance, alertmanager) tocsin_alertmanager_failing{job="tocsin"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "tocsin {{ $labels.instance }} cannot read the notification log of {{ $labels.alertmanager }}"
+          description: "It cannot detect undelivered alerts. /-/ready?verbose shows the reason."
+          runbook: docs/runbooks.md#tocsinnotificationlogunreadable
+
       - alert: TocsinAlertsUnnoticed
         expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="unnoticed"}[15m])) > 0
         labels:
@@ -125,6 +147,16 @@ groups:
           summary: "tocsin {{ $labels.instance }} cannot notify {{ $labels.receiver }} through {{ $labels.integration }}"
           description: "Notifications to this receiver are late or lost. /-/ready?verbose shows the error."
           runbook: docs/runbooks.md#tocsinreceiverfailing
+
+      - alert: TocsinEscalationRulesBroken
+        expr: tocsin_escalation_rules_broken{job="tocsin"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Escalation rules of tocsin {{ $labels.instance }} name an unknown receiver"
+          description: "{{ $value }} rules do not escalate as configured. /-/ready?verbose names them."
+          runbook: docs/runbooks.md#tocsinescalationrulesbroken
 
       - alert: TocsinAlertsRejected
         expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="rejected"}[15m])) > 0

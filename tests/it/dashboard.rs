@@ -45,6 +45,8 @@ async fn every_query_returns_data() {
         .file("alertmanager.yml", receivers)
         .flag("--config.file=alertmanager.yml")
         .flag("--delivery.local=always")
+        .flag("--delivery.confirm")
+        .flag("--delivery.confirm-interval=1s")
         .start()
         .await;
     let yaml = format!(
