@@ -71,8 +71,14 @@ impl Checker {
                 self.alerts.remove(name);
                 continue;
             }
-            let new =
-                || Watched { fired_at: now - secs(STEP), excused_at: now, ..Watched::default() };
+            // After a startup, an alert that was not resent in time continues its firing.
+            let is_restored = now < self.disturbed_at + secs(15 * MINUTE);
+            let new = || Watched {
+                fired_at: now - secs(STEP),
+                excused_at: now,
+                was_overdue: is_restored && world.is_overdue(name),
+                ..Watched::default()
+            };
             let mut watched = self.alerts.remove(name).unwrap_or_else(new);
             let result = self.check_alert(world, name, &mut watched);
             self.alerts.insert(name, watched);
@@ -99,15 +105,12 @@ impl Checker {
         {
             watched.accepted_at.get_or_insert(now);
         }
-        let is_overdue = world.states(name) == ["overdue"];
-        if is_overdue && !watched.was_overdue && now > watched.fired_at + secs(MINUTE + STEP) {
+        let is_overdue = world.is_overdue(name);
+        if is_overdue && !watched.was_overdue {
             self.overdue += 1;
-            self.check_overdue(world, name, watched)?;
+            check_overdue(world, name, watched)?;
         }
-        watched.was_overdue |= is_overdue;
-        watched.was_overdue &= is_overdue
-            || now <= self.disturbed_at + secs(MINUTE)
-            || world.states(name).iter().all(|state| state.starts_with("unknown"));
+        watched.was_overdue = is_overdue;
 
         // An inhibition is rechecked once per deadline.
         let is_inhibited = statuses.iter().any(|status| !status.inhibited_by.is_empty());
@@ -130,25 +133,6 @@ impl Checker {
         let mut all = world.alertmanagers.iter().enumerate();
         all.all(|(index, it)| is_readable(it) || is_down(index, it))
             && world.alertmanagers.iter().any(is_readable)
-    }
-
-    /// An alert has just become overdue.
-    fn check_overdue(&self, world: &World, name: &str, watched: &Watched) -> Result<(), String> {
-        let now = world.sidecar.now;
-        if now < watched.fired_at.max(watched.silenced_at) + secs(DEADLINE - STEP) {
-            return Err("overdue before its deadline".to_owned());
-        }
-        match last_word(world, name) {
-            // The log of an Alertmanager that is down cannot be read.
-            LastWord::Firing(at, sender)
-                if at > watched.fired_at
-                    && sender.has(Link::Push)
-                    && sender.has(Link::ClusterPort) =>
-            {
-                Err(format!("overdue, but delivered at {:?}", at.since(START)))
-            }
-            _ => Ok(()),
-        }
     }
 
     fn check_paged(
@@ -178,5 +162,22 @@ impl Checker {
             Some(names) if names == [name] => Ok(()),
             _ => Err("not delivered, and not paged".to_owned()),
         }
+    }
+}
+
+/// An alert has just become overdue.
+fn check_overdue(world: &World, name: &str, watched: &Watched) -> Result<(), String> {
+    let now = world.sidecar.now;
+    if now < watched.fired_at.max(watched.silenced_at) + secs(DEADLINE - STEP) {
+        return Err("overdue before its deadline".to_owned());
+    }
+    match last_word(world, name) {
+        // The log of an Alertmanager that is down cannot be read.
+        LastWord::Firing(at, sender)
+            if at > watched.fired_at && sender.has(Link::Push) && sender.has(Link::ClusterPort) =>
+        {
+            Err(format!("overdue, but delivered at {:?}", at.since(START)))
+        }
+        _ => Ok(()),
     }
 }

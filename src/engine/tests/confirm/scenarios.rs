@@ -83,9 +83,8 @@ fn a_failing_receiver_pages_through_the_fallback_until_it_is_repaired() {
 
 #[test]
 fn one_failing_integration_is_enough_unless_it_is_excluded() {
-    let definition =
+    let mut two_kinds =
         PlanDefinition { receivers: vec![receiver("team", &[true, true])], ..upstream() };
-    let mut two_kinds = definition.clone();
     two_kinds.receivers[0].integrations[1].kind = "slack".into();
     for (only, state, pages) in [
         (None, "overdue", &["8:00 a"][..]),

@@ -246,6 +246,13 @@ impl World {
         self.sidecar.take_sent().into_iter().map(line).collect()
     }
 
+    /// Returns true if the fallback treats the alert as overdue.
+    pub(super) fn is_overdue(&self, name: &str) -> bool {
+        let engine = &self.sidecar.engine;
+        let known = engine.alerts().get(&labels_of(name)).zip(engine.delivery().coverage.as_ref());
+        known.is_some_and(|(stored, coverage)| coverage.overdue.is_at(stored.id, ENTRY))
+    }
+
     /// The alert's state at each integration.
     pub(super) fn states(&self, name: &str) -> Vec<String> {
         let states = self.confirmer.states();
