@@ -7,7 +7,8 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use super::acceptances::Forwarded;
-use super::entry::{Clock, Entry};
+use super::clock::Clock;
+use super::entry::Entry;
 use super::source::{ListedAlert, Reading};
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::report::Report;
@@ -67,6 +68,16 @@ impl ConfirmationStates {
     pub fn of(&self, labels: &LabelSet) -> &[Confirmation] {
         self.0.get(labels).map_or(&[], Vec::as_slice)
     }
+
+    /// The distinct reasons why alerts are unknown.
+    #[must_use]
+    pub fn unknown_reasons(&self) -> BTreeSet<Arc<str>> {
+        let reason = |known: &Confirmation| match &known.state {
+            ConfirmationState::Unknown(reason) => Some(Arc::clone(reason)),
+            _ => None,
+        };
+        self.0.values().flatten().filter_map(reason).collect()
+    }
 }
 
 impl Confirmer {
@@ -95,7 +106,8 @@ impl Confirmer {
         let mut old = std::mem::take(&mut self.entries);
         for forwarded in forwarded.entries {
             let set = forwarded.rules.set;
-            let entry = self.entries.entry(set).or_insert(old.remove(&set).unwrap_or_default());
+            let entry =
+                self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_default());
             entry.begin(now, forwarded);
         }
     }
@@ -111,7 +123,7 @@ impl Confirmer {
     /// An error says why the Alertmanager cannot be read, and what to change.
     pub fn read(&mut self, from: &Destination, reading: Result<Reading, Arc<str>>) {
         if let Some(entry) = self.entries.get_mut(&from.set) {
-            entry.read(self.clock.began_at, &from.url, reading);
+            entry.read(self.clock, &from.url, reading);
         }
     }
 

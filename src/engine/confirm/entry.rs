@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use smol_str::SmolStr;
 
 use super::acceptances::ForwardedEntry;
+use super::clock::Clock;
 use super::confirmer::Decision;
 use super::firing::Firing;
 use super::logs::Logs;
@@ -17,15 +17,6 @@ use crate::engine::routing::plan::Plan;
 use crate::model::{
     AlertId, Confirmation, ConfirmationState, Regex, Timestamp, UpstreamNotification,
 };
-
-/// The times that all entries share in a round.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Clock {
-    pub(super) began_at: Timestamp,
-    /// tocsin's startup.
-    pub(super) running_since: Timestamp,
-    pub(super) fallback_after: Duration,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Entry {
@@ -66,13 +57,13 @@ impl Entry {
 
     pub(super) fn read(
         &mut self,
-        now: Timestamp,
+        clock: Clock,
         url: &Arc<str>,
         reading: Result<Reading, Arc<str>>,
     ) {
         let Some(source) = self.sources.get_mut(url) else { return };
         match reading {
-            Ok(reading) => self.logs.add(url, source.read(now, reading)),
+            Ok(reading) => self.logs.add(url, source.read(clock, reading)),
             Err(reason) => source.error = Some(reason),
         }
     }

@@ -43,6 +43,10 @@ pub(super) fn expected(
 
 /// The labels of the alert's group with this key. Empty if no route of `plans` has such a group.
 pub(super) fn group_labels(plans: &[Arc<Plan>], labels: &LabelSet, group_key: &str) -> LabelSet {
+    // Alertmanager does not print `group_by: []`, so the route seems to inherit its parent's.
+    if group_key.ends_with(":{}") {
+        return LabelSet::default();
+    }
     let routes = plans.iter().flat_map(|plan| {
         plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at))
     });

@@ -80,10 +80,13 @@ impl Index<'_> {
         let (at, last) = (entry.timestamp, LastNotification::of(Some(entry)));
         let (mut first, mut firing_alerts, mut resolved) = (None, Vec::new(), Vec::new());
         for hash in entry.firing.iter().chain(entry.resolved.iter()) {
+            let notified_at = last.notified_at(*hash);
+            // A tocsin also lists alerts that it has only kept from an earlier entry.
+            if notified_at.is_some_and(|notified_at| notified_at != at) {
+                continue;
+            }
             for &position in self.by_hash.get(hash).into_iter().flatten() {
                 let firing = &mut *self.firings[position];
-                // A tocsin also lists alerts that it has only kept from an earlier entry.
-                let notified_at = last.notified_at(*hash);
                 let kind = match notified_at {
                     Some(at) if at >= firing.fired_at => EvidenceKind::Notified,
                     Some(_) => EvidenceKind::Listed,
@@ -99,9 +102,7 @@ impl Index<'_> {
                 });
                 let is_news = match kind {
                     EvidenceKind::Notified => is_new || firing.is_unread,
-                    EvidenceKind::Listed => {
-                        notified_at == Some(at) && confirms && (is_new || firing.is_unread)
-                    }
+                    EvidenceKind::Listed => confirms && (is_new || firing.is_unread),
                     EvidenceKind::Resolved => {
                         is_new && at >= firing.fired_at.min(round.running_since)
                     }

@@ -5,6 +5,7 @@
 //! conclusion that an alert is overdue reaches the engine, where the fallback strands the alert.
 
 pub(super) mod acceptances;
+mod clock;
 pub(super) mod confirmer;
 mod entry;
 mod expectation;

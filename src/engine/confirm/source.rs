@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use smol_str::SmolStr;
 
+use super::clock::Clock;
 use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSilence};
 use crate::engine::routing::plan::Plan;
 use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp, UpstreamMute};
@@ -86,9 +87,10 @@ impl Source {
     }
 
     /// Takes the status and the silences of a reading, and returns its log.
-    pub(super) fn read(&mut self, now: Timestamp, reading: Reading) -> Vec<(LogKey, LogEntry)> {
+    pub(super) fn read(&mut self, clock: Clock, reading: Reading) -> Vec<(LogKey, LogEntry)> {
         let Reading { started_at, plan, reports_time_mutes, log, silences } = reading;
-        let read_before = self.status.as_ref().map_or(now, |status| status.read_at);
+        let now = clock.began_at;
+        let read_before = self.status.as_ref().map_or(clock.running_since, |status| status.read_at);
         self.copy_silences(&silences, read_before);
         self.status = Some(Status { read_at: now, started_at, plan, reports_time_mutes });
         (self.alive_at, self.error) = (now, None);

@@ -83,19 +83,14 @@ impl Tracked {
     }
 
     /// Takes a log entry. `is_current` is false if its group has a newer one.
-    pub(super) fn observe(&mut self, mut new: Evidence, is_current: bool, round: &Round<'_>) {
-        let old = self.evidence.as_ref();
-        if old.is_some_and(|old| old.at > new.at)
+    pub(super) fn observe(&mut self, new: Evidence, is_current: bool, round: &Round<'_>) {
+        if self.evidence.as_ref().is_some_and(|old| old.at > new.at)
             || (new.kind == EvidenceKind::Listed && !is_current)
         {
             return;
         }
-        match new.kind {
-            EvidenceKind::Resolved => self.count_from(new.at),
-            _ if old.is_some_and(|old| old.kind == EvidenceKind::Notified) => {
-                new.kind = EvidenceKind::Notified;
-            }
-            _ => {}
+        if new.kind == EvidenceKind::Resolved {
+            self.count_from(new.at);
         }
         self.current_at = round.began_at;
         self.evidence = Some(new);

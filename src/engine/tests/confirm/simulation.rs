@@ -7,6 +7,7 @@ use super::checker::Checker;
 use super::scenarios::inhibiting;
 use super::world::{MINUTE, STEP, World};
 use crate::engine::tests::sim::{Answer, secs};
+use crate::engine::tests::simulation::long_seeds;
 
 const ALERTS: [&str; 4] = ["a", "b", "c", "source"];
 const LINKS: [Link; 4] = [Link::Push, Link::ClusterPort, Link::Groups, Link::Gossip];
@@ -90,11 +91,19 @@ fn simulate(seeds: std::ops::Range<u64>) {
 
 #[test]
 fn only_undelivered_alerts_are_overdue_and_they_are_paged() {
-    simulate(0..40);
+    simulate(0..20);
+}
+
+/// In the first, a silence ends between the sidecar's startup and its first read. In the second, an
+/// entry has only kept an alert from an earlier firing.
+#[test]
+fn rare_runs() {
+    simulate(213..214);
+    simulate(423..424);
 }
 
 #[test]
 #[ignore = "long"]
 fn long_overdue_alerts() {
-    simulate(0..10_000);
+    simulate(long_seeds());
 }

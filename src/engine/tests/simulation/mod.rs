@@ -252,7 +252,7 @@ fn fixed_seed(cases: u32) -> ProptestConfig {
 }
 
 /// The seeds of a long run. `TOCSIN_SEEDS=17..18` selects others.
-fn long_seeds() -> Range<u64> {
+pub(super) fn long_seeds() -> Range<u64> {
     let Ok(range) = std::env::var("TOCSIN_SEEDS") else { return 0..10_000 };
     let (start, end) = range.split_once("..").unwrap();
     start.parse().unwrap()..end.parse().unwrap()

@@ -1,0 +1,13 @@
+//! The times that all entries share in a round.
+
+use std::time::Duration;
+
+use crate::model::Timestamp;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Clock {
+    pub(super) began_at: Timestamp,
+    /// tocsin's startup.
+    pub(super) running_since: Timestamp,
+    pub(super) fallback_after: Duration,
+}
