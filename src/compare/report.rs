@@ -1,8 +1,9 @@
 //! Builds the response of `GET /api/v1/compare`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::classify::Class;
 use super::trial::{self, Finding, Unrendered};

@@ -79,7 +79,7 @@ async fn silence(api: &Api, label: &str, value: &str, length: Duration) {
     });
     let request = api.request(reqwest::Method::POST, "/api/v2/silences");
     let request = request.header("content-type", "application/json").body(silence.to_string());
-    assert_eq!(request.send().await.unwrap().status(), 200);
+    assert_eq!(request.send().await.expect("a response").status(), 200);
 }
 
 /// The exit code and the report.
@@ -92,10 +92,10 @@ async fn compare(shadow: &Tocsin) -> (Option<i32>, Value) {
 fn differences(report: &Value) -> BTreeSet<String> {
     let describe = |one: &Value| {
         [&one["labels"]["id"], &one["only"], &one["receiver"]]
-            .map(|text| text.as_str().unwrap())
+            .map(|text| text.as_str().expect("a string"))
             .join(" ")
     };
-    report["differences"].as_array().unwrap().iter().map(describe).collect()
+    report["differences"].as_array().expect("a list").iter().map(describe).collect()
 }
 
 fn rerouted<'a>(ids: impl Iterator<Item = &'a str>) -> BTreeSet<String> {
