@@ -28,12 +28,21 @@ pub(super) fn escalation(batch: &mut FlushBatch, context: &mut FlushContext<'_>)
             );
         }
     }
-    if context.group.announces_acknowledgements() {
-        let mut labels = BTreeMap::clone(&context.group.options.labels);
-        let due = batch.unmuted().map(|alert| alert.id).filter(|id| !context.is_not_due(*id));
-        describe(&mut labels, due, context.silences, context.now);
-        Arc::make_mut(&mut batch.options).labels = Arc::new(labels);
+    add_route_labels(batch, context);
+}
+
+/// Tells the templates why the firing alerts are listed.
+fn add_route_labels(batch: &mut FlushBatch, context: &FlushContext<'_>) {
+    let firing = || batch.unmuted().filter(|alert| !alert.resolved).map(|alert| alert.id);
+    let due = || firing().filter(|id| !context.is_not_due(*id));
+    let mut labels = BTreeMap::clone(&context.group.options.labels);
+    if firing().next().is_some() && due().next().is_none() {
+        // They only accompany another alert's resolve, which must not wake anyone.
+        labels.insert("escalation_ended".into(), "true".to_owned());
+    } else if context.group.announces_acknowledgements() {
+        describe(&mut labels, due(), context.silences, context.now);
     }
+    Arc::make_mut(&mut batch.options).labels = Arc::new(labels);
 }
 
 /// Keeps an alert that is not due from an integration that has not been sent it, although another has.

@@ -35,6 +35,17 @@ fn a_handover_pages_the_next_person_and_leaves_the_resolves_to_both() {
 }
 
 #[test]
+fn only_a_partial_resolve_after_the_shift_says_that_the_escalation_has_ended() {
+    let mut world = World::cluster(vec![rotation(None)]);
+    world.fire("a");
+    world.fire("b");
+    world.at("33:00").resolve("a");
+    let sent = world.at("40:00").peers[0].sent.iter().map(|sent| &sent.notification);
+    let ended = sent.filter(|sent| sent.route_labels.contains_key("escalation_ended"));
+    assert_eq!(Vec::from_iter(ended.map(|sent| &*sent.integration.receiver)), ["lead"]);
+}
+
+#[test]
 fn a_rule_repeats_at_its_own_interval_and_only_while_it_is_active() {
     let mut world = World::new(rotation(Some(480)));
     let lead = ["1:30 lead a", "11:30 lead a", "61:30 lead a", "71:30 lead a"];

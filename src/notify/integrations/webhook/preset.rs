@@ -31,11 +31,11 @@ pub(super) fn by_status(firing: &str, resolved: &str) -> String {
     format!("{{{{ if eq .Status \"firing\" }}}}{firing}{{{{ else }}}}{resolved}{{{{ end }}}}")
 }
 
-/// Like [`by_status`], with a third string for the announcement of an acknowledgement, which must not
-/// look like a page.
-pub(super) fn by_urgency(firing: &str, acknowledged: &str, resolved: &str) -> String {
-    let condition = "{{ if .RouteLabels.acknowledged_count }}";
-    by_status(&format!("{condition}{acknowledged}{{{{ else }}}}{firing}{{{{ end }}}}"), resolved)
+/// Like [`by_status`], with a third string for what lists firing alerts but must not look like a
+/// page: the announcement of an acknowledgement, or a resolve after an escalation has ended.
+pub(super) fn by_urgency(firing: &str, quiet: &str, resolved: &str) -> String {
+    let condition = "{{ if or .RouteLabels.acknowledged_count .RouteLabels.escalation_ended }}";
+    by_status(&format!("{condition}{quiet}{{{{ else }}}}{firing}{{{{ end }}}}"), resolved)
 }
 
 /// The acknowledgement link in plain text.

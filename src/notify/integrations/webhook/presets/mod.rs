@@ -73,6 +73,7 @@ mod tests {
             for (when, more, title) in [
                 ("unacknowledged", &[][..], "[ESCALATED: unacknowledged by oncall] [FIRING:1] H"),
                 ("undelivered", &[], "[ESCALATED: undelivered to oncall] [FIRING:1] H"),
+                ("undelivered", &[("escalation_ended", "true")], "[ESCALATION ENDED] [FIRING:1] H"),
                 ("acknowledged", &acknowledgement, "[ACKNOWLEDGED:1 by ana until 9] [FIRING:1] H"),
             ] {
                 let text = body(preset, escalated(when, more, firing())).await;
@@ -81,6 +82,12 @@ mod tests {
             let text = body(preset, escalated("undelivered", &[], resolved())).await;
             assert_eq!(text, body(preset, resolved()).await);
         }
+    }
+
+    #[tokio::test]
+    async fn an_ended_escalation_has_the_priority_of_a_resolve() {
+        let ended = escalated("unacknowledged", &[("escalation_ended", "true")], firing());
+        assert!(body("ntfy", ended).await.contains(r#""priority":3"#));
     }
 
     #[tokio::test]
