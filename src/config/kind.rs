@@ -85,14 +85,15 @@ impl FileKind {
             (Self::Prometheus, prometheus),
             (Self::Tocsin, tocsin),
         ];
-        let find_kind = |is_known: fn(&[&'static str], &str) -> bool| {
-            kinds
-                .iter()
-                .find(|(_, known)| keys.iter().any(|key| is_known(known, key)))
-                .map(|(kind, _)| *kind)
+        let known = kinds.iter().flat_map(|(_, known)| known.iter().copied());
+        let corrected: Vec<&str> =
+            keys.iter().filter_map(|key| nearest(key, known.clone())).collect();
+        let find_kind = |keys: &[&str]| {
+            let found =
+                kinds.iter().find(|(_, known)| known.iter().any(|known| keys.contains(known)));
+            found.map(|(kind, _)| *kind)
         };
-        find_kind(|known, key| known.contains(&key))
-            .or_else(|| find_kind(|known, key| nearest(key, known.iter().copied()).is_some()))
+        find_kind(keys).or_else(|| find_kind(&corrected))
     }
 
     /// Treats keys that Alertmanager lacks as Prometheus's, because Prometheus adds global keys
@@ -140,9 +141,13 @@ mod tests {
         ] {
             assert_eq!(kind(text), Ok(FileKind::Prometheus), "{text}");
         }
-        for text in
-            ["escalations: []", "extra_receivers: []", "expected_alerts: []", "expected_alert: []"]
-        {
+        for text in [
+            "escalations: []",
+            "extra_receivers: []",
+            "expected_alerts: []",
+            "expected_alert: []",
+            "receiver_test: []",
+        ] {
             assert_eq!(kind(text), Ok(FileKind::Tocsin), "{text}");
         }
     }
