@@ -11,8 +11,9 @@ use crate::model::{LabelSet, MatcherMode, Matchers};
 
 /// Every pushed alert is compared with every entry.
 const MAX_ENTRIES: usize = 1_000;
-/// By default, Prometheus resends a firing alert at the first evaluation after this time.
-const RESEND_DELAY: Duration = Duration::from_mins(1);
+/// By default, Prometheus resends a firing alert at the first evaluation after 1m, and evaluates
+/// every minute.
+const MAX_RESEND_INTERVAL: Duration = Duration::from_mins(2);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExpectedAlertConfig {
@@ -57,7 +58,7 @@ fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> ExpectedAlertConfig {
     if within == Some(Duration::ZERO) {
         let message = "within must be set and above zero; write `within: 5m`, for example";
         fields.error_at_value("within", message);
-    } else if within.is_some_and(|within| within <= RESEND_DELAY)
+    } else if within.is_some_and(|within| within < MAX_RESEND_INTERVAL)
         && let Some(value) = fields.value_of("within")
     {
         let message = "by default Prometheus resends an alert only every 1m to 2m, so it would be \

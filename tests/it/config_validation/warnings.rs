@@ -196,7 +196,7 @@ fn escalation_cases() -> Vec<Case> {
         (
             "short-within",
             config("from: [a], when: undelivered")
-                + "expected_alerts: [{name: w, matchers: [a=b], within: <<1m>><<5m>>}]",
+                + "expected_alerts: [{name: w, matchers: [a=b], within: <<90s>><<2m>>}]",
             &["t.yml:2:", "write `within: 5m`"],
         ),
     ]
