@@ -27,7 +27,7 @@ pub(super) enum Notify {
     /// Send a test notification to a receiver and print the responses.
     ///
     /// A firing test leaves an open incident at services such as PagerDuty. Close it with
-    /// --state=resolved.
+    /// --state=resolved and the same labels. For an extra receiver, also pass the tocsin.yml.
     Test(Test),
 }
 

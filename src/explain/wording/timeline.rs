@@ -96,7 +96,12 @@ fn changes(evidence: &Evidence) -> Vec<Event> {
     let ahead = Some(last.starts_at.since(last.began())).filter(|ahead| ahead.as_secs() > 0);
     let parts = [
         source.map(|host| format!("Pushed by {host}")),
-        ahead.map(|ahead| format!("On arrival; its startsAt is {} later", seconds(ahead))),
+        ahead.map(|ahead| {
+            format!(
+                "It fires on arrival, although its startsAt is {} in the future",
+                seconds(ahead)
+            )
+        }),
     ];
     let detail = parts.into_iter().flatten().collect::<Vec<_>>().join("; ");
     changes.push(event(last.began(), "firing", "Started firing", &detail));
@@ -233,8 +238,15 @@ fn notification(
     let of_resolve = if record.firing { "" } else { " of the resolve" };
     let (kind, text) = match record.outcome {
         _ if record.omitted => ("failed", format!("Left out of the message to {to}")),
-        NotificationOutcome::Notified if record.firing && record.escalation.is_some() => {
-            ("notified", format!("Escalated to {to}"))
+        NotificationOutcome::Notified
+            if record.firing
+                && let Some(rule) = &record.escalation =>
+        {
+            let text = match &*rule.when {
+                "acknowledged" => format!("Notified {to} of the acknowledgement"),
+                _ => format!("Escalated to {to}"),
+            };
+            ("notified", text)
         }
         NotificationOutcome::Notified | NotificationOutcome::Resolved => {
             ("notified", format!("Notified {to}{of_resolve}"))
