@@ -1,5 +1,6 @@
 //! A client for the API of a running tocsin.
 
+use std::ffi::OsString;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -10,9 +11,10 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
+use super::amtool::{http_client, split_credentials};
 use crate::client::Endpoint;
-use crate::config::{self, HttpClientConfig};
-use crate::net::{ClientOptions, HttpClient, Request, Response};
+use crate::config;
+use crate::net::{HttpClient, Request, Response};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
@@ -20,7 +22,7 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 #[derive(Debug, Args)]
 pub(super) struct Connection {
     /// URL of the running tocsin: http://HOST:PORT, optionally with USER:PASSWORD@ before the host,
-    /// or unix:PATH.
+    /// or unix:PATH. Also read from TOCSIN_URL.
     #[arg(
         long = "tocsin.url",
         alias = "alertmanager.url",
@@ -28,6 +30,10 @@ pub(super) struct Connection {
         default_value = "http://127.0.0.1:9095"
     )]
     url: String,
+    /// File with the CA, client certificate and credentials, in http_config format. Also read from
+    /// TOCSIN_HTTP_CONFIG_FILE or amtool's configuration file.
+    #[arg(long = "http.config.file", value_name = "FILE")]
+    http_config: Option<OsString>,
     /// Timeout for a response.
     #[arg(long, value_name = "DURATION", default_value = "10s",
         value_parser = crate::model::parse_flag_duration)]
@@ -118,12 +124,9 @@ impl Connection {
         query: &[(&str, String)],
     ) -> anyhow::Result<(HttpClient, Request)> {
         let _entered = runtime.enter();
-        let endpoint = Endpoint::parse(&self.url)?;
-        let options = ClientOptions {
-            unix_socket: endpoint.unix_socket().map(Into::into),
-            ..ClientOptions::default()
-        };
-        let client = HttpClient::new(&HttpClientConfig::default(), options)?;
+        let (url, login) = split_credentials(&self.url);
+        let endpoint = Endpoint::parse(&url)?;
+        let client = http_client(&endpoint, login, self.http_config.as_deref())?;
         let mut target = endpoint.url(path);
         if !query.is_empty() {
             target.query_pairs_mut().extend_pairs(query);
@@ -136,7 +139,7 @@ impl Connection {
     }
 
     fn read(&self, response: &Response, path: &str) -> anyhow::Result<Value> {
-        serde_json::from_slice(&response.body).with_context(|| {
+        serde_json::from_slice(&response.body).ok().with_context(|| {
             format!(
                 "{} returned {}{}",
                 self.display_url(),
@@ -164,10 +167,13 @@ fn runtime() -> std::io::Result<Runtime> {
 fn hint(status: StatusCode, path: &str) -> String {
     match status {
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-            ": add credentials to --tocsin.url, as in http://USER:PASSWORD@HOST:PORT".to_owned()
+            ": add credentials to --tocsin.url, or to the file in --http.config.file".to_owned()
         }
         _ if status.is_success() || status == StatusCode::NOT_FOUND => {
-            format!("; it is not a tocsin, or too old to have {path}")
+            format!(
+                "; --tocsin.url lacks the server's route prefix, or it is not a tocsin, or too \
+                 old to have {path}"
+            )
         }
         _ => String::new(),
     }

@@ -18,6 +18,7 @@ use crate::model::{LabelSet, Matchers, printable, printable_line};
 /// An alert leaves the list once it is accepted.
 #[derive(Debug, Args)]
 #[command(mut_arg("url", |url| url.global(true)),
+    mut_arg("http_config", |file| file.global(true)),
     mut_arg("timeout", |timeout| timeout.global(true)))]
 pub(super) struct Rejected {
     #[command(flatten)]

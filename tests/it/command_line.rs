@@ -1,5 +1,6 @@
 //! The command line: help, errors, exit codes and subcommands.
 
+mod client_config;
 mod drop_in;
 
 use std::path::Path;

@@ -3,7 +3,8 @@
 //! a configuration file.
 //!
 //! The files are `$HOME/.config/amtool/config.yml` and `/etc/amtool/config.yml`. Each maps flag
-//! names to values, and the first takes precedence.
+//! names to values, and the first takes precedence. The environment overrides both. tocsin's own
+//! commands get their client settings in the same way.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -13,6 +14,7 @@ use clap::Command;
 
 use crate::config::yaml::{Decode as _, read};
 use crate::config::{ConfigError, text_file};
+use crate::model::printable;
 
 /// A command with its subcommands.
 struct Node {
@@ -52,9 +54,10 @@ const COMMANDS: &[Node] = &[
 ];
 
 /// The flags of [`super::Amtool`], which may precede the command.
-const WITH_VALUE: [&str; 7] = [
+const WITH_VALUE: [&str; 8] = [
     "--date.format",
     "--alertmanager.url",
+    "--tocsin.url",
     "--output",
     "-o",
     "--timeout",
@@ -63,25 +66,66 @@ const WITH_VALUE: [&str; 7] = [
 ];
 const WITHOUT_VALUE: [&str; 4] = ["--verbose", "-v", "--version-check", "--no-version-check"];
 
-/// Moves the command to the front, adds default subcommands and adds the flags from the
-/// configuration files. Other commands are returned unchanged.
+const TOCSIN_URL: &str = "tocsin.url";
+const HTTP_CONFIG: &str = "http.config.file";
+
+/// Flags, and the environment variables that supply them.
+const VARIABLES: [(&str, &str); 3] = [
+    ("alertmanager.url", "TOCSIN_URL"),
+    (TOCSIN_URL, "TOCSIN_URL"),
+    (HTTP_CONFIG, "TOCSIN_HTTP_CONFIG_FILE"),
+];
+
+/// Moves the command to the front, adds default subcommands and adds the flags from the environment
+/// and the configuration files.
 pub(in crate::cli) fn normalise(
     arguments: Vec<OsString>,
     program: fn() -> Command,
 ) -> Result<Vec<OsString>, ConfigError> {
-    let Some((path, rest)) = command_first(&arguments) else { return Ok(arguments) };
+    let Some((path, rest)) = command_first(&arguments) else {
+        return Ok(with_client_flags(arguments, program, &files(), from_environment()));
+    };
     let program = program();
     let mut command = &program;
     for name in &path {
         let Some(child) = command.find_subcommand(name) else { return Ok(arguments) };
         command = child;
     }
-    let defaults = from_files(&files())?;
+    let mut defaults = from_files(&files())?;
+    defaults.extend(from_environment());
     let mut normalised: Vec<OsString> = arguments.first().cloned().into_iter().collect();
     normalised.extend(path.iter().map(OsString::from));
     normalised.extend(missing_flags(&defaults, command, &rest));
     normalised.extend(rest);
     Ok(normalised)
+}
+
+/// Adds the client settings to a command that has `--tocsin.url`. Of amtool's settings it gets only
+/// `http.config.file`: amtool's URL usually names an Alertmanager.
+fn with_client_flags(
+    mut arguments: Vec<OsString>,
+    program: fn() -> Command,
+    files: &[PathBuf],
+    environment: impl IntoIterator<Item = (String, String)>,
+) -> Vec<OsString> {
+    let name = arguments.get(1).and_then(|name| name.to_str());
+    let Some(name) = name.filter(|name| !name.starts_with('-')) else { return arguments };
+    let program = program();
+    let connects = |command: &&Command| {
+        command.get_arguments().any(|flag| flag.get_long() == Some(TOCSIN_URL))
+    };
+    let Some(command) = program.find_subcommand(name).filter(connects) else { return arguments };
+    // These commands may not need the file, and it may be readable only by root.
+    let mut defaults = from_files(files).unwrap_or_else(|error| {
+        eprintln!("Warning: ignoring amtool's configuration: {}", printable(&error.to_string()));
+        BTreeMap::new()
+    });
+    defaults.retain(|flag, _| flag == HTTP_CONFIG);
+    defaults.extend(environment);
+    let rest = arguments.split_off(2);
+    arguments.extend(missing_flags(&defaults, command, &rest));
+    arguments.extend(rest);
+    arguments
 }
 
 /// Returns true if a normalised command line runs a command that amtool also has.
@@ -139,9 +183,11 @@ fn missing_flags(
     let known = command.get_arguments().filter_map(|argument| {
         let long = argument.get_long()?;
         let value = defaults.get(long)?;
+        let aliases = argument.get_all_aliases().unwrap_or_default();
         let is_given = given.iter().any(|word| {
             let name = word.split('=').next().unwrap_or_default();
-            name.strip_prefix("--no-").or_else(|| name.strip_prefix("--")) == Some(long)
+            let name = name.strip_prefix("--no-").or_else(|| name.strip_prefix("--"));
+            name.is_some_and(|name| name == long || aliases.contains(&name))
                 || argument.get_short().is_some_and(|short| {
                     !word.starts_with("--")
                         && word.strip_prefix('-').is_some_and(|word| word.starts_with(short))
@@ -156,6 +202,14 @@ fn missing_flags(
         }
     });
     known.collect()
+}
+
+/// The flags that the environment sets. An empty variable counts as unset.
+fn from_environment() -> impl Iterator<Item = (String, String)> {
+    VARIABLES.into_iter().filter_map(|(flag, variable)| {
+        let value = std::env::var_os(variable).filter(|value| !value.is_empty())?;
+        Some((flag.to_owned(), value.to_string_lossy().into_owned()))
+    })
 }
 
 fn files() -> Vec<PathBuf> {
@@ -218,6 +272,20 @@ mod tests {
         assert_eq!(first(&["--config.file=x"]), None);
         assert_eq!(first(&["silence", "--help"]), None);
         assert_eq!(first(&["queues"]), None);
+    }
+
+    #[test]
+    fn own_commands_get_only_the_http_config_from_amtools_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let files = [directory.path().join("config.yml")];
+        let text = "alertmanager.url: http://a\ntimeout: 1s\nhttp.config.file: c.yml\n";
+        std::fs::write(&files[0], text).unwrap();
+        let completed = |command: &str| {
+            let words = ["tocsin", command].map(OsString::from).to_vec();
+            with_client_flags(words, CommandLine::command, &files, BTreeMap::new())
+        };
+        assert_eq!(completed("queues"), ["tocsin", "queues", "--http.config.file=c.yml"]);
+        assert_eq!(completed("replay"), ["tocsin", "replay"]);
     }
 
     #[test]

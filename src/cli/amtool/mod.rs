@@ -4,7 +4,8 @@ mod arguments;
 mod labels;
 mod print;
 
-use std::path::PathBuf;
+use std::ffi::{OsStr, OsString};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -52,7 +53,7 @@ pub(super) struct Amtool {
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     verbose: bool,
     /// URL of tocsin or Alertmanager: http://HOST:PORT, optionally with USER:PASSWORD@ before the
-    /// host, or unix:PATH.
+    /// host, or unix:PATH. Also read from TOCSIN_URL or amtool's configuration file.
     #[arg(long = "alertmanager.url", alias = "tocsin.url", value_name = "URL")]
     pub(super) url: Option<String>,
     /// Output format.
@@ -61,9 +62,10 @@ pub(super) struct Amtool {
     /// Timeout for the whole command.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_flag_duration)]
     timeout: Duration,
-    /// File with HTTP client settings, in http_config format.
+    /// File with the CA, client certificate and credentials, in http_config format. Also read from
+    /// TOCSIN_HTTP_CONFIG_FILE or amtool's configuration file.
     #[arg(long = "http.config.file", value_name = "FILE")]
-    http_config: Option<PathBuf>,
+    http_config: Option<OsString>,
     /// Warn if the Alertmanager is too old for negative matchers.
     #[arg(long = "version-check", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set,
@@ -91,26 +93,18 @@ impl Amtool {
 
     fn client(&self) -> anyhow::Result<ApiV2> {
         let Some(text) = &self.url else { bail!("required flag --alertmanager.url not provided") };
-        let mut config = match &self.http_config {
-            Some(path) => HttpClientConfig::load(path)?,
-            None => HttpClientConfig::default(),
-        };
+        // An empty URL means `localhost:9093`, as in amtool.
+        let text = if text.is_empty() { "http://localhost:9093" } else { text.as_str() };
+        let file = self.http_config.as_deref().filter(|file| !file.is_empty());
         let (text, login) = split_credentials(text);
-        if let Some(login) = login {
-            if self.http_config.is_some() {
-                bail!("basic authentication and http.config.file are mutually exclusive");
-            }
-            config.authentication = Some(Authentication::BasicAuth(login));
+        if login.is_some() && file.is_some() {
+            bail!("basic authentication and http.config.file are mutually exclusive");
         }
         if self.verbose {
             println!("using Alertmanager at {text}");
         }
         let endpoint = Endpoint::parse(&text).context("--alertmanager.url")?;
-        let options = ClientOptions {
-            unix_socket: endpoint.unix_socket().map(Into::into),
-            ..ClientOptions::default()
-        };
-        let http = HttpClient::new(&config, options)?;
+        let http = http_client(&endpoint, login, file)?;
         Ok(ApiV2::new(client::HttpClient(http), endpoint, Instant::now() + self.timeout))
     }
 
@@ -148,12 +142,29 @@ fn is_older(version: &str, than: [u32; 2]) -> bool {
     numbers.is_ok_and(|numbers| numbers[..] < than[..])
 }
 
-/// Splits the credentials off a URL. An empty URL means `localhost:9093`, as in amtool.
-fn split_credentials(text: &str) -> (String, Option<BasicAuth>) {
-    let text = match text {
-        "" => "http://localhost:9093",
-        text => text,
+/// The client of every command. `file` is `--http.config.file`, and `login` replaces its
+/// credentials.
+pub(super) fn http_client(
+    endpoint: &Endpoint,
+    login: Option<BasicAuth>,
+    file: Option<&OsStr>,
+) -> anyhow::Result<HttpClient> {
+    let mut config = match file.filter(|file| !file.is_empty()) {
+        Some(file) => HttpClientConfig::load(Path::new(file))?,
+        None => HttpClientConfig::default(),
     };
+    if let Some(login) = login {
+        config.authentication = Some(Authentication::BasicAuth(login));
+    }
+    let options = ClientOptions {
+        unix_socket: endpoint.unix_socket().map(Into::into),
+        ..ClientOptions::default()
+    };
+    Ok(HttpClient::new(&config, options)?)
+}
+
+/// Splits the credentials off a URL.
+pub(super) fn split_credentials(text: &str) -> (String, Option<BasicAuth>) {
     let url = Url::parse(text).ok().filter(|_| !text.starts_with("unix:"));
     let Some(mut url) = url else { return (text.to_owned(), None) };
     let user = percent_decode(url.username());
@@ -212,6 +223,5 @@ mod tests {
         assert!(matches!(login.password, Source::Inline(secret) if secret.expose() == "p@ss"));
         assert_eq!(split_credentials("http://am").0, "http://am");
         assert_eq!(split_credentials("unix:/x").0, "unix:/x");
-        assert_eq!(split_credentials("").0, "http://localhost:9093");
     }
 }

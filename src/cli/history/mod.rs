@@ -32,6 +32,7 @@ const MAX_FOLLOW_EVENTS: usize = 1000;
 /// List past notifications and their results.
 #[derive(Debug, Args)]
 #[command(mut_arg("url", |url| url.global(true)),
+    mut_arg("http_config", |file| file.global(true)),
     mut_arg("timeout", |timeout| timeout.global(true)))]
 pub(super) struct History {
     #[command(flatten)]
