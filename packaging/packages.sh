@@ -14,6 +14,9 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 cargo run -q --locked --example manual -- "$work/manual"
+"$packages/tocsin" completion bash >"$work/manual/tocsin.bash"
+"$packages/tocsin" completion fish >"$work/manual/tocsin.fish"
+"$packages/tocsin" completion zsh >"$work/manual/_tocsin"
 packaging/third_party.py
 
 # What both hold.

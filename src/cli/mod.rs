@@ -16,6 +16,7 @@ mod amtool;
 mod check_config;
 mod cluster;
 mod compare;
+mod completion;
 mod config;
 mod connection;
 mod demo;
@@ -115,9 +116,10 @@ enum Command {
     /// Render notification templates.
     #[command(subcommand)]
     Template(template_render::Template),
+    Completion(completion::Completion),
 }
 
-/// The full command definition, for man pages and shell completions.
+/// The full command definition, for the man pages and the reference.
 #[cfg(feature = "internals")]
 pub fn command() -> clap::Command {
     CommandLine::command()
@@ -168,6 +170,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Test(command)) => command.run(),
         Some(Command::Replay(command)) => command.run(),
         Some(Command::Template(command)) => command.run(),
+        Some(Command::Completion(command)) => command.run(CommandLine::command()),
     };
     match result {
         Ok(code) => code,

@@ -55,6 +55,29 @@ async fn the_help_shows_every_flag_and_command() {
 }
 
 #[tokio::test]
+async fn bash_completes_commands_and_flags() {
+    let script = r#"source <("$0" completion bash)
+        COMP_CWORD=$# COMP_WORDS=(tocsin "$@")
+        _tocsin tocsin "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"
+        echo "${COMPREPLY[@]}""#;
+    for (words, expected) in [
+        (&["expl"][..], "explain\n"),
+        (&["silence", "up"][..], "update\n"),
+        (&["check-config", "--hel"][..], "--help\n"),
+        (&["history", "show", "--http"][..], "--http.config.file\n"),
+    ] {
+        let mut bash = Command::new("bash");
+        bash.args(["-c", script, env!("CARGO_BIN_EXE_tocsin")]).args(words);
+        let output = bash.output().await.expect("bash");
+        assert_eq!(String::from_utf8_lossy(&output.stdout), expected, "{output:?}");
+    }
+    for (shell, code) in [("zsh", 0), ("fish", 0), ("cobol", 2)] {
+        let (status, script, _) = run(Path::new("."), &["completion", shell]).await;
+        assert_eq!((status, script.contains("tocsin.url")), (Some(code), code == 0), "{shell}");
+    }
+}
+
+#[tokio::test]
 async fn the_demo_exits_after_notifying_and_leaves_no_files() {
     let (temporary, set_up) = (directory_with(&[]), directory_with(&[]));
     let mut demo = Command::new(env!("CARGO_BIN_EXE_tocsin"));
