@@ -8,6 +8,9 @@ use serde_json::{Value, json};
 use crate::engine::{ConfirmationCounts, ConfirmationStates};
 use crate::model::{Timestamp, printable_line};
 
+const EXCLUDES_ALL: &str = "--delivery.confirm-only matches no integration of the Alertmanagers, so \
+    no alert can be overdue. It must match a whole RECEIVER/INTEGRATION, such as '.*/pagerduty'";
+
 #[derive(Debug, Default)]
 pub(crate) struct Summary {
     /// When the round began. `None` until the first one has ended.
@@ -18,10 +21,11 @@ pub(crate) struct Summary {
     pub(super) logs: BTreeMap<Arc<str>, Option<Arc<str>>>,
     /// Why alerts are unknown although a log is readable.
     pub(super) other_reasons: Vec<Arc<str>>,
+    pub(super) excludes_all: bool,
 }
 
 impl Summary {
-    pub(super) fn by_state(&self) -> [(&'static str, usize); 5] {
+    pub(super) fn by_state(&self) -> [(&'static str, usize); 6] {
         let counts = &self.counts;
         [
             ("confirmed", counts.confirmed),
@@ -29,6 +33,7 @@ impl Summary {
             ("muted", counts.muted),
             ("overdue", counts.overdue),
             ("unknown", counts.unknown),
+            ("excluded", counts.excluded),
         ]
     }
 
@@ -42,7 +47,8 @@ impl Summary {
             .filter_map(|(url, reason)| Some(format!("unknown at {url}: {}", reason.as_ref()?)));
         let others = self.other_reasons.iter().map(|reason| format!("unknown: {reason}"));
         let problems = unreadable.chain(others).map(|line| printable_line(&line));
-        std::iter::once(counts).chain(problems).collect()
+        let flag = self.excludes_all.then(|| EXCLUDES_ALL.to_owned());
+        std::iter::once(counts).chain(problems).chain(flag).collect()
     }
 
     /// The field `confirmation` of `GET /api/v1/queues`.
@@ -80,6 +86,9 @@ impl Summary {
                 err = &**reason,
                 "Cannot confirm some alerts"
             );
+        }
+        if self.excludes_all && !before.excludes_all {
+            tracing::warn!(component = "confirmation", "{EXCLUDES_ALL}");
         }
         let overdue = self.counts.overdue;
         if overdue > before.counts.overdue {

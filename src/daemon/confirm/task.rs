@@ -126,7 +126,7 @@ impl ConfirmTask {
         })
         .await?;
 
-        let Decision { overdue, reports, latencies, counts, unreadable } = decision;
+        let Decision { overdue, reports, latencies, counts, unreadable, excludes_all } = decision;
         self.engine.confirmed(reports, overdue).await;
         self.metrics.count_confirmed(&latencies);
         let is_other = |reason: &Arc<str>| unreadable.iter().all(|(_, known)| known != reason);
@@ -139,6 +139,7 @@ impl ConfirmTask {
             states: confirmer.states(),
             logs: readable.chain(unreadable).collect(),
             other_reasons,
+            excludes_all,
         });
         Ok(confirmer)
     }

@@ -9,6 +9,7 @@ use smol_str::SmolStr;
 use super::acceptances::Forwarded;
 use super::clock::Clock;
 use super::entry::Entry;
+use super::firing::is_excluded;
 use super::source::{ListedAlert, Reading};
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::report::Report;
@@ -47,6 +48,8 @@ pub struct Decision {
     pub counts: ConfirmationCounts,
     /// Push URLs, each with the reason.
     pub unreadable: Vec<(Arc<str>, Arc<str>)>,
+    /// Whether `--delivery.confirm-only` matches none of the Alertmanagers' integrations.
+    pub excludes_all: bool,
 }
 
 /// The firing alerts, each counted under its worst state.
@@ -57,6 +60,8 @@ pub struct ConfirmationCounts {
     pub muted: usize,
     pub overdue: usize,
     pub unknown: usize,
+    /// They would be overdue without `--delivery.confirm-only`, and no integration has notified them.
+    pub excluded: usize,
 }
 
 /// The states of the firing alerts, by their labels in tocsin.
@@ -167,6 +172,9 @@ impl Confirmer {
         changes
             .removed
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
+        let mut integrations = self.entries.values().flat_map(Entry::integrations).peekable();
+        decision.excludes_all = integrations.peek().is_some()
+            && integrations.all(|(receiver, kind)| is_excluded(self.only.as_ref(), receiver, kind));
         decision.overdue = changes.into_option();
         states.values().for_each(|states| decision.counts.add(states));
         self.states = ConfirmationStates(Arc::new(states));
@@ -186,14 +194,15 @@ impl ConfirmationCounts {
             ConfirmationState::Unknown(_) => 1,
             ConfirmationState::Waiting { .. } => 2,
             ConfirmationState::Confirmed { .. } => 3,
-            ConfirmationState::Muted(_) | ConfirmationState::NoIntegrations => 4,
-            ConfirmationState::Excluded { .. } => 5,
+            ConfirmationState::Excluded { .. } => 4,
+            ConfirmationState::Muted(_) | ConfirmationState::NoIntegrations => 5,
         };
         *match states.iter().map(rank).min() {
             Some(0) => &mut self.overdue,
             Some(1) => &mut self.unknown,
             Some(3) => &mut self.confirmed,
-            Some(4) => &mut self.muted,
+            Some(4) => &mut self.excluded,
+            Some(5) => &mut self.muted,
             _ => &mut self.waiting,
         } += 1;
     }

@@ -68,6 +68,14 @@ impl Entry {
         }
     }
 
+    /// The receiver and the kind of each integration that its Alertmanagers have.
+    pub(super) fn integrations(&self) -> impl Iterator<Item = (&str, &str)> {
+        let receivers = self.plans.iter().flat_map(|plan| &plan.definition().receivers);
+        receivers.flat_map(|receiver| {
+            receiver.integrations.iter().map(|integration| (&*receiver.name, &*integration.kind))
+        })
+    }
+
     /// Applies the logs, and notes in each source which `alertname`s it is to be asked about.
     pub(super) fn ask(&mut self, clock: Clock) {
         let round = round(&self.sources, clock);

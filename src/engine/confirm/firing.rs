@@ -138,10 +138,14 @@ fn exclude(
 ) -> ConfirmationState {
     match state {
         ConfirmationState::Overdue { accepted_at, deadline }
-            if only.is_some_and(|only| !only.is_match(&format!("{}/{}", id.receiver, id.kind))) =>
+            if is_excluded(only, &id.receiver, &id.kind) =>
         {
             ConfirmationState::Excluded { accepted_at, deadline }
         }
         other => other,
     }
+}
+
+pub(super) fn is_excluded(only: Option<&Regex>, receiver: &str, kind: &str) -> bool {
+    only.is_some_and(|only| !only.is_match(&format!("{receiver}/{kind}")))
 }

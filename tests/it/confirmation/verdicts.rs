@@ -104,6 +104,19 @@ async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag
 
 #[tokio::test]
 #[ignore = "needs real peers"]
+async fn a_selection_that_matches_no_integration_is_reported() {
+    let receivers = Receivers::start().await;
+    let alertmanager = receivers.alertmanager("0.33", &[]).await;
+    let tocsin = receivers.fallback(&[alertmanager.address()]);
+    let tocsin = tocsin.flag("--delivery.confirm-only=webhook").start().await;
+    fire(&tocsin, &["Broken"]).await;
+    tocsin.wait_for_log(&["--delivery.confirm-only matches no integration"]).await;
+    wait_for_readiness(&tocsin, &["--delivery.confirm-only matches no integration"]).await;
+    wait_for_readiness(&tocsin, &["0 waiting", "1 excluded"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
 async fn other_peers_confirm_while_one_is_dead_or_restarting() {
     let receivers = Receivers::start().await;
     let ports = [free_addr(), free_addr(), free_addr()];
