@@ -49,8 +49,8 @@ pub enum PullError {
     #[error("the TLS handshake failed ({0}); check --cluster.tls-config")]
     Handshake(String),
     #[error(
-        "no state in the response ({0}); give tocsin the Alertmanager's --cluster.label and \
-         --cluster.tls-config"
+        "no state in the response ({0}); tocsin needs the Alertmanager's --cluster.label and \
+         --cluster.tls-config, and must not have either if the Alertmanager does not"
     )]
     NoState(String),
     #[error(

@@ -61,7 +61,8 @@ pub(crate) fn log_fallback(is_active: bool, delivery: &LocalDelivery) {
         let cause = if delivery.is_fallback_forced() {
             "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
         } else {
-            "tocsin notifies the alerts that no Alertmanager accepts. `tocsin queues` shows why"
+            "tocsin notifies the alerts that no Alertmanager accepts, or that are overdue. `tocsin \
+             queues` shows why"
         };
         tracing::warn!(
             component = "delivery",
