@@ -27,7 +27,8 @@ pub enum ConfirmationSubject {
     Integration(IntegrationId),
 }
 
-/// `accepted_at` is zero if the acceptance preceded tocsin's startup.
+/// `accepted_at` is zero if the acceptance preceded tocsin's startup, and so is a `deadline` that was
+/// missed before that or before a reload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfirmationState {
     /// No notification yet. The alert cannot be overdue before `deadline`.

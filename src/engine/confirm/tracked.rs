@@ -59,7 +59,7 @@ pub(super) struct Tracked {
 }
 
 impl Tracked {
-    /// With `is_overdue`, an earlier run of tocsin has found that.
+    /// `is_overdue` carries that over from before a restart or a reload, without its deadline.
     pub(super) fn new(timers: Timers, since: Timestamp, is_overdue: bool) -> Self {
         Self {
             timers,
@@ -70,7 +70,7 @@ impl Tracked {
             recheck_at: Timestamp::ZERO,
             absent_at: BTreeMap::new(),
             blind_since: None,
-            missed: is_overdue.then_some(since),
+            missed: is_overdue.then_some(Timestamp::ZERO),
         }
     }
 

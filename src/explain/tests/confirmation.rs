@@ -108,6 +108,7 @@ fn an_alert_waits_becomes_overdue_and_is_confirmed() {
         0,
         "Alertmanager notified oncall (pagerduty) at 12:10:01 UTC.",
     );
+    assert!(!response["verdict"].to_string().contains("not notified"), "{response:#}");
     assert_eq!(
         timeline(&response)[3..5],
         ["12:08:10 Overdue at am", "12:10:01 Alertmanager notified oncall"]
@@ -134,7 +135,7 @@ fn each_current_state_has_its_verdict() {
             "inhibited by Down",
         ),
         (State::Muted(UpstreamMute::Time("nights".into())), "muted", 1, "is muted by nights"),
-        (State::NoIntegrations, "nobody", 1, "to oncall, without integrations."),
+        (State::NoIntegrations, "nobody", 1, "to the receiver oncall, which has no integrations."),
         (State::Unknown("clustering is off".into()), "unknown", 3, "anyone: clustering is off."),
         (
             State::Overdue { accepted_at: Timestamp::ZERO, deadline: at(450) },
@@ -254,4 +255,15 @@ fn a_clustered_shadow_does_not_take_a_peers_notification_for_its_own() {
     let text = "tocsin would not have notified pager. The alert is inhibited by Down.";
     assert_verdict(&tocsin.explain("Disk"), "differs", 0, text);
     assert_eq!(tocsin.explain("Down")["verdict"]["kind"], "notified");
+}
+
+#[test]
+fn an_alert_that_was_overdue_before_a_restart_has_no_times() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(10));
+    let (accepted_at, deadline) = Default::default();
+    set(&mut tocsin, &alert, "oncall", State::Overdue { accepted_at, deadline });
+    let text =
+        "before tocsin started and has not notified oncall (pagerduty). The deadline has passed.";
+    assert_verdict(&tocsin.explain("Disk"), "overdue", 1, text);
 }

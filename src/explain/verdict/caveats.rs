@@ -90,7 +90,8 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
     caveats.extend(warnings(delivery));
     caveats.extend(received_late(evidence));
     if let Some(first) = delivery.first.filter(|first| first.fallback) {
-        let forwarded_first = evidence.forwarded(Outcome::Delivered).any(|sent| sent.at < first.at);
+        let forwarded_first = evidence.confirmations.is_empty()
+            && evidence.forwarded(Outcome::Delivered).any(|sent| sent.at < first.at);
         let was_overdue =
             evidence.confirmations.overdue_at.is_some_and(|at| at <= first.at + OVERDUE_TOLERANCE);
         caveats.push(if was_overdue {

@@ -4,18 +4,28 @@ use super::types::{Cause, Kind};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{Evidence, Mode};
 use crate::history::NotificationOutcome;
-use crate::model::{Confirmation, ConfirmationState as State, ConfirmationSubject, UpstreamMute};
+use crate::model::{
+    Confirmation, ConfirmationState as State, ConfirmationSubject, Timestamp, UpstreamMute,
+};
 
 /// Returns the states that a notification does not supersede, the most serious first.
 pub(super) fn unconfirmed(evidence: &Evidence) -> Vec<&Confirmation> {
     let all = &evidence.confirmations;
-    let is_notified = |subject: &ConfirmationSubject| match subject {
-        ConfirmationSubject::Integration(id) => all.notified.iter().any(|(other, _)| other == id),
+    let is_notified = |subject: &ConfirmationSubject, since: Timestamp| match subject {
+        ConfirmationSubject::Integration(id) => {
+            all.notified.iter().any(|(other, at)| other == id && *at >= since)
+        }
         _ => false,
     };
     let states = all.states.iter().filter(|one| match one.state {
         State::Confirmed { .. } => false,
-        State::Waiting { .. } | State::Unknown(_) => !is_notified(&one.subject),
+        State::Waiting { .. } | State::Unknown(_) => !is_notified(&one.subject, Timestamp::ZERO),
+        // The alert may have ended before a read could confirm it.
+        State::Overdue { deadline, .. } | State::Excluded { deadline, .. }
+            if evidence.ended().is_some() =>
+        {
+            !is_notified(&one.subject, deadline)
+        }
         _ => true,
     });
     let mut states: Vec<_> = states.collect();

@@ -25,7 +25,12 @@ fn muted<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<Caveat<'
     }
     let muted = evidence.routes().iter().filter(|route| route.sends_resolved).filter_map(|route| {
         let receiver = &*route.options.receiver;
-        let last = evidence.past.notifications.iter().find(|record| record.receiver == receiver)?;
+        let mut records =
+            evidence.past.notifications.iter().filter(|record| record.receiver == receiver);
+        let last = records.clone().next()?;
+        if records.any(|record| !record.firing && record.was_delivered()) {
+            return None;
+        }
         let mute = evidence.mute_of(last)?;
         // Until the next flush, the resolve may still be sent.
         let is_final = !last.firing || evidence.at > end + route.options.group_interval;

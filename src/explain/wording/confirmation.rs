@@ -52,6 +52,13 @@ impl Sentences<'_> {
             };
             format!("Alertmanager accepted the alert {when} and {has} not notified {to}")
         };
+        let missed = |deadline: &Timestamp| {
+            let time = (!deadline.is_zero()).then(|| self.zone.time(*deadline));
+            time.map_or_else(
+                || "The deadline has passed".to_owned(),
+                |at| format!("The deadline was {at}"),
+            )
+        };
         match (state, self.evidence.ended()) {
             (State::Waiting { deadline, .. }, Some(end)) => format!(
                 "The alert ended{} and was never confirmed: Alertmanager's log showed no \
@@ -64,12 +71,12 @@ impl Sentences<'_> {
                 self.zone.time(*deadline)
             ),
             (State::Overdue { accepted_at, deadline }, _) => {
-                format!("{}. The deadline was {}.", late(accepted_at), self.zone.time(*deadline))
+                format!("{}. {}.", late(accepted_at), missed(deadline))
             }
             (State::Excluded { accepted_at, deadline }, _) => format!(
-                "{}. The deadline was {}, but --delivery.confirm-only excludes that from the fallback.",
+                "{}. {}, but --delivery.confirm-only excludes that from the fallback.",
                 late(accepted_at),
-                self.zone.time(*deadline)
+                missed(deadline)
             ),
             (State::Muted(mute), _) => {
                 let to = if to.is_empty() { String::new() } else { format!(" for {to}") };
@@ -77,7 +84,7 @@ impl Sentences<'_> {
             }
             (State::NoIntegrations, _) => {
                 format!(
-                    "Alertmanager {} the alert to {to}, without integrations.",
+                    "Alertmanager {} the alert to the receiver {to}, which has no integrations.",
                     if is_now { "routes" } else { "routed" }
                 )
             }
@@ -172,7 +179,12 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
             }
             (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
             (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
-                state("failed", "Overdue", &format!("not notified by {}", zone.time(*deadline)))
+                let by = if deadline.is_zero() {
+                    "its deadline".to_owned()
+                } else {
+                    zone.time(*deadline)
+                };
+                state("failed", "Overdue", &format!("not notified by {by}"))
             }
             (State::Muted(mute), _) => {
                 let kind = state_name(&one.state);
@@ -219,7 +231,7 @@ pub(super) fn to_json(Confirmation { url, subject, state }: &Confirmation) -> Va
         | State::Excluded { accepted_at, deadline } => {
             json["acceptedAt"] =
                 json!((!accepted_at.is_zero()).then(|| accepted_at.to_rfc3339_millis()));
-            json["deadline"] = json!(deadline.to_rfc3339_millis());
+            json["deadline"] = json!((!deadline.is_zero()).then(|| deadline.to_rfc3339_millis()));
         }
         State::Confirmed { at } => json["notifiedAt"] = json!(at.to_rfc3339_millis()),
         State::Muted(

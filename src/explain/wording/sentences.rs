@@ -31,7 +31,9 @@ impl Sentences<'_> {
             Cause::Delivered(_) => parts.extend([self.cause(cause), self.failures()]),
             _ => parts.push(self.cause(cause)),
         }
-        if !matches!(cause, Cause::Upstream(_)) {
+        // The caveats of a delivery refer to the sentence before them.
+        let is_delivered = matches!(cause, Cause::Delivered(_));
+        if !is_delivered && !matches!(cause, Cause::Upstream(_)) {
             parts.push(self.upstream());
         }
         match local {
@@ -51,6 +53,7 @@ impl Sentences<'_> {
         }
         parts.extend(doubt.iter().map(|doubt| self.doubt(doubt)));
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
+        parts.extend(is_delivered.then(|| self.upstream()));
         parts.retain(|part| !part.is_empty());
         parts.join(" ")
     }
