@@ -146,6 +146,8 @@ impl<'a> Case<'a> {
             Some(State::Unknown(_)) if self.has_state(target) || !is_routed_elsewhere() => {
                 Class::Unknown
             }
+            // No phase of the flushes explains a receiver that the Alertmanagers do not route to.
+            None if is_routed_elsewhere() => Class::OnlyTocsin,
             _ if !times.iter().any(was_unmuted) => Class::Timing,
             Some(State::Waiting { .. }) if self.has_state(target) => Class::Timing,
             _ if self.states().any(|record| !record.receiver.is_empty()) => Class::OnlyTocsin,

@@ -169,6 +169,12 @@ fn a_mute_counts_from_its_start_and_not_from_the_shadows_next_flush() {
 }
 
 #[test]
+fn a_changed_route_is_a_difference_however_short_the_firing() {
+    let trial = fired(0, 90).withheld(30, "other").state(60, "team", waiting(450));
+    assert_eq!(trial.classes(), [OnlyTocsin]);
+}
+
+#[test]
 fn only_tocsin_needs_evidence_that_the_alertmanager_did_not_notify() {
     let withheld = || fired(0, HOUR).withheld(30, "team");
     let unreadable = || State::Unknown("the port is unreachable".into());
