@@ -92,34 +92,35 @@ pub(crate) fn needs_update(
     candidate: Candidate<'_>,
     at: Timestamp,
 ) -> NotificationReason {
-    let Some(entry) = entry else {
-        return if candidate.firing.is_empty() {
-            NotificationReason::None
-        } else {
-            NotificationReason::FirstNotification
-        };
-    };
-    if !entry.is_firing_subset(candidate.firing) {
-        return if entry.firing.is_empty() {
-            NotificationReason::FirstNotification
-        } else {
-            NotificationReason::NewAlertsAdded
-        };
+    // An entry without firing alerts is a closed incident, which is the same as no entry.
+    let open_incident = entry.filter(|entry| !entry.firing.is_empty());
+    match (open_incident, candidate.firing) {
+        (None, []) => NotificationReason::None,
+        (None, _) => NotificationReason::FirstNotification,
+        (Some(_), []) => NotificationReason::AllAlertsResolved,
+        (Some(entry), _) => reason_while_firing(entry, candidate, at),
     }
-    if candidate.firing.is_empty() {
-        return if entry.firing.is_empty() {
-            NotificationReason::None
-        } else {
-            NotificationReason::AllAlertsResolved
-        };
-    }
-    if candidate.send_resolved && !entry.is_resolved_subset(candidate.resolved) {
-        return NotificationReason::SomeAlertsResolved;
-    }
-    if candidate.repeat_interval.is_some_and(|interval| entry.timestamp < at - interval) {
-        return NotificationReason::RepeatIntervalElapsed;
-    }
-    NotificationReason::None
+}
+
+/// The most important reason to notify again about an incident that stays open.
+fn reason_while_firing(
+    entry: &LogEntry,
+    candidate: Candidate<'_>,
+    at: Timestamp,
+) -> NotificationReason {
+    let resolves = if candidate.send_resolved { candidate.resolved } else { &[] };
+    let is_stale = |interval: Duration| entry.timestamp < at - interval;
+    [
+        (NotificationReason::NewAlertsAdded, !entry.is_firing_subset(candidate.firing)),
+        (NotificationReason::SomeAlertsResolved, !entry.is_resolved_subset(resolves)),
+        (
+            NotificationReason::RepeatIntervalElapsed,
+            candidate.repeat_interval.is_some_and(is_stale),
+        ),
+    ]
+    .into_iter()
+    .find_map(|(reason, applies)| applies.then_some(reason))
+    .unwrap_or(NotificationReason::None)
 }
 
 fn reason(

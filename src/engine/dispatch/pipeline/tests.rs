@@ -44,33 +44,52 @@ fn entry(firing: &[u64], resolved: &[u64], minutes_ago: u64) -> LogEntry {
     }
 }
 
+/// Splits alerts, one per letter, into firing (upper case) and resolved (lower case) hashes.
+fn hashes(alerts: &str) -> [Vec<u64>; 2] {
+    [true, false].map(|is_firing| {
+        let letters = alerts.bytes().filter(|letter| letter.is_ascii_uppercase() == is_firing);
+        letters.map(|letter| u64::from(letter.to_ascii_lowercase())).collect()
+    })
+}
+
 #[test]
 fn dedup_compares_with_what_was_notified() {
-    use NotificationReason::{
-        AllAlertsResolved, FirstNotification, NewAlertsAdded, RepeatIntervalElapsed,
-        SomeAlertsResolved,
-    };
-    let nothing = NotificationReason::None;
-    let ten = Duration::from_mins(10);
-    let cases = [
-        (None, &[2, 3, 4][..], &[][..], true, FirstNotification),
-        (None, &[], &[2, 3, 4], true, nothing),
-        (Some(entry(&[1, 2, 3], &[], 0)), &[2, 3, 4], &[], true, NewAlertsAdded),
-        (Some(entry(&[], &[1], 0)), &[1], &[], true, FirstNotification),
-        (Some(entry(&[1, 2, 3], &[], 9)), &[1, 2, 3], &[], true, nothing),
-        (Some(entry(&[1, 2, 3], &[], 10)), &[1, 2, 3], &[], true, nothing),
-        (Some(entry(&[1, 2, 3], &[], 11)), &[1, 2, 3], &[], true, RepeatIntervalElapsed),
-        (Some(entry(&[1, 2, 3], &[], 9)), &[1, 2], &[], true, nothing),
-        (Some(entry(&[], &[1, 2, 3], 11)), &[], &[3, 4, 5], true, nothing),
-        (Some(entry(&[1, 2], &[3], 9)), &[1], &[2, 3], false, nothing),
-        (Some(entry(&[1, 2], &[3], 9)), &[1], &[2, 3], true, SomeAlertsResolved),
-        (Some(entry(&[1, 2], &[3], 9)), &[1], &[3], true, nothing),
-        (Some(entry(&[1, 2], &[3], 9)), &[], &[1, 2, 3], false, AllAlertsResolved),
-        (Some(entry(&[1, 2], &[3], 9)), &[], &[1, 2, 3], true, AllAlertsResolved),
+    const NONE: NotificationReason = NotificationReason::None;
+    const FIRST: NotificationReason = NotificationReason::FirstNotification;
+    const ADDED: NotificationReason = NotificationReason::NewAlertsAdded;
+    const SOME: NotificationReason = NotificationReason::SomeAlertsResolved;
+    const ALL: NotificationReason = NotificationReason::AllAlertsResolved;
+    const REPEAT: NotificationReason = NotificationReason::RepeatIntervalElapsed;
+    // `send_resolved`, and the entry's age in minutes. `repeat_interval` is 1h.
+    let columns = [(true, 60), (true, 61), (false, 60), (false, 61)];
+    // The logged alerts, the flushed alerts, and the reason for each column.
+    let observed_in_alertmanager_0_33 = [
+        ("", "A", [FIRST; 4]),
+        ("", "a", [NONE; 4]),
+        ("A", "A", [NONE, REPEAT, NONE, REPEAT]),
+        ("A", "AB", [ADDED; 4]),
+        ("A", "Ab", [SOME, SOME, NONE, REPEAT]),
+        ("AB", "Ab", [SOME, SOME, NONE, REPEAT]),
+        ("AB", "aBC", [ADDED; 4]),
+        // Without `send_resolved`, this only clears the entry.
+        ("AB", "ab", [ALL; 4]),
     ];
-    for (entry, firing, resolved, send_resolved, reason) in cases {
-        let candidate = Candidate { firing, resolved, send_resolved, repeat_interval: Some(ten) };
-        assert_eq!(needs_update(entry.as_ref(), candidate, NOW), reason, "{entry:?} {candidate:?}");
+    let others = [
+        ("a", "A", [FIRST; 4]),
+        ("a", "b", [NONE; 4]),
+        ("AB", "A", [NONE, REPEAT, NONE, REPEAT]),
+        ("Ab", "Ab", [NONE, REPEAT, NONE, REPEAT]),
+    ];
+    for (logged, flushed, reasons) in observed_in_alertmanager_0_33.into_iter().chain(others) {
+        let ([was_firing, was_resolved], [firing, resolved]) = (hashes(logged), hashes(flushed));
+        let found = columns.map(|(send_resolved, age)| {
+            let entry = (!logged.is_empty()).then(|| entry(&was_firing, &was_resolved, age));
+            let repeat_interval = Some(Duration::from_hours(1));
+            let candidate =
+                Candidate { firing: &firing, resolved: &resolved, send_resolved, repeat_interval };
+            needs_update(entry.as_ref(), candidate, NOW)
+        });
+        assert_eq!(found, reasons, "{logged:?}, then {flushed:?}");
     }
 }
 
