@@ -447,14 +447,12 @@ impl Silences {
 
 /// Returns true if `new` can replace `old` without changing what `old` has silenced so far.
 fn can_update(old: &Silence, new: &Silence, now: Timestamp) -> bool {
-    if old.matcher_sets != new.matcher_sets {
-        return false;
-    }
-    match old.state_at(now) {
-        SilenceState::Active => {
-            old.starts_at.unix_seconds() == new.starts_at.unix_seconds() && new.ends_at >= now
-        }
-        SilenceState::Pending => new.starts_at >= now,
-        SilenceState::Expired => false,
-    }
+    let keeps_the_past = if now < old.starts_at {
+        now <= new.starts_at
+    } else {
+        // Clients may drop the fraction of a second from the start.
+        let is_same_start = old.starts_at.unix_seconds() == new.starts_at.unix_seconds();
+        is_same_start && now <= old.ends_at.min(new.ends_at)
+    };
+    keeps_the_past && old.matcher_sets == new.matcher_sets
 }

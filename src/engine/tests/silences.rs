@@ -149,6 +149,34 @@ fn updates_in_place_only_if_the_past_is_unchanged() {
 }
 
 #[test]
+fn an_edit_keeps_the_id_when_alertmanager_does() {
+    let same_second = after(-3) + Duration::from_millis(500);
+    let (active, pending, expired) = ((-3, 600), (300, 600), (-3, -2));
+    // The old start and end, the edit, and whether Alertmanager 0.33.1 returns the same ID.
+    let cases = [
+        (active, silence(&["a=b"], -3, 600), true),
+        (active, silence(&["a=b"], -3, 900), true),
+        (active, silence(&["a=b"], -3, 60), true),
+        (active, Silence { starts_at: same_second, ..silence(&["a=b"], 0, 600) }, true),
+        (active, silence(&["a=b"], -2, 600), false),
+        (active, silence(&["a=b"], -4, 600), false),
+        (active, silence(&["a=b"], 300, 600), false),
+        (active, silence(&["a=c"], -3, 600), false),
+        (pending, silence(&["a=b"], 400, 900), true),
+        (pending, silence(&["a=b"], 60, 600), true),
+        (pending, silence(&["a=b"], -3, 600), false),
+        (pending, silence(&["a=c"], 300, 600), false),
+        (expired, silence(&["a=b"], -3, 600), false),
+    ];
+    for (row, ((starts, ends), edit, keeps_id)) in cases.into_iter().enumerate() {
+        let mut silences = Silences::default();
+        merged(&mut silences, "old", starts, ends);
+        let ids = set(&mut silences, Silence { id: "old".into(), ..edit }, "new").unwrap();
+        assert_eq!(ids[0] == "old", keeps_id, "row {row}");
+    }
+}
+
+#[test]
 fn a_missing_or_past_start_becomes_now() {
     let mut silences = Silences::default();
     set(&mut silences, Silence { starts_at: Timestamp::ZERO, ..silence(&["a=b"], 0, 10) }, "x")
