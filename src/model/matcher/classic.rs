@@ -7,29 +7,28 @@ use super::syntax::{MatchType, MatcherError, RawMatcher};
 pub(super) fn parse_list(input: &str) -> Result<Vec<RawMatcher>, MatcherError> {
     let input = input.strip_prefix('{').unwrap_or(input);
     let input = input.strip_suffix('}').unwrap_or(input);
-    let mut pieces = Vec::new();
+    let quotes = input.match_indices('"').map(|(offset, _)| offset);
+    let quotes: Vec<usize> = quotes.filter(|&offset| !ends_in_escape(&input[..offset])).collect();
+    let is_unquoted =
+        |offset: &usize| quotes.partition_point(|quote| quote < offset).is_multiple_of(2);
+    let mut matchers = Vec::new();
     let mut start = 0;
-    let mut quoted = false;
-    let mut escaped = false;
-    for (offset, character) in input.char_indices() {
-        match character {
-            ',' if !quoted => {
-                pieces.push(&input[start..offset]);
-                start = offset + 1;
-            }
-            // A quoted comma does not reset a pending escape.
-            ',' => {}
-            '"' if escaped => escaped = false,
-            '"' => quoted = !quoted,
-            '\\' => escaped = !escaped,
-            _ => escaped = false,
-        }
+    for comma in input.match_indices(',').map(|(offset, _)| offset).filter(is_unquoted) {
+        matchers.push(parse_one(&input[start..comma])?);
+        start = comma + 1;
     }
-    let last = input[start..].trim();
-    if !last.is_empty() {
-        pieces.push(last);
+    match input[start..].trim() {
+        "" => {}
+        last => matchers.push(parse_one(last)?),
     }
-    pieces.into_iter().map(parse_one).collect()
+    Ok(matchers)
+}
+
+/// Returns true if `text` ends in an odd number of backslashes. Commas are skipped, because
+/// Alertmanager takes the quote in `\,"` as escaped.
+fn ends_in_escape(text: &str) -> bool {
+    let backwards = text.bytes().rev().filter(|&byte| byte != b',');
+    !backwards.take_while(|&byte| byte == b'\\').count().is_multiple_of(2)
 }
 
 /// Parses one matcher: a legacy name (colons are allowed), an operator and an optionally quoted

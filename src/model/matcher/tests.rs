@@ -124,6 +124,36 @@ fn both_grammars_match_alertmanager() {
 }
 
 #[test]
+fn classic_lists_split_at_unquoted_commas() {
+    // The input, and how amtool 0.33.1 parses it in classic mode.
+    for (input, expected) in [
+        ("os=bsd,arch=arm", r#"{os="bsd",arch="arm"}"#),
+        (r#"os="bsd,mac",arch=arm"#, r#"{os="bsd,mac",arch="arm"}"#),
+        (r#"os="5\",x",arch=arm"#, r#"{os="5\",x",arch="arm"}"#),
+        (r#"os="c:\\",arch=arm"#, r#"{os="c:\\",arch="arm"}"#),
+        (r#"os="c:\\\",x",arch=arm"#, r#"{os="c:\\\",x",arch="arm"}"#),
+        (r"os=c:\,arch=arm", r#"{os="c:\\",arch="arm"}"#),
+        (r#"os=5\",arch=arm"#, r#"{os="5\"",arch="arm"}"#),
+        (r#"os="x\,y",arch=arm"#, r#"{os="x\\,y",arch="arm"}"#),
+        (r#"os="x\,""#, r#"{os="x\\,"}"#),
+        (
+            r#"os="x\,",arch=arm"#,
+            r#"error: matcher value contains unescaped double quote: "x\,",arch=arm"#,
+        ),
+        (
+            r#"os="bsd,arch=arm"#,
+            r#"error: matcher value contains unescaped double quote: "bsd,arch=arm"#,
+        ),
+        ("os=bsd,  ", r#"{os="bsd"}"#),
+        ("os=bsd, ,", "error: bad matcher format:  "),
+        ("os=bsd,,arch=arm", "error: bad matcher format: "),
+        ("{{os=bsd}}", "error: bad matcher format: {os=bsd}"),
+    ] {
+        assert_eq!(list(CLASSIC, input), expected, "{input}");
+    }
+}
+
+#[test]
 fn fallback_mode_warns_about_differences() {
     let notice = |input| FALLBACK.parse_list(input).unwrap().notice;
     assert_eq!(notice("env=prod"), None);
