@@ -16,8 +16,8 @@ const ALERTS_PATH: &str = "__alerts_path__";
 #[error("{0:?} is not a valid hostname")]
 pub struct AddressError(pub String);
 
-/// Returns the active and dropped URLs of a target group, like Prometheus's
-/// `AlertmanagerFromGroup`. Dropped URLs are those from before relabeling.
+/// Returns the active and dropped URLs of a target group. Dropped URLs are those from before
+/// relabeling.
 ///
 /// # Errors
 ///
@@ -28,29 +28,27 @@ pub fn alertmanagers_from_group(
     config: &SetConfig,
 ) -> Result<Discovered, AddressError> {
     let path = post_path(&config.path_prefix);
+    let defaults = [(SCHEME, &*config.scheme), (ALERTS_PATH, path.as_str())];
     let mut urls = Discovered::default();
+    let mut kept = Vec::new();
     for target in targets {
+        let inherited = labels.iter().filter(|(name, _)| target.get(name).is_none());
         let mut builder = LabelSetBuilder::new(target);
-        builder.set(SCHEME, &config.scheme);
-        builder.set(ALERTS_PATH, &path);
-        for (name, value) in labels {
-            if target.get(name).is_none() {
-                builder.set(name, value);
+        defaults.into_iter().chain(inherited).for_each(|(name, value)| builder.set(name, value));
+        let original_url = push_url(&builder.build());
+        match relabel_builder(&config.relabel_configs, &mut builder) {
+            None => kept.push(builder.build()),
+            Some(index) => {
+                urls.dropped_by.insert(TargetRule { entry: config.position.clone(), index });
+                urls.dropped.push(original_url);
             }
         }
-        let before = builder.build();
-        if let Some(index) = relabel_builder(&config.relabel_configs, &mut builder) {
-            urls.dropped_by.insert(TargetRule { entry: config.position.clone(), index });
-            urls.dropped.push(push_url(&before));
-            continue;
-        }
-        let address = builder.get(ADDRESS).unwrap_or_default();
-        if address.contains('/') {
-            return Err(AddressError(address.to_owned()));
-        }
-        urls.active.push(push_url(&builder.build()));
     }
-    Ok(urls)
+    let mut addresses = kept.iter().filter_map(|target| target.get(ADDRESS));
+    match addresses.find(|address| address.contains('/')) {
+        Some(address) => Err(AddressError(address.to_owned())),
+        None => Ok(Discovered { active: kept.iter().map(push_url).collect(), ..urls }),
+    }
 }
 
 /// Appends `api/v2/alerts` to `prefix`, and removes empty, `.` and `..` segments.
@@ -214,6 +212,26 @@ mod tests {
         let error =
             discover(&config("", &set_label(ADDRESS, "localhost:7400/am")), &[]).unwrap_err();
         assert_eq!(error.to_string(), r#""localhost:7400/am" is not a valid hostname"#);
+    }
+
+    #[test]
+    fn only_a_kept_target_with_a_path_fails_its_group() {
+        let add_path = "{source_labels: [__address__], regex: '(.*:710[35])', \
+                        target_label: __address__, replacement: '$1/am'}";
+        let drop = "{action: drop, source_labels: [__address__], regex: '.*:7103/am'}";
+        let config = config("", &format!("{add_path}, {drop}"));
+        let url = |port: u16| Arc::<str>::from(format!("http://localhost:{port}/api/v2/alerts"));
+        for (ports, expected) in [
+            ([7102, 7103], Ok((vec![url(7102)], vec![url(7103)]))),
+            ([7104, 7105], Err(AddressError("localhost:7105/am".to_owned()))),
+        ] {
+            let targets = ports.map(|port| {
+                let address = format!("localhost:{port}");
+                LabelSet::from_iter([(ADDRESS, address.as_str())])
+            });
+            let found = alertmanagers_from_group(&targets, &LabelSet::default(), &config);
+            assert_eq!(found.map(|found| (found.active, found.dropped)), expected);
+        }
     }
 
     #[test]
