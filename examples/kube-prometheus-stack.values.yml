@@ -4,12 +4,21 @@
 #
 #   yq '. *+ load("kube-prometheus-stack.values.yml")' my-values.yml >values-with-tocsin.yml
 #
-# Prometheus sends to the chart's Alertmanagers and to tocsin. Alertmanager deduplicates the two copies.
+# Prometheus sends to the chart's Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager
+# accepts or delivers a critical alert, tocsin pages for it.
+#
+# First set the image, the receiver, --cluster.label and the name of the data volume. The last two are written for a release
+# and a namespace called monitoring. Your own values need prometheus.prometheusSpec.storageSpec, or the volume is an emptyDir.
 #
 # Also install the alert rules and the dashboard. With tocsin in Prometheus's list of Alertmanagers, the chart's
 # PrometheusErrorSendingAlertsToAnyAlertmanager and PrometheusNotConnectedToAlertmanagers cannot fire.
 #
 #   ./kubernetes-monitoring.sh release=YOUR-RELEASE | kubectl apply -n YOUR-NAMESPACE -f -
+
+alertmanager:
+  alertmanagerSpec:
+    # --delivery.confirm reads the cluster port, which a single replica does not open otherwise.
+    forceEnableClusterMode: true
 
 prometheus:
   prometheusSpec:
@@ -30,11 +39,17 @@ prometheus:
     containers:
       - name: tocsin
         # Build it from packaging/Dockerfile.
-        image: registry.example.org/tocsin:0.2.0
+        image: registry.example.org/tocsin:0.3.0
         args:
           - --config.file=/etc/tocsin/prometheus.yml
+          - --config.file=/etc/tocsin/alertmanager.yml
           - --storage.path=/data
           - --alerts.timeout-grace=15m
+          - --delivery.confirm
+          # The same as your Alertmanagers' flag. The operator sets it to NAMESPACE/NAME of the Alertmanager resource.
+          - --cluster.label=monitoring/monitoring-kube-prometheus-alertmanager
+          # Links in notifications work through `kubectl port-forward POD 9095`.
+          - --web.external-url=http://localhost:9095
           - --web.listen-address=127.0.0.1:9095
         # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
         # any container, including this one, is not running.
@@ -57,25 +72,23 @@ prometheus:
         volumeMounts:
           - name: tocsin-config
             mountPath: /etc/tocsin
-          - name: tocsin-data
+          # Prometheus's data volume. With a wrong name, the pod cannot be created.
+          - name: prometheus-monitoring-kube-prometheus-prometheus-db
+            subPath: tocsin
             mountPath: /data
 
     volumes:
       - name: tocsin-config
-        configMap:
-          name: tocsin
-      # Survives container restarts only. To outlive the pod, mount Prometheus's data volume with a subPath instead.
-      - name: tocsin-data
-        emptyDir:
-          sizeLimit: 4Gi
+        secret:
+          secretName: tocsin
 
 extraManifests:
   - apiVersion: v1
-    kind: ConfigMap
+    kind: Secret
     metadata:
       name: tocsin
       namespace: '{{ include "kube-prometheus-stack.namespace" . }}'
-    data:
+    stringData:
       # The Alertmanagers that the chart gives Prometheus. If you set alertingEndpoints, list those instead.
       prometheus.yml: |
         alerting:
@@ -89,3 +102,17 @@ extraManifests:
                 - source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name]
                   regex: {{ include "kube-prometheus-stack.fullname" . }}-alertmanager;{{ .Values.alertmanager.alertmanagerSpec.portName }}
                   action: keep
+      # The fallback: who is paged when no Alertmanager is reachable, or none delivers. Replace the receiver with yours.
+      # Helm renders this text as a template, so escape any notification templates in it.
+      alertmanager.yml: |
+        route:
+          receiver: ignore
+          group_by: [alertname, namespace]
+          routes:
+            - matchers: [severity="critical"]
+              receiver: on-call
+        receivers:
+          - name: ignore
+          - name: on-call
+            webhook_configs:
+              - url: http://hooks.example.org/on-call

@@ -1,6 +1,6 @@
 # Prometheus with tocsin as its sidecar. Prometheus pushes to 127.0.0.1:9095, and tocsin forwards to the Alertmanagers
 # that it finds by DNS. Prometheus also sends to them directly, in case tocsin is down. Alertmanager deduplicates the
-# two copies.
+# two copies. If no Alertmanager accepts or delivers a critical alert, tocsin pages for it.
 #
 # First create the ConfigMap with tocsin's alert rules:
 #
@@ -13,7 +13,7 @@ kind: ConfigMap
 metadata:
   name: prometheus
 data:
-  # Mount ConfigMaps as directories. With subPath, changes never reach the pod.
+  # Mount ConfigMaps and Secrets as directories. With subPath, changes never reach the pod.
   prometheus.yml: |
     global:
       evaluation_interval: 15s
@@ -41,15 +41,28 @@ data:
           - targets: ["127.0.0.1:9095"]
 ---
 apiVersion: v1
-kind: ConfigMap
+kind: Secret
 metadata:
   name: tocsin
-data:
+stringData:
   prometheus.yml: |
     alerting:
       alertmanagers:
         - dns_sd_configs:
             - names: [_web._tcp.alertmanager-operated.monitoring.svc.cluster.local]
+  # The fallback: who is paged when no Alertmanager is reachable, or none delivers. Replace the receiver with yours.
+  alertmanager.yml: |
+    route:
+      receiver: ignore
+      group_by: [alertname, namespace]
+      routes:
+        - matchers: [severity="critical"]
+          receiver: on-call
+    receivers:
+      - name: ignore
+      - name: on-call
+        webhook_configs:
+          - url: http://hooks.example.org/on-call
 ---
 apiVersion: v1
 kind: Service
@@ -115,11 +128,17 @@ spec:
 
         - name: tocsin
           # Build it from packaging/Dockerfile.
-          image: registry.example.org/tocsin:0.2.0
+          image: registry.example.org/tocsin:0.3.0
           args:
             - --config.file=/etc/tocsin/prometheus.yml
+            - --config.file=/etc/tocsin/alertmanager.yml
             - --storage.path=/var/lib/tocsin
             - --alerts.timeout-grace=15m
+            - --delivery.confirm
+            # The same as your Alertmanagers' flag. Remove it if they have none.
+            - --cluster.label=monitoring/main
+            # Links in notifications work through `kubectl port-forward POD 9095`.
+            - --web.external-url=http://localhost:9095
             - --web.listen-address=127.0.0.1:9095
             # Rule engines in other containers of the pod mount this directory.
             - --web.listen-address=unix:/run/tocsin/tocsin.sock
@@ -153,8 +172,8 @@ spec:
           configMap:
             name: prometheus
         - name: tocsin-config
-          configMap:
-            name: tocsin
+          secret:
+            secretName: tocsin
         - name: tocsin-rules
           configMap:
             name: tocsin-rules

@@ -1,8 +1,9 @@
 # tocsin in each pod of a Prometheus that the operator runs. Add `additionalAlertManagerConfigs`, `additionalScrapeConfigs`,
-# `containers` and `volumes` to your own resource, and keep its `alerting`. If it already sets one of the first two, append
-# to the Secret that it names instead.
+# `containers` and `volumes` to your own resource, and keep its `alerting` and `storage`. If it already sets one of the first
+# two, append to the Secret that it names instead.
 #
-# Prometheus sends to the Alertmanagers and to tocsin. Alertmanager deduplicates the two copies.
+# Prometheus sends to the Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager accepts
+# or delivers a critical alert, tocsin pages for it. A single Alertmanager needs `forceEnableClusterMode: true`.
 #
 # Also install the alert rules and the dashboard, with a label that your `ruleSelector` matches:
 #
@@ -40,6 +41,19 @@ stringData:
             - source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name]
               regex: alertmanager-operated;web
               action: keep
+  # The fallback: who is paged when no Alertmanager is reachable, or none delivers. Replace the receiver with yours.
+  alertmanager.yml: |
+    route:
+      receiver: ignore
+      group_by: [alertname, namespace]
+      routes:
+        - matchers: [severity="critical"]
+          receiver: on-call
+    receivers:
+      - name: ignore
+      - name: on-call
+        webhook_configs:
+          - url: http://hooks.example.org/on-call
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: Prometheus
@@ -58,6 +72,14 @@ spec:
     fsGroup: 2000
     seccompProfile:
       type: RuntimeDefault
+  # The fallback keeps its open incidents on this volume.
+  storage:
+    volumeClaimTemplate:
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 50Gi
   alerting:
     alertmanagers:
       - namespace: monitoring
@@ -73,11 +95,17 @@ spec:
   containers:
     - name: tocsin
       # Build it from packaging/Dockerfile.
-      image: registry.example.org/tocsin:0.2.0
+      image: registry.example.org/tocsin:0.3.0
       args:
         - --config.file=/etc/tocsin/prometheus.yml
+        - --config.file=/etc/tocsin/alertmanager.yml
         - --storage.path=/data
         - --alerts.timeout-grace=15m
+        - --delivery.confirm
+        # The same as your Alertmanagers' flag. The operator sets it to NAMESPACE/NAME of the Alertmanager resource.
+        - --cluster.label=monitoring/main
+        # Links in notifications work through `kubectl port-forward POD 9095`.
+        - --web.external-url=http://localhost:9095
         - --web.listen-address=127.0.0.1:9095
       # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
       # any container, including this one, is not running.
@@ -100,16 +128,12 @@ spec:
       volumeMounts:
         - name: tocsin-config
           mountPath: /etc/tocsin
-        - name: tocsin-data
+        # Prometheus's data volume: prometheus-NAME-db, unless `volumeClaimTemplate` has a name. With a wrong name,
+        # the pod cannot be created.
+        - name: prometheus-main-db
+          subPath: tocsin
           mountPath: /data
   volumes:
     - name: tocsin-config
       secret:
         secretName: tocsin
-        items:
-          - key: prometheus.yml
-            path: prometheus.yml
-    # Survives container restarts only. To outlive the pod, mount Prometheus's data volume with a subPath instead.
-    - name: tocsin-data
-      emptyDir:
-        sizeLimit: 4Gi

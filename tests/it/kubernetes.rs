@@ -13,8 +13,8 @@ use tocsin::config::yaml::reinterpret;
 use tokio::process::Command;
 
 use crate::harness::{
-    Api, ApiServer, Authority, Fault, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually, firing,
-    free_port, server_config,
+    Api, ApiServer, Authority, Fault, LOOPBACK, Reply, Sink, Tocsin, TocsinBuilder, eventually,
+    firing, free_port, in_own_network, server_config,
 };
 
 /// The service that the operator creates for all Alertmanagers of a namespace.
@@ -280,8 +280,37 @@ fn example(file: &str) -> Vec<Value> {
     documents
 }
 
-/// Runs the tocsin container of an example with its arguments and files, and asserts that its
-/// liveness probe succeeds. It must discover only `service`, with this path prefix.
+/// Points the fallback's receiver at a new sink, and removes the wait before its first page.
+async fn start_pager(root: &str) -> Sink {
+    let (pager, path) = (Sink::start().await, format!("{root}/etc/tocsin/alertmanager.yml"));
+    let text = std::fs::read_to_string(&path).expect("the fallback's file");
+    let text = text.replace("hooks.example.org", &pager.address().to_string());
+    std::fs::write(path, text.replace("route:\n", "route:\n  group_wait: 0s\n")).expect("a file");
+    pager
+}
+
+async fn assert_fallback_pages(tocsin: &Api, pager: &Sink) {
+    let alerts = json!([{ "labels": { "alertname": "DiskFull", "severity": "critical" } }]);
+    assert_eq!(tocsin.push(&alerts).await, Ok(200));
+    pager.wait_for_body(|body| body["fallback"] == true && body["status"] == "firing").await;
+}
+
+async fn assert_probe_succeeds(container: &Value, tocsin: &Api) {
+    let probe = container["livenessProbe"]["exec"]["command"].as_array().expect("a probe");
+    let probe = probe.iter().map(|word| word.as_str().expect("a string")).collect::<Vec<_>>();
+    assert_eq!(probe[0], "/usr/bin/tocsin");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+    let command = command
+        .args(&probe[1..])
+        .arg(format!("--tocsin.url={}", tocsin.url("")))
+        .kill_on_drop(true);
+    let output = command.output().await.expect("the binary");
+    assert!(output.status.success(), "{output:?}");
+}
+
+/// Runs the tocsin container of an example with its arguments and files. It must page when the
+/// Alertmanager fails, pass its liveness probe, and discover only `service`, with this path
+/// prefix.
 async fn example_runs(file: &str, service: Option<(&str, &str)>) {
     let documents = example(file);
     let all: Vec<&Value> = documents.iter().flat_map(mappings).collect();
@@ -301,6 +330,7 @@ async fn example_runs(file: &str, service: Option<(&str, &str)>) {
     let directory = tempfile::tempdir().expect("a directory");
     let root = directory.path().display().to_string();
     mount(&root, container, volumes, &all);
+    let pager = start_pager(&root).await;
     let (server, sink, port) =
         (start_server(directory.path()).await, Sink::start().await, free_port());
     let other = Sink::start().await;
@@ -324,6 +354,7 @@ async fn example_runs(file: &str, service: Option<(&str, &str)>) {
         .args(&AS_A_POD[1..])
         .arg(env!("CARGO_BIN_EXE_tocsin"))
         .args(arguments)
+        .arg("--delivery.fallback-after=1s")
         .current_dir(&root)
         .env("KUBERNETES_SERVICE_HOST", "127.0.0.1")
         .env("KUBERNETES_SERVICE_PORT", server.address.port().to_string())
@@ -336,24 +367,20 @@ async fn example_runs(file: &str, service: Option<(&str, &str)>) {
     if let Some((_, prefix)) = service {
         wait_for_active(&tocsin, &[format!("{}{prefix}", sink.address())]).await;
     }
-
-    let probe = container["livenessProbe"]["exec"]["command"].as_array().expect("a probe");
-    let probe = probe.iter().map(|word| word.as_str().expect("a string")).collect::<Vec<_>>();
-    assert_eq!(probe[0], "/usr/bin/tocsin");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    let command = command
-        .args(&probe[1..])
-        .arg(format!("--tocsin.url={}", tocsin.url("")))
-        .kill_on_drop(true);
-    let output = command.output().await.expect("the binary");
-    assert!(output.status.success(), "{file}: {output:?}");
+    sink.set_reply(Reply::Status(503));
+    assert_fallback_pages(&tocsin, &pager).await;
+    assert_probe_succeeds(container, &tocsin).await;
 }
 
 #[tokio::test]
 #[ignore = "needs root"]
 async fn the_example_manifests_run_unchanged() {
-    example_runs("kube-prometheus-stack.values.yml", Some(("stack-alertmanager", "/am"))).await;
-    example_runs("prometheus-operator.yml", Some((OPERATED, ""))).await;
-    // This example needs the cluster's DNS, which the test does not provide.
-    example_runs("kubernetes-sidecar.yml", None).await;
+    // Confirmation connects to the Alertmanagers' fixed cluster port.
+    in_own_network(module_path!(), "the_example_manifests_run_unchanged", async {
+        example_runs("kube-prometheus-stack.values.yml", Some(("stack-alertmanager", "/am"))).await;
+        example_runs("prometheus-operator.yml", Some((OPERATED, ""))).await;
+        // This example needs the cluster's DNS, which the test does not provide.
+        example_runs("kubernetes-sidecar.yml", None).await;
+    })
+    .await;
 }

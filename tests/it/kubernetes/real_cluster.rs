@@ -33,11 +33,15 @@ fn pod_of_stateful_set(set: &Value) -> Value {
     pod(&spec)
 }
 
-/// The part of a pod that the operator takes from a Prometheus resource.
-fn pod_of_prometheus(spec: &Value) -> Value {
+/// The part of a pod that the operator takes from the Prometheus resource `name`, and the data
+/// volume that it adds.
+fn pod_of_prometheus(name: &str, spec: &Value) -> Value {
+    let name = format!("prometheus-{name}-db");
+    let mut volumes = spec["volumes"].as_array().expect("volumes").clone();
+    volumes.push(json!({ "name": name, "persistentVolumeClaim": { "claimName": name } }));
     pod(&json!({
         "containers": spec["containers"],
-        "volumes": spec["volumes"],
+        "volumes": volumes,
         "securityContext": spec["securityContext"],
     }))
 }
@@ -49,21 +53,24 @@ async fn examples_pass_the_restricted_profile(cluster: &ControlPlane) {
 
     let mut operator = example("prometheus-operator.yml");
     let prometheus = operator.pop().expect("the Prometheus resource");
-    operator.push(pod_of_prometheus(&prometheus["spec"]));
+    let name = prometheus["metadata"]["name"].as_str().expect("a name");
+    operator.push(pod_of_prometheus(name, &prometheus["spec"]));
 
     let values = example("kube-prometheus-stack.values.yml").remove(0);
     let mut chart = values["extraManifests"].as_array().expect("manifests").clone();
     let mut spec = values["prometheus"]["prometheusSpec"].clone();
-    let unrestricted = pod_of_prometheus(&spec);
+    let name = "monitoring-kube-prometheus-prometheus";
+    let unrestricted = pod_of_prometheus(name, &spec);
     // The chart's default, which the values leave alone.
     spec["securityContext"] = json!({
         "runAsNonRoot": true, "runAsUser": 1000, "seccompProfile": { "type": "RuntimeDefault" },
     });
-    chart.push(pod_of_prometheus(&spec));
+    chart.push(pod_of_prometheus(name, &spec));
 
-    for (namespace, objects) in [("plain", plain), ("monitoring", [operator, chart].concat())] {
+    for (namespace, objects) in [("plain", plain), ("monitoring", operator), ("chart", chart)] {
         cluster.create_namespace(namespace).await;
-        for object in objects {
+        for mut object in objects {
+            object["metadata"]["namespace"] = json!(namespace);
             let created = cluster.create(namespace, &object).await;
             created.unwrap_or_else(|error| panic!("{error} in {object}"));
         }
