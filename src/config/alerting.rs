@@ -97,8 +97,7 @@ impl AlertmanagerConfig {
             position: fields.position(),
         };
         if config.sigv4.is_some() && config.http_client.authentication.is_some() {
-            let message =
-                "at most one of basic_auth, authorization, oauth2, & sigv4 must be configured";
+            let message = "set only one of basic_auth, authorization, oauth2 and sigv4";
             fields.error_at_keys(&["sigv4"], message);
         }
         if fields.items("relabel_configs").is_empty() {
@@ -116,11 +115,9 @@ fn check_api_version(fields: &mut Fields<'_>) {
     match version.scalar().map_or("", |scalar| scalar.text.as_str()) {
         "v2" => {}
         "v1" => version.error_with_help(
-            "expected Alertmanager api version to be one of [v2] but got v1",
+            "api_version must be v2, not v1",
             "Alertmanager removed API v1 in 0.27: set `api_version: v2` or remove the key",
         ),
-        other => version.error(format!(
-            "expected Alertmanager api version to be one of [v2] but got {other:.40}"
-        )),
+        other => version.error(format!("api_version must be v2, not {other:.40}")),
     }
 }

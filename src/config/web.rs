@@ -184,7 +184,7 @@ impl ServerTls {
         }
         let client_auth = ClientAuth::decode(fields, auth_type.as_deref());
         if client_ca.is_some() && client_auth == ClientAuth::None {
-            let message = "client CA's have been configured without a Client Auth Policy";
+            let message = "a client CA has no effect without client_auth_type";
             fields.error_at_keys(&["client_ca", "client_ca_file"], message);
         }
         let min_version = fields.get_or("min_version", TlsVersion::Tls12);

@@ -39,7 +39,7 @@ impl Features {
                 other => return Err(format!("unknown option '{other}' for --enable-feature")),
             };
             if found.matcher_mode != MatcherMode::Fallback && found.matcher_mode != chosen {
-                return Err("cannot have both classic and UTF-8 modes enabled".to_owned());
+                return Err("enable either classic-mode or utf8-strict-mode, not both".to_owned());
             }
             found.matcher_mode = chosen;
         }

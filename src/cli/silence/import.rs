@@ -73,7 +73,7 @@ impl Import {
             None => read(&mut std::io::stdin()).context("cannot read standard input")?,
         };
         let mut silences: Vec<PostableSilence> = serde_json::from_str(&text).map_err(|error| {
-            anyhow::anyhow!("couldn't unmarshal input data, is it JSON?: {error}")
+            anyhow::anyhow!("the input is not a JSON list of silences: {error}")
         })?;
         if self.force {
             silences.iter_mut().for_each(|silence| silence.id = None);

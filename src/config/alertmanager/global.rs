@@ -98,8 +98,7 @@ impl GlobalConfig {
         if self.slack_app_token.is_some() && self.slack_api_url.is_some() && !is_app_url {
             fields.error_at_keys(
                 &["slack_api_url", "slack_api_url_file"],
-                "at most one of slack_app_token/slack_app_token_file & slack_api_url/slack_api_url_file must be \
-                 configured",
+                "set either slack_app_token(_file) or slack_api_url(_file), not both",
             );
         }
     }

@@ -119,15 +119,18 @@ impl RouteConfig {
                 fields.value().error("root route must specify a default receiver");
             }
             if !root.matchers.is_empty() {
-                let message = "root route must not have any matchers";
+                let message =
+                    "the root route receives every alert: move its matchers to a child route";
                 fields.error_at_keys(&["match", "match_re", "matchers"], message);
             }
             if !root.mute_time_intervals.is_empty() {
-                let message = "root route must not have any mute time intervals";
+                let message =
+                    "the root route cannot be muted: move mute_time_intervals to a child route";
                 fields.error_at_keys(&["mute_time_intervals"], message);
             }
             if !root.active_time_intervals.is_empty() {
-                let message = "root route must not have any active time intervals";
+                let message =
+                    "the root route is always active: move active_time_intervals to a child route";
                 fields.error_at_keys(&["active_time_intervals"], message);
             }
             if root.continues {
@@ -236,7 +239,7 @@ pub(super) fn group_by(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<Gro
         labels.push(name.into());
     }
     if all && !labels.is_empty() {
-        value.error("cannot have wildcard group_by (`...`) and other labels at the same time");
+        value.error("`...` groups by every label, so it must be the only item of group_by");
     }
     Some(if all { GroupBy::All } else { GroupBy::Labels(labels) })
 }

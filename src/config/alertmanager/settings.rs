@@ -124,10 +124,7 @@ impl<'k, 'f> Key<'k, 'f> {
         let value: Option<T> = self.fields.get_if_set(self.name);
         let path = self.fields.get_if_set(self.file);
         let (name, file) = (self.name, self.file);
-        self.fields.at_most_one(
-            &[name, file],
-            &format!("at most one of {name} & {file} must be configured"),
-        );
+        self.fields.at_most_one(&[name, file], &format!("set either {name} or {file}, not both"));
         value.map(Source::Inline).or_else(|| path.map(Source::File))
     }
 

@@ -151,16 +151,19 @@ fn days_of_month(text: &str) -> Result<Range, String> {
     let range = range(text, parse_integer)?;
     for day in [range.begin, range.end] {
         if day == 0 || !(-31..=31).contains(&day) {
-            return Err(format!("{day} is not a valid day of the month: out of range"));
+            return Err(format!("{day} is not a day of the month: use 1 to 31, or -31 to -1"));
         }
     }
     if range.begin < 0 && range.end > 0 {
-        return Err("end day must be negative if start day is negative".to_owned());
+        return Err("a range that starts with a negative day must end with one".to_owned());
     }
     // Like Alertmanager, check the order of the two days against a 28-day month.
     let in_short_month = |day: i32| if day < 0 { 28 + day } else { day };
     if in_short_month(range.begin) > in_short_month(range.end) {
-        return Err(format!("end day {} is always before start day {}", range.end, range.begin));
+        return Err(format!(
+            "the range ends on day {}, before it starts on day {}",
+            range.end, range.begin
+        ));
     }
     Ok(range)
 }
@@ -222,7 +225,7 @@ fn time_of_day(fields: &mut Fields<'_>) -> Option<TimeRange> {
         } else {
             format!("to span midnight, write two ranges: {start} to 24:00, and 00:00 to {end}")
         };
-        fields.value().error_with_help("start time cannot be equal or greater than end time", help);
+        fields.value().error_with_help("start_time must be earlier than end_time", help);
     }
     Some(TimeRange { start: first, end: last })
 }

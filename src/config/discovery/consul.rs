@@ -55,7 +55,7 @@ impl ConsulSdConfig {
             (fields.get_or_default("username"), fields.get_or_default("password"));
         if !username.is_empty() || !password.is_empty() {
             if http_client.authentication.is_some() {
-                let message = "at most one of consul SD configuration username and password and basic auth can be configured";
+                let message = "username and password cannot be combined with other authentication";
                 fields.error_at_keys(&["username", "password"], message);
             }
             http_client.authentication = Some(Authentication::BasicAuth(BasicAuth {
@@ -67,8 +67,7 @@ impl ConsulSdConfig {
         let is_basic =
             matches!(http_client.authentication, None | Some(Authentication::BasicAuth(_)));
         if !token.is_empty() && !is_basic {
-            let message =
-                "at most one of consul SD token, authorization, or oauth2 can be configured";
+            let message = "set only one of token, authorization and oauth2";
             fields.error_at_keys(&["token"], message);
         }
         Some(Self {

@@ -129,14 +129,13 @@ impl KubernetesAccess {
                 None
             }
             (None, Some(_)) if is_custom => {
-                let message =
-                    "cannot use a custom HTTP client configuration together with 'kubeconfig_file'";
+                let message = "set either kubeconfig_file or HTTP client settings, not both";
                 fields.error_at_keys(&["kubeconfig_file"], message);
                 None
             }
             (None, Some(path)) => Some(Self::Kubeconfig(path)),
             (None, None) if is_custom => {
-                let message = "to use custom HTTP client configuration please provide the 'api_server' URL explicitly";
+                let message = "HTTP client settings need api_server";
                 fields.value().error(message);
                 None
             }

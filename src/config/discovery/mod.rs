@@ -241,9 +241,7 @@ impl FileSdConfig {
     fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         let patterns = fields.items("files");
         if patterns.is_empty() {
-            fields
-                .value()
-                .error("file service discovery config must contain at least one path name");
+            fields.value().error("file_sd_configs needs a path in files");
         }
         for pattern in &patterns {
             let text = pattern.scalar().map_or("", |scalar| scalar.text.as_str());
@@ -295,12 +293,12 @@ impl DnsSdConfig {
     fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         let names: Vec<String> = fields.get_or_default("names");
         if names.is_empty() {
-            fields.value().error("DNS-SD config must contain at least one SRV record name");
+            fields.value().error("dns_sd_configs needs a DNS name in names");
         }
         let record_type = fields.get_or("type", DnsRecordType::Srv);
         let port = fields.get_or_default("port");
         if record_type != DnsRecordType::Srv && port == 0 {
-            let message = "a port is required in DNS-SD configs for all record types except SRV";
+            let message = "missing port: only SRV records provide their own";
             fields.value().error(message);
         }
         let refresh_interval = refresh_interval(fields, Duration::from_secs(30));

@@ -53,11 +53,11 @@ impl Authentication {
             fields,
             "bearer_token",
             "bearer_token_file",
-            "at most one of bearer_token & bearer_token_file must be configured",
+            "set either bearer_token or bearer_token_file, not both",
         );
         let bearer_keys = ["bearer_token", "bearer_token_file"];
         if bearer.is_some() && (basic_auth.is_some() || oauth2.is_some()) {
-            let message = "at most one of basic_auth, oauth2, bearer_token & bearer_token_file must be configured";
+            let message = "set only one of basic_auth, oauth2 and bearer_token(_file)";
             fields.error_at_keys(&bearer_keys, message);
         } else if bearer.is_some() && authorization.is_some() {
             fields.error_at_keys(
@@ -67,7 +67,7 @@ impl Authentication {
         }
         fields.at_most_one(
             &["basic_auth", "oauth2", "authorization"],
-            "at most one of basic_auth, oauth2 & authorization must be configured",
+            "set only one of basic_auth, oauth2 and authorization",
         );
         let bearer = bearer.map(|credentials| Authorization {
             scheme: BEARER.to_owned(),
@@ -88,14 +88,14 @@ impl BasicAuth {
             "username",
             "username_file",
             "username_ref",
-            "at most one of basic_auth username, username_file & username_ref must be configured",
+            "set either username or username_file, not both",
         );
         let password = Source::decode(
             fields,
             "password",
             "password_file",
             "password_ref",
-            "at most one of basic_auth password, password_file & password_ref must be configured",
+            "set either password or password_file, not both",
         );
         Self {
             username: username.unwrap_or_default(),
@@ -115,14 +115,14 @@ impl Authorization {
             "credentials",
             "credentials_file",
             "credentials_ref",
-            "at most one of authorization credentials & credentials_file must be configured",
+            "set either credentials or credentials_file, not both",
         );
         let scheme = match scheme.trim() {
             "" => BEARER,
             trimmed if trimmed.eq_ignore_ascii_case("basic") => {
                 fields.error_at_keys(
                     &["type"],
-                    "authorization type cannot be set to \"basic\", use \"basic_auth\" instead",
+                    "for basic authentication, replace authorization with basic_auth",
                 );
                 trimmed
             }

@@ -139,9 +139,7 @@ impl Grant {
             Some(JWT_BEARER) => {
                 fields.at_most_one(
                     &["client_certificate_key", "client_certificate_key_file"],
-                    "at most one of oauth2 client_certificate_key, client_certificate_key_file & \
-                     client_certificate_key_ref must be configured using \
-                     grant-type=urn:ietf:params:oauth:grant-type:jwt-bearer",
+                    "set either client_certificate_key or client_certificate_key_file, not both",
                 );
                 return Self::JwtBearer(jwt);
             }
@@ -155,8 +153,7 @@ impl Grant {
         }
         fields.at_most_one(
             &["client_secret", "client_secret_file"],
-            "at most one of oauth2 client_secret, client_secret_file & client_secret_ref must be configured using \
-             grant-type=client_credentials",
+            "set either client_secret or client_secret_file, not both",
         );
         let file = !secret_file.as_os_str().is_empty();
         let client_secret = if file { Source::File(secret_file) } else { Source::Inline(secret) };
@@ -182,7 +179,7 @@ impl JwtBearer {
             Some("RS384") => SignatureAlgorithm::RS384,
             Some("RS512") => SignatureAlgorithm::RS512,
             Some(_) => {
-                let message = "valid signature algorithms are RS256, RS384 and RS512";
+                let message = "invalid signature_algorithm: use RS256, RS384 or RS512";
                 fields.error_at_keys(&["signature_algorithm"], message);
                 SignatureAlgorithm::RS256
             }

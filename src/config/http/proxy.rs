@@ -58,23 +58,20 @@ impl Proxy {
         if !connect_header.is_empty() && !from_environment && !is_set {
             fields.error_at_keys(
                 &["proxy_connect_header"],
-                "if proxy_connect_header is configured, proxy_url or proxy_from_environment must also be configured",
+                "proxy_connect_header needs a proxy: set proxy_url or proxy_from_environment",
             );
         }
         if from_environment {
             fields.error_at_keys(
                 &["proxy_url"],
-                "if proxy_from_environment is configured, proxy_url must not be configured",
+                "set either proxy_url or proxy_from_environment, not both",
             );
             fields.error_at_keys(
                 &["no_proxy"],
-                "if proxy_from_environment is configured, no_proxy must not be configured",
+                "no_proxy does not apply to proxy_from_environment: set NO_PROXY in the environment",
             );
         } else if !written {
-            fields.error_at_keys(
-                &["no_proxy"],
-                "if no_proxy is configured, proxy_url must also be configured",
-            );
+            fields.error_at_keys(&["no_proxy"], "no_proxy needs proxy_url");
         }
         let address = match proxy_url {
             _ if from_environment => ProxyAddress::Environment,

@@ -56,7 +56,7 @@ impl SigV4Config {
         if access_key.is_some() != secret_key.is_some() {
             fields.error_at_keys(
                 &["access_key", "secret_key"],
-                "must provide a AWS SigV4 Access key and Secret Key if credentials are specified in the SigV4 config",
+                "set both access_key and secret_key, or neither",
             );
         }
         let session_name = fields.text("session_name");

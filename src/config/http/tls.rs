@@ -67,26 +67,21 @@ impl TlsConfig {
     }
 
     fn decode(fields: &mut Fields<'_>) -> Self {
-        let ca = Source::decode(
-            fields,
-            "ca",
-            "ca_file",
-            "ca_ref",
-            "at most one of ca, ca_file & ca_ref must be configured",
-        );
+        let ca =
+            Source::decode(fields, "ca", "ca_file", "ca_ref", "set either ca or ca_file, not both");
         let cert = Source::decode(
             fields,
             "cert",
             "cert_file",
             "cert_ref",
-            "at most one of cert, cert_file & cert_ref must be configured",
+            "set either cert or cert_file, not both",
         );
         let key = Source::decode(
             fields,
             "key",
             "key_file",
             "key_ref",
-            "at most one of key and key_file must be configured",
+            "set either key or key_file, not both",
         );
         let certificate = match (cert, key) {
             (Some(cert), Some(key)) => Some(ClientCertificate { cert, key }),
@@ -94,14 +89,14 @@ impl TlsConfig {
             (Some(_), None) => {
                 fields.error_at_keys(
                     &["cert", "cert_file"],
-                    "exactly one of key or key_file must be configured when a client certificate is configured",
+                    "the client certificate has no key: set key or key_file",
                 );
                 None
             }
             (None, Some(_)) => {
                 fields.error_at_keys(
                     &["key", "key_file"],
-                    "exactly one of cert or cert_file must be configured when a client key is configured",
+                    "the client key has no certificate: set cert or cert_file",
                 );
                 None
             }
@@ -122,8 +117,7 @@ impl TlsConfig {
     fn check_versions(&self, fields: &Fields<'_>) {
         let Some(max) = self.max_version else { return };
         if self.min_version.is_some_and(|min| max < min) {
-            let message = "tls_config.max_version must be greater than or equal to tls_config.min_version if both \
-                           are specified";
+            let message = "tls_config.max_version is lower than min_version";
             fields.error_at_keys(&["max_version"], message);
         } else if max < TlsVersion::Tls12 {
             fields.error_at_keys(

@@ -204,7 +204,7 @@ pub enum PlanError {
     Order(usize),
     #[error("root route must specify a default receiver")]
     NoDefaultReceiver,
-    #[error("root route must not have any matchers")]
+    #[error("the root route receives every alert: move its matchers to a child route")]
     RootMatchers,
     #[error("cannot have continue in root route")]
     RootContinues,

@@ -236,7 +236,10 @@ fn rejects_invalid_trees() {
     let no_receiver = RouteDefinition { receiver: None, ..root(&[]) };
     assert_eq!(fail(vec![no_receiver]).to_string(), "root route must specify a default receiver");
     let matching = RouteDefinition { matchers: vec![matcher("a=b")], ..root(&[]) };
-    assert_eq!(fail(vec![matching]).to_string(), "root route must not have any matchers");
+    assert_eq!(
+        fail(vec![matching]).to_string(),
+        "the root route receives every alert: move its matchers to a child route"
+    );
     let continuing = RouteDefinition { continues: true, ..root(&[]) };
     assert_eq!(fail(vec![continuing]).to_string(), "cannot have continue in root route");
     assert_eq!(

@@ -131,7 +131,7 @@ impl Default for RelabelConfig {
     }
 }
 
-/// An invalid rule. The messages match Prometheus's.
+/// An invalid rule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RelabelError {
     #[error("unknown relabel action {}", quote(.0))]
@@ -140,10 +140,10 @@ pub enum RelabelError {
     #[error("relabel action cannot be empty")]
     NoAction,
     /// `hashmod` without a modulus.
-    #[error("relabel configuration for hashmod requires non-zero modulus")]
+    #[error("hashmod needs a modulus above 0")]
     NoModulus,
     /// An action that needs a target label has none.
-    #[error("relabel configuration for {0} action requires 'target_label' value")]
+    #[error("{0} needs target_label")]
     NoTarget(RelabelAction),
     /// The target is not a valid label name.
     #[error("{} is invalid 'target_label' for {action} action", quote(.target))]
@@ -155,10 +155,10 @@ pub enum RelabelError {
     #[error("'replacement' can not be set for {0} action")]
     UnusedReplacement(RelabelAction),
     /// `keepequal` or `dropequal` has a key other than `source_labels` and `target_label`.
-    #[error("{0} action requires only 'source_labels' and `target_label`, and no other fields")]
+    #[error("{0} accepts only source_labels and target_label")]
     OnlyLabels(RelabelAction),
     /// `labeldrop` or `labelkeep` has a key other than `regex`.
-    #[error("{0} action requires only 'regex', and no other fields")]
+    #[error("{0} accepts only regex")]
     OnlyRegex(RelabelAction),
     /// The default regex failed to compile. Configured regexes are compiled earlier, during
     /// decoding.

@@ -65,36 +65,16 @@ fn results_match_prometheus() {
     assert_eq!(cases, 31);
 }
 
-/// The expected messages are from Prometheus 3.5.3 (UTF-8 names) and promtool 2.42 (legacy names).
+/// Prometheus 3.5.3 (UTF-8 names) and promtool 2.42 (legacy names) reject the same rules.
 #[test]
 fn validation_matches_prometheus() {
     use NameValidation::{Legacy, Utf8};
     let cases = [
-        (
-            Utf8,
-            "source_labels=zone",
-            "relabel configuration for replace action requires 'target_label' value",
-        ),
-        (
-            Utf8,
-            "action=uppercase source_labels=zone",
-            "relabel configuration for uppercase action requires 'target_label' value",
-        ),
-        (
-            Utf8,
-            "action=dropequal source_labels=zone",
-            "relabel configuration for dropequal action requires 'target_label' value",
-        ),
-        (
-            Utf8,
-            "action=hashmod target_label=shard",
-            "relabel configuration for hashmod requires non-zero modulus",
-        ),
-        (
-            Utf8,
-            "action=hashmod modulus=8",
-            "relabel configuration for hashmod action requires 'target_label' value",
-        ),
+        (Utf8, "source_labels=zone", "replace needs target_label"),
+        (Utf8, "action=uppercase source_labels=zone", "uppercase needs target_label"),
+        (Utf8, "action=dropequal source_labels=zone", "dropequal needs target_label"),
+        (Utf8, "action=hashmod target_label=shard", "hashmod needs a modulus above 0"),
+        (Utf8, "action=hashmod modulus=8", "hashmod needs target_label"),
         (Utf8, "action=UpperCase target_label=k8s.zone", ""),
         (Utf8, "target_label=9-$1", ""),
         (
@@ -110,29 +90,17 @@ fn validation_matches_prometheus() {
         (
             Utf8,
             "action=keepequal target_label=leader regex=(.*)",
-            "keepequal action requires only 'source_labels' and `target_label`, and no other fields",
+            "keepequal accepts only source_labels and target_label",
         ),
         (
             Utf8,
             "action=dropequal target_label=leader separator=/",
-            "dropequal action requires only 'source_labels' and `target_label`, and no other fields",
+            "dropequal accepts only source_labels and target_label",
         ),
         (Utf8, "action=dropequal target_label=leader separator=;", ""),
-        (
-            Utf8,
-            "action=labeldrop source_labels=pod",
-            "labeldrop action requires only 'regex', and no other fields",
-        ),
-        (
-            Utf8,
-            "action=labelkeep target_label=pod",
-            "labelkeep action requires only 'regex', and no other fields",
-        ),
-        (
-            Utf8,
-            "action=labelkeep modulus=4",
-            "labelkeep action requires only 'regex', and no other fields",
-        ),
+        (Utf8, "action=labeldrop source_labels=pod", "labeldrop accepts only regex"),
+        (Utf8, "action=labelkeep target_label=pod", "labelkeep accepts only regex"),
+        (Utf8, "action=labelkeep modulus=4", "labelkeep accepts only regex"),
         (Utf8, "action=labeldrop regex=pod separator=;", ""),
         (Utf8, "action=keep", ""),
         (

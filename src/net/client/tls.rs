@@ -99,12 +99,16 @@ pub(in crate::net) fn client_config(
     http2: bool,
 ) -> Result<ClientConfig, String> {
     let provider = Arc::new(default_provider());
-    let versions = tls_versions::range(config.min_version, config.max_version).map_err(|error| match error {
-        VersionError::TooOld(key, version) => {
-            format!("tls_config: {key} {version} is not supported: use TLS12 or TLS13")
-        }
-        VersionError::MaxBelowMin => "tls_config.max_version must be greater than or equal to tls_config.min_version if both are specified".to_owned(),
-    })?;
+    let versions = tls_versions::range(config.min_version, config.max_version).map_err(
+        |error| match error {
+            VersionError::TooOld(key, version) => {
+                format!("tls_config: {key} {version} is not supported: use TLS12 or TLS13")
+            }
+            VersionError::MaxBelowMin => {
+                "tls_config.max_version is lower than min_version".to_owned()
+            }
+        },
+    )?;
     let name = config.server_name.as_deref().map(server_name).transpose()?;
     let verifier = match (&material.ca, config.insecure_skip_verify) {
         (Some(ca), skip) => {

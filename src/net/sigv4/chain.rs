@@ -32,10 +32,15 @@ pub(super) fn resolve(
     let files = SharedFiles::locate(&env);
     let chosen = config.profile.clone().or_else(|| env("AWS_PROFILE"));
     let profile = chosen.clone().unwrap_or_else(|| "default".to_owned());
-    let region = match config.region.clone().or_else(|| env("AWS_REGION")).or_else(|| env("AWS_DEFAULT_REGION")) {
+    let region = match config
+        .region
+        .clone()
+        .or_else(|| env("AWS_REGION"))
+        .or_else(|| env("AWS_DEFAULT_REGION"))
+    {
         Some(region) => region,
         None => files.profile(&profile)?.remove("region").ok_or(
-            "region not configured in sigv4 or in default credentials chain: set region, AWS_REGION, or region in \
+            "sigv4 has no region: set region, AWS_REGION, or region in \
              the profile of the AWS config file",
         )?,
     };

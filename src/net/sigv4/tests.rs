@@ -187,10 +187,7 @@ fn errors_name_the_missing_setting() {
     let error = resolved(&config(), &[("AWS_EC2_METADATA_DISABLED", "true")]).unwrap_err();
     assert!(error.starts_with("could not get SigV4 credentials: none in sigv4"), "{error}");
     let error = resolved(&SigV4Config { region: None, ..config() }, &[]).unwrap_err();
-    assert!(
-        error.starts_with("region not configured in sigv4 or in default credentials chain"),
-        "{error}"
-    );
+    assert!(error.starts_with("sigv4 has no region"), "{error}");
 }
 
 const STS_RESPONSE: &str = "<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>ASIA</AccessKeyId>\

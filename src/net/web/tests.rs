@@ -148,7 +148,7 @@ fn invalid_tls_config_is_reported() {
     for (config, text) in [
         (
             ServerTls { client_ca: ca, ..server_tls(&pair) },
-            "client CA's have been configured without a Client Auth Policy",
+            "a client CA has no effect without client_auth_type",
         ),
         (
             ServerTls { min_version: TlsVersion::Tls11, ..server_tls(&pair) },

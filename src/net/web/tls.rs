@@ -184,7 +184,7 @@ fn server_config(
         matches!(config.client_auth, ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify);
     let roots = match &material.client_ca {
         Some(_) if config.client_auth == ClientAuth::None => {
-            return Err("client CA's have been configured without a Client Auth Policy".to_owned());
+            return Err("a client CA has no effect without client_auth_type".to_owned());
         }
         Some(pem) => pem::certificates(pem).map_err(|error| format!("client CA: {error}"))?,
         None if needs_ca => {

@@ -30,7 +30,7 @@ settings! {
         parse_mode: String => |key| key.one_of(
             "HTML",
             &["", "Markdown", "MarkdownV2", "HTML"],
-            "unknown parse_mode on telegram_config, must be Markdown, MarkdownV2, HTML or empty string",
+            "invalid parse_mode: use HTML, Markdown or MarkdownV2, or leave it empty",
         ),
         /// The timeout for one request. Zero means none.
         #[serde(serialize_with = "serialize_go_duration_if_set")]
@@ -47,8 +47,7 @@ fn chat_id(key: Key<'_, '_>) -> Option<Source<i64>> {
     let is_written =
         fields.present(&["chat_id"]).iter().any(|value| !value.scalar().is_some_and(is_zero));
     if number != 0 && file.is_some() {
-        fields
-            .error_at_value("chat_id", "at most one of chat_id & chat_id_file must be configured");
+        fields.error_at_value("chat_id", "set either chat_id or chat_id_file, not both");
     } else if !is_written && file.is_none() {
         fields.value().error("missing chat_id or chat_id_file on telegram_config");
     }

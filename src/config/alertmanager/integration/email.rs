@@ -155,9 +155,8 @@ impl ThreadByDate {
         }
         for name in ["References", "In-Reply-To"] {
             if headers.contains_key(name) {
-                let message = format!(
-                    "conflicting configuration: threading.enabled conflicts with custom {name} header"
-                );
+                let message =
+                    format!("threading.enabled sets the {name} header: remove it from headers");
                 fields.error_at_value("enabled", &message);
             }
         }
@@ -165,7 +164,7 @@ impl ThreadByDate {
             None | Some("daily") => Some(Self::Daily),
             Some("none") => Some(Self::None),
             Some(_) => {
-                let message = "threading.thread_by_date must be either 'none' or 'daily'";
+                let message = "invalid threading.thread_by_date: use daily or none";
                 fields.error_at_value("thread_by_date", message);
                 None
             }

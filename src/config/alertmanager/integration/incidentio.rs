@@ -25,14 +25,12 @@ settings! {
             if context.has_local_http && context.is_authorized() && token.is_some() {
                 key.fields.error_at_keys(
                     &["alert_source_token", "alert_source_token_file"],
-                    "cannot specify alert_source_token or alert_source_token_file when using \
-                     http_config.authorization",
+                    "set either alert_source_token(_file) or http_config.authorization, not both",
                 );
             } else if !context.is_authorized() {
                 key.require(
                     token.as_ref(),
-                    "at least one of alert_source_token, alert_source_token_file or http_config.authorization \
-                     must be configured",
+                    "missing credentials: set alert_source_token(_file) or http_config.authorization",
                 );
             }
             Some(token)

@@ -19,7 +19,7 @@ settings! {
         api_type: String => |key| key.one_of(
             "auto",
             &["auto", "cloud", "datacenter"],
-            "unknown api_type on jira_config, must be auto, cloud or datacenter",
+            "invalid api_type: use auto, cloud or datacenter",
         ),
         project: String => |key| key.text("missing project in jira_config"),
         summary: JiraField => JiraField::decode,

@@ -13,7 +13,7 @@ settings! {
         /// Overrides the global key, whether inline or from a file.
         api_key: Source<Secret> => |key| key.source_or(
             &context.global.opsgenie_api_key,
-            "no global OpsGenie API Key set either inline or in a file",
+            "missing API key: set api_key(_file), or opsgenie_api_key(_file) in global",
         ),
         /// Always ends with a slash.
         api_url: ServiceUrl => |key| {
@@ -49,7 +49,7 @@ settings! {
         name: String,
         username: String => |key| {
             if key.fields.present(&["id", "name", "username"]).is_empty() {
-                let message = "a responder has to have at least one of id, username or name specified";
+                let message = "a responder needs an id, a name or a username";
                 key.fields.value().error(message);
             }
             Some(key.or_default())

@@ -33,7 +33,7 @@ settings! {
         monospace: bool => |key| {
             let monospace = key.fields.get_or_default(key.name);
             if monospace && html == Some(true) {
-                key.fields.error_at_value(key.name, "at most one of monospace & html must be configured");
+                key.fields.error_at_value(key.name, "set either monospace or html, not both");
             }
             Some(monospace)
         },

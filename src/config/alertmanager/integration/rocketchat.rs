@@ -13,12 +13,12 @@ settings! {
         /// Overrides the global token ID, whether inline or from a file.
         token_id: Source<Secret> => |key| key.source_or(
             &context.global.rocketchat_token_id,
-            "no global Rocketchat TokenID set either inline or in a file",
+            "missing token ID: set token_id(_file), or rocketchat_token_id(_file) in global",
         ),
         /// Overrides the global token, whether inline or from a file.
         token: Source<Secret> => |key| key.source_or(
             &context.global.rocketchat_token,
-            "no global Rocketchat Token set either inline or in a file",
+            "missing token: set token(_file), or rocketchat_token(_file) in global",
         ),
         channel: String,
         color: String = "{{ if eq .Status \"firing\" }}red{{ else }}green{{ end }}".to_owned(),

@@ -61,9 +61,7 @@ fn needs_bot_token(key: Key<'_, '_>, target: Option<&SlackTarget>) -> Option<boo
     let is_on = fields.get_or_default(name);
     let url = target.map(|target| &target.api_url);
     if is_on && matches!(url, Some(Source::Inline(url)) if url.expose() != POST_MESSAGE) {
-        let message = format!(
-            "{name} can only be used with bot tokens. api_url must be set to {POST_MESSAGE}"
-        );
+        let message = format!("{name} needs a bot token, and the api_url {POST_MESSAGE}");
         fields.error_at_value(name, &message);
     }
     Some(is_on)
@@ -91,7 +89,7 @@ impl SlackTarget {
         if own_url.is_some() && own_token.is_some() {
             fields.error_at_keys(
                 &["app_token", "app_token_file"],
-                "at most one of api_url/api_url_file & app_token/app_token_file must be configured",
+                "set either api_url(_file) or app_token(_file), not both",
             );
         }
         let app_url = Key::new(fields, "app_url", "")
@@ -104,7 +102,7 @@ impl SlackTarget {
         let Some(token) = app_token else {
             // A key that is present but invalid has already been reported.
             let api_url = if fields.present(&["app_token", "app_token_file"]).is_empty() {
-                let missing = "no Slack API URL nor App token set either inline or in a file";
+                let missing = "missing Slack credentials: set api_url(_file) or app_token(_file), or their slack_ forms in global";
                 Key::new(fields, "api_url", "api_url_file").require_inherited(api_url, missing)
             } else {
                 api_url
@@ -112,7 +110,7 @@ impl SlackTarget {
             return Some(Self { api_url: api_url?, app_token: None, app_url: app_url? });
         };
         if context.is_authorized() {
-            fields.value().error("http authorization can't be set when using Slack App tokens");
+            fields.value().error("set either an app token or http_config.authorization, not both");
         }
         context.http.authentication = Some(Authentication::Authorization(Authorization {
             scheme: "Bearer".to_owned(),
@@ -148,7 +146,7 @@ settings! {
         name: String => |key| {
             let name: String = key.fields.get_or_default(key.name);
             if !is_link(&url) && name.is_empty() {
-                key.fields.value().error("missing name or url in Slack action configuration");
+                key.fields.value().error("a Slack action needs a name or a url");
             }
             Some(if is_link(&url) { String::new() } else { name })
         },

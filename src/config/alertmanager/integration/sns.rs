@@ -24,7 +24,7 @@ settings! {
         target_arn: String => |key| {
             // Alertmanager combines the three with XOR, so it accepts one or all three.
             if key.fields.present(&["topic_arn", "phone_number", "target_arn"]).len() % 2 == 0 {
-                let message = "must provide either a Target ARN, Topic ARN, or Phone Number for SNS config";
+                let message = "set exactly one of topic_arn, target_arn and phone_number";
                 key.fields.value().error(message);
             }
             Some(key.or_default())

@@ -34,8 +34,7 @@ settings! {
             let fields = key.fields.value_of(key.name).map(|value| value.entries()).unwrap_or_default();
             for (name, value) in fields.iter().filter(|(name, _)| RESERVED.contains(name)) {
                 value.key_error(format!(
-                    "victorOps config contains custom field {name} which cannot be used as it conflicts with the \
-                     fixed/static fields"
+                    "the custom field {name} has a reserved name: rename it"
                 ));
             }
             Some(key.or_default())

@@ -200,10 +200,7 @@ impl WebhookRequest {
         }
         let text: Option<String> = fields.pointer("body", None);
         let form: Option<BTreeMap<String, Secret>> = fields.pointer("form", None);
-        fields.at_most_one(
-            &["payload", "body", "form"],
-            "at most one of payload, body & form must be configured",
-        );
+        fields.at_most_one(&["payload", "body", "form"], "set only one of payload, body and form");
         let method = fields.text("method");
         if method.as_deref().is_some_and(|method| !is_token(method)) {
             fields.error_at_value("method", "not a valid HTTP method: use one word, such as PUT");

@@ -10,7 +10,7 @@ settings! {
     WechatConfig(context: &IntegrationContext<'_>) {
         api_secret: Source<Secret> => |key| key.source_or(
             &context.global.wechat_api_secret,
-            "no global Wechat Api Secret set either inline or in a file",
+            "missing secret: set api_secret(_file), or wechat_api_secret(_file) in global",
         ),
         corp_id: String => |key| {
             let id = key.fields.text(key.name).or_else(|| Some(context.global.wechat_api_corp_id.clone()));
@@ -31,7 +31,7 @@ settings! {
             let kind = key.fields.text(key.name).unwrap_or_else(|| "text".to_owned());
             if !matches!(kind.as_str(), "text" | "markdown") {
                 let message =
-                    format!("weChat message type {kind:?} does not match valid options ^(text|markdown)$");
+                    format!("invalid message_type {kind:?}: use text or markdown");
                 key.fields.error_at_value(key.name, &message);
             }
             Some(kind)

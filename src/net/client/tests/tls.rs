@@ -162,7 +162,7 @@ fn invalid_tls_config_fails_the_build() {
         max_version: Some(TlsVersion::Tls12),
         ..TlsConfig::default()
     };
-    assert!(build(crossed).to_string().contains("max_version must be greater than or equal"));
+    assert!(build(crossed).to_string().contains("max_version is lower than min_version"));
     let pair = Authority::new("x").issue(&["x"]);
     let other = Authority::new("x").issue(&["x"]);
     let certificate = ClientCertificate {
