@@ -1,13 +1,13 @@
 //! Escalation rules with real processes and short timers.
 
-use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Alertmanager, Api, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, free_port,
+    Alertmanager, Api, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr,
 };
+use crate::ntfy::start_ntfy;
 
 const UNDELIVERED: &str = "- {from: [oncall], to: sms, when: undelivered, after: 1s}";
 const UNACKNOWLEDGED: &str = "- {from: [oncall], to: lead, when: unacknowledged, after: 2s}";
@@ -255,20 +255,13 @@ async fn rules_with_time_intervals_and_acknowledgements_are_applied_and_explaine
 #[tokio::test]
 #[ignore = "needs ntfy"]
 async fn a_phone_shows_the_escalation_and_who_acknowledged() {
-    let (sink, port) = (Sink::start().await, free_port());
+    let (sink, (_server, port)) = (Sink::start().await, start_ntfy().await);
     let rules = format!(
         "extra_receivers:\n\
          - {{name: lead, webhook_configs: [{{preset: ntfy, url: 'http://127.0.0.1:{port}/lead'}}]}}\n\
          escalations:\n{UNACKNOWLEDGED}\n- {{from: [oncall], to: lead, when: acknowledged}}\n"
     );
-    // By default, ntfy responds with 429 after 60 requests, and polls count.
-    let settings = format!("listen-http: 127.0.0.1:{port}\nvisitor-request-limit-burst: 1000000\n");
-    let files = builder(&sink, &[]).file("tocsin.yml", rules).file("ntfy.yml", settings);
-    let mut command = tokio::process::Command::new("ntfy");
-    command.args(["serve", "--config"]).arg(files.directory().join("ntfy.yml"));
-    let _server = command.stderr(Stdio::null()).kill_on_drop(true).spawn().expect("ntfy in PATH");
     let ntfy = Api::new(port);
-    eventually("ntfy listens", || ntfy.get("/v1/health")).await;
     let messages = async |count: usize| {
         eventually(&format!("{count} messages"), || async {
             let lines = ntfy.get("/lead/json?poll=1").await?;
@@ -278,7 +271,7 @@ async fn a_phone_shows_the_escalation_and_who_acknowledged() {
         .await
     };
 
-    let tocsin = files.start().await;
+    let tocsin = builder(&sink, &[]).file("tocsin.yml", rules).start().await;
     tocsin.push(&alert(true)).await.unwrap();
     let page = &messages(1).await[0];
     assert_eq!(page["title"], "[ESCALATED: unacknowledged by oncall] [FIRING:1] DiskFull");

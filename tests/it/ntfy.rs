@@ -22,7 +22,7 @@ fn groups() -> [(&'static str, usize, String); 7] {
 }
 
 /// A server that stops when it is dropped, and its port.
-async fn start_ntfy() -> (Child, u16) {
+pub(crate) async fn start_ntfy() -> (Child, u16) {
     let directory = tempfile::tempdir().expect("a directory");
     let config = directory.path().join("server.yml");
     let port = free_port();
