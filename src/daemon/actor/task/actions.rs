@@ -123,8 +123,8 @@ impl EngineTask {
     }
 }
 
-/// Enough of the engine's report for the history to find the notification's row.
-fn request_of(notification: Notification) -> NotifyRequest {
+/// What the history needs of a notification, where the engine does not report it.
+pub(super) fn request_of(notification: Notification) -> NotifyRequest {
     NotifyRequest {
         delivery: notification.delivery,
         group: GroupOrigin {

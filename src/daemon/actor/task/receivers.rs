@@ -1,8 +1,9 @@
 //! Passes the results of receiver tests to the engine and the history.
 
 use super::EngineTask;
+use super::actions::request_of;
 use crate::daemon::receiver_tests::{ReceiverUpdate, TestResult};
-use crate::engine::{GroupOrigin, NotifyRequest, Report, RequestStatus};
+use crate::engine::{Report, RequestStatus};
 use crate::history::HistoryEvent;
 use crate::model::{DeliveryOutcome, Timestamp};
 
@@ -37,22 +38,7 @@ impl EngineTask {
                 RequestStatus::Failed { error, is_retried: false, unconfirmed }
             }
         };
-        let request = Box::new(NotifyRequest {
-            delivery: notification.delivery,
-            group: GroupOrigin {
-                key: notification.group_key,
-                labels: notification.group_labels,
-                receiver: notification.integration.receiver.clone(),
-                route: None,
-            },
-            integration: notification.integration,
-            reason: notification.reason,
-            fallback: false,
-            attempts: 1,
-            flushed_at: notification.at,
-            alerts: notification.alerts.to_vec(),
-            muted: Vec::new(),
-        });
+        let request = Box::new(request_of(notification));
         let report = Report::Tested { request, answer };
         let event = HistoryEvent::new(self.clock.last(), report, &self.rule_positions);
         history.record([HistoryEvent { receipt: Some(Box::new(receipt)), ..event }]);
