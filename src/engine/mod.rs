@@ -36,7 +36,6 @@ mod virtual_run;
 
 pub use action::{Action, Notice};
 pub use cluster::Cluster;
-pub use confirm::acceptances::Forwarded;
 pub use confirm::confirmer::{
     ConfirmSettings, ConfirmationCounts, ConfirmationStates, Confirmer, Decision,
 };

@@ -31,9 +31,7 @@ pub use query::shadow::{ShadowPeriod, ShadowRecord};
 pub use query::transfer::ExportWriter;
 pub use query::upstream::UpstreamHistory;
 pub use rebuild::replay_journal;
-pub use records::{
-    ForwardRecord, NotificationOutcome, NotificationRecord, UpstreamRecord, describe_attempts,
-};
+pub use records::{ForwardRecord, NotificationOutcome, NotificationRecord, describe_attempts};
 pub use rules::{Rule, Rules};
 pub use types::{Firing, Gap, Settings};
 pub use write::muted::mute_reason;
