@@ -61,12 +61,16 @@ impl<'a> Case<'a> {
         let own = firing.map(|(record, _)| record).filter(|record| target_of(record) == target);
         let by_alertmanager: Vec<_> =
             own.clone().filter_map(|one| self.confirmed_at(one)).collect();
+        // An entry from an earlier firing may stand in for a notification, but none was sent.
+        let is_earlier = |one: &ShadowRecord| matches!(one.state, Some(State::Confirmed { at }) if at < self.period.start);
+        let sent = own.clone().filter(|one| !is_earlier(one));
+        let sent: Vec<_> = sent.filter_map(|one| self.confirmed_at(one)).collect();
         let by_shadow: Vec<_> = own.filter(|one| is_withheld(one)).map(|one| one.at).collect();
         let (class, at) = match (by_alertmanager.first(), by_shadow.first()) {
             (Some(_), Some(_)) => return Class::Both,
             (Some(_), None) if self.continues_previous(target) => return Class::Both,
             _ if self.predates_shadow => return Class::AlreadyFiring,
-            (Some(at), None) => (self.without_shadow(target, &by_alertmanager), *at),
+            (Some(at), None) => (self.without_shadow(target, &sent), *at),
             (None, Some(at)) => (self.without_alertmanager(target, &by_shadow), *at),
             (None, None) => return Class::Unknown,
         };

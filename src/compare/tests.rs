@@ -175,6 +175,12 @@ fn a_changed_route_is_a_difference_however_short_the_firing() {
 }
 
 #[test]
+fn a_log_entry_of_an_earlier_firing_is_no_notification_that_the_shadow_missed() {
+    let trial = fired(100, HOUR).state(160, "team", State::Confirmed { at: at(30) });
+    assert_eq!(trial.classes(), [Timing]);
+}
+
+#[test]
 fn only_tocsin_needs_evidence_that_the_alertmanager_did_not_notify() {
     let withheld = || fired(0, HOUR).withheld(30, "team");
     let unreadable = || State::Unknown("the port is unreachable".into());
