@@ -201,11 +201,8 @@ fn a_flap_between_two_flushes_needs_no_new_message() {
     let flapped = || first().fired("A", 610, HOUR).state(660, "team", confirmed());
     assert_eq!(flapped().classes(), [Both, Both]);
     let resolved = flapped().add(record(605, Outcome::Withheld, "team"), false);
-    assert_eq!(resolved.classes(), [Both, OnlyAlertmanager]);
-    assert_eq!(
-        flapped().fired("Source", 601, HOUR).inhibited(630).classes(),
-        [Both, OnlyAlertmanager]
-    );
+    assert_eq!(resolved.classes(), [Both, Timing]);
+    assert_eq!(flapped().fired("Source", 601, HOUR).inhibited(630).classes(), [Both, Timing]);
     let much_later = first().fired("A", 1200, HOUR).notified(1230);
     assert_eq!(much_later.classes(), [Both, OnlyAlertmanager]);
 }
