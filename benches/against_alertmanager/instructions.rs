@@ -29,9 +29,9 @@ const LIMITS: [(&str, f64, f64); 8] = [
     ("alert in a list", 33.8, 1.05),
     ("notification", 404.1, 1.05),
     ("history: new alert", 7.42, 1.05),
-    // A whole transaction, with its check of the free space. Each one rewrites a growing block, so
-    // the last costs more than the first. Any of them may be the lowest.
-    ("history: notification", 254.8, 1.25),
+    // A whole transaction. Each one rewrites a growing block, so the last costs more than the first.
+    // Any of them may be the lowest.
+    ("history: notification", 161.0, 1.25),
     ("fallback mode: new alert", 76.0, 1.05),
     ("fallback mode: resend", 62.1, 1.05),
 ];
