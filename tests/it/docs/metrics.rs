@@ -1,4 +1,5 @@
-//! The metrics reference lists exactly the metrics that tocsin has.
+//! The metrics reference lists exactly the metrics that tocsin has: its own by name, and those
+//! that it shares with Prometheus and Alertmanager by family.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,6 +60,17 @@ fn labels(exposition: &str, name: &str) -> Option<BTreeSet<String>> {
     Some(label.captures_iter(labels).map(|found| found[1].to_owned()).collect())
 }
 
+/// The shared metrics in a family such as `prometheus_sd_*`. A name without `*` stands for itself,
+/// and so does an empty family, which is then reported as stale.
+fn members(family: &str, existing: &BTreeSet<String>) -> Vec<String> {
+    let is_member = |name: &&String| {
+        !name.starts_with("tocsin_")
+            && family.strip_suffix('*').is_some_and(|prefix| name.starts_with(prefix))
+    };
+    let members: Vec<String> = existing.iter().filter(is_member).cloned().collect();
+    if members.is_empty() { vec![family.to_owned()] } else { members }
+}
+
 #[tokio::test]
 async fn the_metrics_reference_lists_every_metric() {
     let exposition = exposition().await;
@@ -71,9 +83,11 @@ async fn the_metrics_reference_lists_every_metric() {
 
     let page = Page::read(PAGE);
     let rows = page.table("| Metric | Type | Labels |");
-    let list_items = page.prose.iter().filter(|line| line.starts_with("- `"));
-    let documented = rows.iter().map(|row| &row[0]).chain(list_items);
-    let documented = documented.map(|text| code_spans(text)[0].to_owned()).collect();
+    let list_items = page.prose.iter().filter(|line| line.starts_with("- "));
+    let families = list_items.flat_map(|line| code_spans(line));
+    let shared = families.flat_map(|family| members(family, &existing));
+    let documented =
+        rows.iter().map(|row| code_spans(&row[0])[0].to_owned()).chain(shared).collect();
     assert_documented(PAGE, &existing, &documented);
 
     for row in &rows {
