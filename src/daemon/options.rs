@@ -56,7 +56,8 @@ const IGNORED: &str = "Accepted for Alertmanager compatibility";
 #[derive(Debug, Clone, Args)]
 pub struct Options {
     /// Configuration file: a prometheus.yml (forward to the Alertmanagers in its `alerting`
-    /// section) or an alertmanager.yml (notify its receivers). Pass the flag twice to use both.
+    /// section), an alertmanager.yml (notify its receivers) or a tocsin.yml (escalations and
+    /// heartbeats). Pass the flag once for each file.
     #[arg(long = "config.file", help_heading = CONFIGURATION, value_name = "FILE",
         default_value = "prometheus.yml")]
     pub config_files: Vec<PathBuf>,
@@ -281,8 +282,8 @@ pub struct Options {
         value_name = "DURATION", default_value = "1d", value_parser = parse_duration)]
     pub resolved_retention: Duration,
 
-    /// When tocsin notifies receivers itself, given both a prometheus.yml and an alertmanager.yml.
-    /// fallback: only for alerts that no Alertmanager accepts. always: for all alerts. shadow:
+    /// When tocsin notifies the receivers of its alertmanager.yml. fallback: only for alerts that no
+    /// Alertmanager accepts, or for all without a prometheus.yml. always: for all alerts. shadow:
     /// never, but `tocsin history` shows what it would have sent.
     #[arg(long = "delivery.local", help_heading = DELIVERY, value_name = "WHEN",
         default_value = "fallback")]

@@ -19,7 +19,7 @@ pub(in crate::cli) struct Add {
     /// URL of the alert's source.
     #[arg(long = "generator-url", value_name = "URL", default_value = "")]
     generator_url: String,
-    /// Start time: 03:12, -2h or 2026-12-17T03:12:00Z. Default: now.
+    /// Start time: 03:12, -2h or 2026-12-17T03:12:00Z. Default: --end if given, or else now.
     #[arg(long, value_name = "TIME", value_parser = parse_api_time, allow_hyphen_values = true)]
     start: Option<ApiTime>,
     /// End time, written like --start. Default: after the server's resolve_timeout.
