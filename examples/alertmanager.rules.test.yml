@@ -1,4 +1,4 @@
-# When the rules of alertmanager.rules.yml fire and when they do not: promtool test rules alertmanager.rules.test.yml
+# Tests of alertmanager.rules.yml: promtool test rules alertmanager.rules.test.yml
 # `a` and `b` are one cluster.
 
 rule_files:
@@ -61,7 +61,7 @@ tests:
         values: 0+10x60
       - series: alertmanager_notifications_failed_total{job="tocsin", instance="a", integration="slack", reason="clientError"}
         values: 0+10x60
-      # It has nothing to notify: the other one does so first.
+      # This instance sends nothing, because its peer notifies first.
       - series: alertmanager_notifications_total{job="tocsin", instance="b", integration="slack"}
         values: 0x60
       - series: alertmanager_notifications_failed_total{job="tocsin", instance="b", integration="slack", reason="clientError"}

@@ -28,3 +28,8 @@ expected_alerts:
     matchers: ['alertname="Watchdog"', 'cluster="eu1"']
     within: 5m
     labels: {team: sre}
+
+# Sends a real test notification on a schedule, which can page. See docs/heartbeats.md.
+# receiver_tests:
+#   - receiver: backup
+#     every: 1w

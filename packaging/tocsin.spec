@@ -1,4 +1,4 @@
-# packages.sh calls it with what is to be packed in %%{staged}.
+# packages.sh runs rpmbuild on this file, with the files to package in %%{staged}.
 Name: tocsin
 Version: %{package_version}
 Release: %{package_release}
@@ -6,7 +6,7 @@ Summary: Prometheus-side notifier sidecar
 License: Apache-2.0
 Requires(pre): shadow-utils
 
-# The program is stripped, the pages are packed, and there is nothing to build.
+# The binary is already built and stripped, and the man pages are compressed.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _binary_payload w9.zstdio
