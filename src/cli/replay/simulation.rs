@@ -133,8 +133,8 @@ impl Simulation {
         simulation
     }
 
-    /// Simulates `plan` until `end`. Notifications after the recorded period affect the outcomes
-    /// but not the counts.
+    /// Simulates `plan` until `end`. After the recorded period, only a notification that is the
+    /// first for one of its alerts is counted.
     pub(super) fn replayed(
         firings: &FiringIndex<'_>,
         plan: &Arc<Plan>,
@@ -188,13 +188,15 @@ impl Simulation {
             Some((known, _)) => Arc::clone(known),
             None => Arc::from(to),
         };
+        let mut is_first = false;
         for (alert, _) in alerts.iter().filter(|(_, is_firing)| *is_firing) {
             if let Some(index) = firings.find(*alert, at) {
+                is_first |= !self.outcomes[index].notified.contains_key(&to);
                 self.outcomes[index].notified.entry(Arc::clone(&to)).or_insert(at);
                 self.outcomes[index].is_notified_since |= at >= firings.recorded.since;
             }
         }
-        if (firings.recorded.since..=firings.recorded.until).contains(&at) {
+        if at >= firings.recorded.since && (at <= firings.recorded.until || is_first) {
             *self.notifications.entry(Arc::clone(&to)).or_default() += 1;
             let mut hasher = DefaultHasher::new();
             sent.hash(&mut hasher);

@@ -127,7 +127,7 @@ fn each_reason_is_named_once_with_its_line() {
 Replayed 1d, alerts: 9, silences: 1. Every delivery is assumed to succeed.
       OLD      NEW  NOTIFICATIONS
         0        3  chat/webhook[0]
-       11        6  oncall/webhook[0]
+       12        7  oncall/webhook[0]
         2        3  (alerts not notified)
 
 LOST     was oncall; now nobody, which has no integrations
@@ -165,6 +165,16 @@ fn a_receiver_that_loses_everything_fails_on_moved() {
         Some("chat/webhook[0] would get no notifications instead of 2.")
     );
     assert_eq!(fails, [FailOn::Moved, FailOn::Changed]);
+}
+
+#[test]
+fn a_notification_that_is_delayed_past_the_last_event_is_counted() {
+    let day = recorded(vec![fired(&[("alertname", "Slow")], 24 * 60 - 2, None)]);
+    // The repeats in the extra time for which the simulation runs are not counted.
+    let new = NEW.replace("5m}", "5m, group_interval: 1m, repeat_interval: 1m}");
+    let (text, _) = compared(&day, OLD, &new);
+    assert!(text.contains("LATER") && !text.contains("no notifications"), "{text}");
+    assert!(text.contains(" 1        1  oncall/webhook[0]\n"), "{text}");
 }
 
 #[test]
