@@ -213,7 +213,17 @@ pub(crate) fn firings(
             firings.push(span);
         }
     }
+    firings.iter_mut().for_each(|span| order_times(&mut span.times));
     Ok(firings)
+}
+
+/// Keeps a firing from ending before it starts. Both times come from rule engines: `startsAt` can be
+/// in the future, and a resolve can be backdated.
+fn order_times(times: &mut Firing) {
+    if let Some(resolved_at) = times.resolved_at.filter(|end| *end < times.starts_at) {
+        times.starts_at = times.began();
+        times.resolved_at = Some(resolved_at.max(times.starts_at));
+    }
 }
 
 /// A change as [`visit_back`] reports it. Times are in milliseconds.
@@ -354,6 +364,23 @@ mod tests {
         .unwrap();
         assert_eq!(ContentReader::new(&file).get(found[3].texts).unwrap(), AlertContent::default());
         assert_eq!(ContentReader::new(&file).get((5000, 1)).unwrap(), AlertContent::default());
+    }
+
+    #[test]
+    fn a_firing_never_ends_before_it_starts() {
+        let file = file();
+        let mut block = Block::default();
+        // The first has a `startsAt` in the future, and the second a backdated resolve.
+        for (key, starts_at, resolved_at) in [(1, 500, 300), (2, 190, 84)] {
+            let alert = alert(&[("a", "1")], &[], "", starts_at);
+            push(&mut block, &file, key, &alert, 200, ChangeKind::Firing);
+            push(&mut block, &file, key, &alert, resolved_at, ChangeKind::Resolved);
+        }
+        block.write(&file).unwrap();
+        let times = firings(&file, None, i64::MAX).unwrap().into_iter().map(|span| {
+            [span.times.starts_at, span.times.resolved_at.unwrap()].map(Timestamp::unix_seconds)
+        });
+        assert_eq!(Vec::from_iter(times), [[200, 300], [190, 190]]);
     }
 
     #[test]
