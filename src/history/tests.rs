@@ -460,7 +460,8 @@ fn retention_removes_old_rows_and_frees_disk_space() {
     assert_eq!(gaps::read(&connection).unwrap(), [Gap::Removed(cutoff)]);
     let recorded = HistoryReader::open(None, directory.path()).unwrap().last(hour, hour).unwrap();
     assert_eq!(recorded.since, cutoff, "a replay starts after the expired period");
-    assert!(pages() < before / 8, "{} of {before}", pages());
+    // Each table and index keeps its root page.
+    assert!(before > 100 && pages() - count("sqlite_schema") < 4, "{} of {before}", pages());
     let log = directory.path().join(format!("{FILE_NAME}-wal")).metadata().unwrap().len();
     assert!(log / 8192 < before.cast_unsigned() / 2, "removing {before} pages took {log} bytes");
 }
