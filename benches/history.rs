@@ -248,6 +248,7 @@ fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 6] {
             attempts: 1,
             flushed_at: at + Duration::from_secs(seconds),
             alerts: vec![Arc::clone(alert)],
+            newly_firing: Arc::default(),
             muted: Vec::new(),
         }),
         answer: RequestStatus::Accepted,

@@ -25,6 +25,9 @@ impl Engine {
     pub fn compare_silences(&mut self) {
         // The next timer fires as of its own time, which may already have passed.
         self.delivery.silences.compare_ahead(&self.alerts, self.polled_at);
+        if !self.is_behind() {
+            self.delivery.report_acknowledged(self.polled_at);
+        }
     }
 
     /// When [`Self::poll`] next has work, if ever.

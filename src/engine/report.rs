@@ -6,7 +6,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::model::{
-    Alert, Change, Confirmation, DeliveryId, Destination, IntegrationId, LabelSet,
+    Alert, Change, Confirmation, DeliveryId, Destination, Fingerprint, IntegrationId, LabelSet,
     NotificationReason, Outcome, Silence, Suppression, Timestamp, UpstreamNotification,
 };
 
@@ -61,6 +61,13 @@ pub enum Report {
     },
     /// A new version of a silence, from any source.
     Silence(Arc<Silence>),
+    /// An acknowledgement covers the alert's firing, which began at `since`. It may be reported more
+    /// than once.
+    Acknowledged {
+        silence: Arc<Silence>,
+        alert: Arc<Alert>,
+        since: Timestamp,
+    },
     /// The configuration was loaded, at startup or on a reload.
     Configured,
     /// tocsin started. Requests that were in flight will get no response.
@@ -179,6 +186,8 @@ pub struct NotifyRequest {
     /// An alert is sent as firing if it was not resolved at this time.
     pub flushed_at: Timestamp,
     pub alerts: Vec<Arc<Alert>>,
+    /// The alerts that are new to the integration, if `reason` is `NewAlertsAdded`.
+    pub newly_firing: Arc<[Fingerprint]>,
     /// The alerts that the flush dropped. Empty unless the event recorder is on.
     pub muted: Vec<Arc<Alert>>,
 }

@@ -40,7 +40,9 @@ impl HistoryEvent {
                     labels.as_packed().len()
                 }
                 Report::Silence(silence) => statepb::silence_len(silence, silence.ends_at),
-                Report::TimedOut(alert) | Report::Rejected { alert, .. } => listed(alert),
+                Report::TimedOut(alert)
+                | Report::Rejected { alert, .. }
+                | Report::Acknowledged { alert, .. } => listed(alert),
                 Report::Confirmations { alert, changed } => {
                     listed(alert) + size_of_val(&changed[..])
                 }

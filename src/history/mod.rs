@@ -24,6 +24,7 @@ pub use handle::History;
 pub use query::alert_history::AlertHistory;
 pub use query::configs::ConfigHistory;
 pub use query::dropped::Dropped;
+pub use query::names::AlertName;
 pub use query::notification::NotificationDetail;
 pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};

@@ -8,7 +8,7 @@ use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
 use serde::Serialize;
 
 use super::rules::Rule;
-use crate::model::{IntegrationId, Outcome, Timestamp, format_duration};
+use crate::model::{IntegrationId, LabelSet, Outcome, Timestamp, format_duration};
 
 /// The reason of a notification that was in flight when tocsin was killed. It is stored and
 /// compared, so it must not change.
@@ -180,6 +180,10 @@ pub struct NotificationRecord {
     pub integration: String,
     /// True if the alert was firing at the flush.
     pub firing: bool,
+    /// Whether the alert was new to the integration. `None` if that was not recorded.
+    pub is_new: Option<bool>,
+    /// `None` if they were not recorded.
+    pub group_labels: Option<LabelSet>,
     /// True if the notification was delivered without this alert.
     pub omitted: bool,
     /// The last response or error, or what muted the alert.

@@ -1,5 +1,7 @@
 //! Tests the history through its queries.
 
+mod names;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,6 +87,7 @@ fn notified(delivery: u64, seconds: u64, name: &str, answer: RequestStatus) -> H
         attempts: 1,
         flushed_at: later(30),
         alerts: vec![alert(name, later(600))],
+        newly_firing: Arc::default(),
         muted: Vec::new(),
     };
     let report = Report::Notify { request: Box::new(request), answer };

@@ -1,6 +1,7 @@
 //! The data directory of every release loads without data loss. `tests/fixtures/releases/write.py`
 //! has the scenarios that wrote them.
 
+mod history;
 mod unreadable;
 mod virtual_time;
 

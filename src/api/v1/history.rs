@@ -14,8 +14,8 @@ use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
 use crate::engine::StatusView;
 use crate::explain::{add_rule, check_receiver, gap_notes};
-use crate::history::{Gap, History, Search, SearchEntry};
-use crate::model::{MatcherMode, Timestamp};
+use crate::history::{AlertName, Gap, History, Search, SearchEntry};
+use crate::model::{LabelSet, MatcherMode, Timestamp};
 
 const HOUR: Duration = Duration::from_hours(1);
 /// The longest histogram: one week.
@@ -61,7 +61,6 @@ fn find(
         receiver: text("receiver"),
         outcome: text("outcome"),
         only_failures: query.boolean("failures", false),
-        with_labels: query.boolean("labels", false),
         since: time(query, "since")?,
         until: time(query, "at")?,
         limit: text("limit").map(|text| text.parse()).transpose().map_err(|_error| {
@@ -75,7 +74,8 @@ fn find(
         check_receiver(live, receiver)
             .map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
     }
-    let events: Vec<Value> = found.entries.iter().map(event).collect();
+    let with_labels = query.boolean("labels", false);
+    let events: Vec<Value> = found.entries.iter().map(|entry| event(entry, with_labels)).collect();
     let mut body = json!({
         "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
     });
@@ -113,12 +113,26 @@ fn this_hour(now: Timestamp) -> Timestamp {
     Timestamp::from_unix(now.unix_seconds().div_euclid(3600) * 3600, 0)
 }
 
-pub(super) fn event(entry: &SearchEntry) -> Value {
+fn name(alerts: &AlertName, with_labels: bool) -> Value {
+    let AlertName { name, count, new, resolved, fingerprint, labels } = alerts;
+    let mut name =
+        json!({ "name": name, "count": count, "resolved": resolved, "fingerprint": fingerprint });
+    if let Some(new) = new {
+        name["new"] = json!(new);
+    }
+    if let Some(labels) = labels.as_ref().filter(|_| with_labels) {
+        name["labels"] = json!(labels);
+    }
+    name
+}
+
+pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
     let mut event = json!({
         "id": entry.id,
         "at": entry.at.to_rfc3339_millis(),
         "alertname": entry.alertname,
         "count": entry.count,
+        "names": Value::from_iter(entry.names.iter().map(|alerts| name(alerts, with_labels))),
         "summary": entry.summary,
         "fingerprint": entry.fingerprint,
         "outcome": entry.outcome.as_str(),
@@ -135,7 +149,8 @@ pub(super) fn event(entry: &SearchEntry) -> Value {
         ("lastError", json!(entry.last_error)),
         ("escalation", json!(entry.escalation)),
         ("alertmanager", json!(entry.alertmanager)),
-        ("labels", json!(entry.labels)),
+        ("labels", json!(entry.labels.as_ref().filter(|_| with_labels))),
+        ("groupLabels", json!(entry.group_labels.as_ref().map(LabelSet::shortened))),
     ];
     for (name, value) in optional.into_iter().filter(|(_, value)| !value.is_null()) {
         event[name] = value;

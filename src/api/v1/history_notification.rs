@@ -73,7 +73,7 @@ fn to_json(detail: &NotificationDetail) -> Value {
     let (acknowledgements, silences): (Vec<_>, Vec<_>) =
         detail.silences.iter().partition(|silence| silence.is_acknowledgement());
     json!({
-        "event": event(&detail.entry),
+        "event": event(&detail.entry, false),
         "alerts": alerts.collect::<Vec<_>>(),
         "notifications": notifications.collect::<Vec<_>>(),
         "silences": matcher_sets(&silences),

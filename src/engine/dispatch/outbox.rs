@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
+use super::firing::AcknowledgedFirings;
 use super::group::GroupSlot;
 use crate::engine::action::Action;
 use crate::engine::report::Reports;
@@ -20,6 +21,7 @@ pub(crate) struct Outbox {
     /// How many flushes have ended a firing, or started or cleared an escalation clock.
     pub(crate) flush_effects: u64,
     pub(crate) reports: Reports,
+    pub(super) acknowledged: AcknowledgedFirings,
     /// Set during shutdown. New requests then wait for the next startup.
     pub(crate) is_closed: bool,
 }

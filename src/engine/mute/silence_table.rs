@@ -60,7 +60,7 @@ pub struct SilenceTable {
     index: MatcherIndex,
     next: u32,
     /// Every acknowledgement has a lower number.
-    pub(super) acknowledgements_below: u32,
+    pub(in crate::engine) acknowledgements_below: u32,
     bytes: usize,
     pub(super) owners: SilenceOwners,
 }

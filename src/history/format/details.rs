@@ -1,8 +1,22 @@
 //! The columns of `notifications` that are not plain values.
 
+use std::collections::{BTreeMap, HashSet};
+
 use rusqlite::Row;
 
 use crate::history::records::Escalation;
+use crate::model::LabelSet;
+
+/// The `group_labels` of a group that has all labels of its alert.
+const ALL_LABELS: &str = "...";
+
+/// Rewrites `group_labels` as JSON in an export, whose `alerts` table has the values.
+pub(crate) const EXPAND_GROUP_LABELS: &str = "
+UPDATE main.notifications SET group_labels = (
+  SELECT (SELECT json_group_object(key, value) FROM json_each(labels)
+          WHERE group_labels = '...' OR instr(',' || group_labels || ',', ',' || key || ','))
+  FROM alerts WHERE alerts.id = notifications.alert)
+WHERE group_labels NOT LIKE '{%'";
 
 /// Encodes `warnings` as a JSON array, or as NULL if there are none.
 pub(crate) fn encode_warnings(warnings: &[String]) -> Option<String> {
@@ -32,4 +46,81 @@ pub(crate) fn escalation(row: &Row<'_>) -> rusqlite::Result<Option<Escalation>> 
         file: row.get("escalation_file")?,
         line: row.get("escalation_line")?,
     }))
+}
+
+/// Encodes `group_labels` as a list of names, because the row's `alert` has the values. With the
+/// values, a row could be twice as large. JSON is for the rest: an Alertmanager groups by the
+/// labels after `alert_relabel_configs`.
+pub(crate) fn encode_group_labels(group: &LabelSet, alert: &LabelSet) -> String {
+    if group == alert {
+        return ALL_LABELS.to_owned();
+    }
+    let mut names = String::new();
+    for (name, value) in group {
+        let is_ambiguous = name.is_empty() || name == ALL_LABELS || name.contains([',', '{']);
+        if is_ambiguous || alert.get(name) != Some(value) {
+            return serde_json::to_string(&group.shortened()).unwrap_or_default();
+        }
+        if !names.is_empty() {
+            names.push(',');
+        }
+        names.push_str(name);
+    }
+    names
+}
+
+/// Decodes `group_labels` with the labels of any alert of the row, if those are still known.
+pub(crate) fn decode_group_labels(stored: &str, alert: Option<&LabelSet>) -> Option<LabelSet> {
+    if stored.starts_with('{') {
+        let labels: BTreeMap<String, String> = serde_json::from_str(stored).ok()?;
+        return Some(labels.iter().collect());
+    }
+    Some(alert?.only(|name| stored == ALL_LABELS || stored.split(',').any(|by| by == name)))
+}
+
+pub(crate) fn group_labels(
+    row: &Row<'_>,
+    alert: Option<&LabelSet>,
+) -> rusqlite::Result<Option<LabelSet>> {
+    let stored = row.get_ref("group_labels")?.as_str_or_null()?;
+    Ok(stored.and_then(|stored| decode_group_labels(stored, alert)))
+}
+
+/// Encodes `new_alerts`: the label hashes of the new alerts, unless `new_count` says it all.
+pub(crate) fn encode_new_alerts(new: &[usize], alerts: &[(u64, bool)]) -> Option<Vec<u8>> {
+    let firing = alerts.iter().filter(|(_, is_firing)| *is_firing).count();
+    let hashes = new.iter().filter_map(|index| alerts.get(*index));
+    (1..firing)
+        .contains(&new.len())
+        .then(|| hashes.flat_map(|(key, _)| key.to_le_bytes()).collect())
+}
+
+/// Which alerts of a notification were new to its integration.
+#[derive(Debug, Clone)]
+pub(crate) enum NewAlerts {
+    Unknown,
+    AllFiring,
+    Only(HashSet<u64>),
+}
+
+impl NewAlerts {
+    pub(crate) fn of(row: &Row<'_>) -> rusqlite::Result<Self> {
+        let count: Option<i64> = row.get("new_count")?;
+        Ok(match (count, row.get_ref("new_alerts")?.as_blob_or_null()?) {
+            (None, _) => Self::Unknown,
+            (Some(1..), None) => Self::AllFiring,
+            (_, hashes) => {
+                let hashes = hashes.unwrap_or_default().as_chunks().0.iter();
+                Self::Only(hashes.map(|hash| u64::from_le_bytes(*hash)).collect())
+            }
+        })
+    }
+
+    pub(crate) fn contains(&self, alert: u64, is_firing: bool) -> Option<bool> {
+        match self {
+            Self::Unknown => None,
+            Self::AllFiring => Some(is_firing),
+            Self::Only(alerts) => Some(alerts.contains(&alert)),
+        }
+    }
 }

@@ -11,7 +11,7 @@ const FIRST_VERSION: i64 = 9;
 /// The SQL that turns each version into the next, starting at [`FIRST_VERSION`]. To change the
 /// schema, append a step and add `testdata/schema-N.sql`. Never edit [`TABLES`] or a released step:
 /// existing files would not get the change.
-const MIGRATIONS: &[&str] = &[TO_VERSION_10];
+const MIGRATIONS: &[&str] = &[TO_VERSION_10, TO_VERSION_11];
 /// The current schema version, stored in `PRAGMA user_version`.
 pub(crate) const VERSION: i64 = FIRST_VERSION + MIGRATIONS.len() as i64;
 /// The versions that this release can open.
@@ -131,6 +131,21 @@ CREATE TABLE plans (
   at INTEGER NOT NULL,
   digest INTEGER NOT NULL,
   plan TEXT NOT NULL);
+";
+
+/// Adds a notification's group labels and new alerts, which `details.rs` encodes, and the firings
+/// that each acknowledgement covered. `at` is the start of the acknowledgement, and `since` that of
+/// the firing. `id` is a hash of `silence` and `alert`, which saves an index.
+const TO_VERSION_11: &str = "
+ALTER TABLE notifications ADD COLUMN group_labels TEXT;
+ALTER TABLE notifications ADD COLUMN new_count INTEGER;
+ALTER TABLE notifications ADD COLUMN new_alerts BLOB;
+CREATE TABLE acknowledged (
+  id INTEGER PRIMARY KEY,
+  silence TEXT NOT NULL,
+  at INTEGER NOT NULL,
+  alert INTEGER NOT NULL,
+  since INTEGER NOT NULL);
 ";
 
 /// The schema version, or `None` if the database has no tables yet.

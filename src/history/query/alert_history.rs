@@ -57,7 +57,7 @@ impl History {
     ) -> Result<AlertHistory, HistoryError> {
         let connection = self.open()?;
         let snapshot = connection.unchecked_transaction()?;
-        Ok(alert_history(&snapshot, hash_labels(labels), at.map_or(i64::MAX, millis))?)
+        Ok(alert_history(&snapshot, labels, at.map_or(i64::MAX, millis))?)
     }
 
     /// Returns the receivers whose notifications were being retried at `at`. Blocks on I/O.
@@ -86,9 +86,10 @@ impl History {
 
 fn alert_history(
     connection: &Connection,
-    alert: u64,
+    labels: &LabelSet,
     until: i64,
 ) -> rusqlite::Result<AlertHistory> {
+    let alert = hash_labels(labels);
     let firings = blocks::firings(connection, Some(alert), until)?;
     let all = if until == i64::MAX {
         Vec::new()
@@ -109,7 +110,7 @@ fn alert_history(
         let found = if entry.outcome.is_upstream() { &mut upstream } else { &mut own };
         found.extend(this.filter(|_| entry.at <= until).map(|(_, firing)| (entry, firing)));
     })?;
-    let (notifications, skipped) = notifications(connection, alert, &own, until)?;
+    let (notifications, skipped) = notifications(connection, labels, &own, until)?;
     Ok(AlertHistory {
         alert: Some(ContentReader::new(connection).get(newest.texts)?),
         firings: firings.iter().rev().take(MAX_RESULTS).map(|span| span.times).collect(),
@@ -125,19 +126,19 @@ fn alert_history(
 /// Returns [`AlertHistory::notifications`] and [`AlertHistory::skipped`].
 fn notifications(
     connection: &Connection,
-    alert: u64,
+    labels: &LabelSet,
     found: &[(IndexEntry, bool)],
     until: i64,
 ) -> rusqlite::Result<(Vec<NotificationRecord>, usize)> {
     let (newest, older) = found.split_at(found.len().min(MAX_RESULTS));
-    let firsts = first_of_each_result(connection, alert, older)?;
+    let firsts = first_of_each_result(connection, hash_labels(labels), older)?;
     let mut query = connection.prepare(
         "SELECT notifications.*, comment, ends_at FROM notifications \
          LEFT JOIN silences ON silences.id = cause WHERE notifications.id = ?",
     )?;
     let mut records = Vec::new();
     for (entry, firing) in newest.iter().chain(firsts.iter().rev()) {
-        let read = |row: &Row<'_>| as_of(record(row, alert, *firing)?, row, until);
+        let read = |row: &Row<'_>| as_of(record(row, labels, *firing)?, row, until);
         records.extend(query.query_row([entry.id], read).optional()?.flatten());
     }
     records.sort_by_key(|record| std::cmp::Reverse(record.at));
@@ -181,7 +182,8 @@ fn first_of_each_result(
     Ok(firsts)
 }
 
-fn record(row: &Row<'_>, alert: u64, firing: bool) -> rusqlite::Result<NotificationRecord> {
+fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<NotificationRecord> {
+    let alert = hash_labels(labels);
     let flushed_at = timestamp(row.get("at")?);
     let answered_at: Option<i64> = row.get("answered_at")?;
     let outcome: NotificationOutcome = row.get("outcome")?;
@@ -193,6 +195,8 @@ fn record(row: &Row<'_>, alert: u64, firing: bool) -> rusqlite::Result<Notificat
         receiver: row.get("receiver")?,
         integration: row.get("integration")?,
         firing,
+        is_new: details::NewAlerts::of(row)?.contains(alert, firing),
+        group_labels: details::group_labels(row, Some(labels))?,
         omitted: details::is_omitted(row, alert)?,
         reason: row.get("reason")?,
         attempts: row.get("attempts")?,

@@ -71,15 +71,18 @@ pub(super) fn labels_of(
 ) -> rusqlite::Result<HashedMap<Option<LabelSet>>> {
     let mut found: HashedMap<Option<LabelSet>> = alerts.map(|alert| (alert, None)).collect();
     let mut texts = ContentReader::new(connection);
-    blocks::visit_back(connection, |change| -> rusqlite::Result<()> {
+    let mut missing = found.len();
+    // `Err(None)` ends the scan early.
+    let scan = blocks::visit_back(connection, |change| -> Result<(), Option<rusqlite::Error>> {
         if let Some(location) = change.texts
             && let Some(labels @ None) = found.get_mut(&change.alert)
         {
             *labels = texts.labels(location)?.and_then(LabelSet::from_packed);
+            missing -= usize::from(labels.is_some());
         }
-        Ok(())
-    })?;
-    Ok(found)
+        if missing == 0 { Err(None) } else { Ok(()) }
+    });
+    scan.err().flatten().map_or(Ok(found), Err)
 }
 
 /// Returns the label hashes of the alerts that fired before `until`, match `labels` and contain

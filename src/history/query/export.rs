@@ -5,13 +5,13 @@ use std::fs::OpenOptions;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use rusqlite::{Connection, OpenFlags, Transaction, params};
+use rusqlite::{Connection, OpenFlags, OptionalExtension as _, Transaction, params};
 
 use crate::history::error::HistoryError;
 
 use crate::history::format::schema::{millis, nanos};
 use crate::history::format::texts::ContentReader;
-use crate::history::format::{blocks, file, forwarded, lists, notified};
+use crate::history::format::{blocks, details, file, forwarded, lists, notified};
 use crate::model::{Fingerprint, LabelSet, summary};
 
 const TABLES: &str = "
@@ -46,6 +46,7 @@ CREATE TABLE silences AS SELECT * FROM history.silences;
 CREATE TABLE gaps AS SELECT * FROM history.gaps;
 CREATE TABLE configurations AS SELECT * FROM history.configurations;
 CREATE TABLE silence_versions AS SELECT * FROM history.silence_versions;
+CREATE TABLE acknowledged AS SELECT silence, at, alert, since FROM history.acknowledged;
 CREATE TABLE dropped AS SELECT * FROM history.dropped;
 CREATE TABLE recorded AS SELECT * FROM history.recorded;
 CREATE TABLE notifications AS SELECT * FROM history.notifications;
@@ -54,7 +55,8 @@ CREATE TABLE notified_alerts (
   notification INTEGER NOT NULL,
   firing INTEGER NOT NULL,
   at INTEGER NOT NULL,
-  outcome TEXT NOT NULL);
+  outcome TEXT NOT NULL,
+  is_new INTEGER);
 ";
 
 /// Indexes for the documented example queries and similar ones.
@@ -99,6 +101,7 @@ fn write(history: &Path, copy: &Path) -> Result<(), HistoryError> {
     let transaction = connection.transaction()?;
     transaction.execute_batch(TABLES)?;
     copy_firings(&transaction)?;
+    transaction.execute_batch(details::EXPAND_GROUP_LABELS)?;
     copy_notified_alerts(&transaction)?;
     copy_forwarded(&transaction)?;
     transaction.execute_batch(INDEXES)?;
@@ -158,18 +161,27 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
 
 /// Writes one row per alert and notification.
 fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
-    let mut put = transaction.prepare("INSERT INTO notified_alerts VALUES (?, ?, ?, ?, ?)")?;
-    let mut written = Ok(0);
-    notified::visit(transaction, i64::MIN, |item, alerts| {
+    let mut put = transaction.prepare("INSERT INTO notified_alerts VALUES (?, ?, ?, ?, ?, ?)")?;
+    let mut get = transaction
+        .prepare("SELECT new_count, new_alerts FROM history.notifications WHERE id = ?")?;
+    let mut copy = |item: notified::IndexEntry,
+                    alerts: lists::Alerts<'_>|
+     -> rusqlite::Result<()> {
+        let new = get.query_row([item.id], details::NewAlerts::of).optional()?;
         for (alert, firing) in alerts.iter() {
-            if written.is_ok() {
-                let row =
-                    params![alert.cast_signed(), item.id, firing, item.at, item.outcome.as_str()];
-                written = put.execute(row);
-            }
+            let is_new = new.as_ref().and_then(|new| new.contains(alert, firing));
+            let outcome = item.outcome.as_str();
+            put.execute(params![alert.cast_signed(), item.id, firing, item.at, outcome, is_new])?;
+        }
+        Ok(())
+    };
+    let mut written = Ok(());
+    notified::visit(transaction, i64::MIN, |item, alerts| {
+        if written.is_ok() {
+            written = copy(item, alerts);
         }
     })?;
-    written.map(drop)
+    written
 }
 
 /// Writes one row per alert and forwarding outcome.

@@ -6,6 +6,7 @@ pub(super) mod configs;
 pub(super) mod dropped;
 mod export;
 mod gaps;
+pub(super) mod names;
 pub(super) mod notification;
 pub(super) mod recorded;
 pub(super) mod search;

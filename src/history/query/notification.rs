@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use super::names::add_names;
 use super::recorded::{HistoryReader, RecordedNotification};
 use super::search::{SearchEntry, entry_by_id};
 use crate::history::error::HistoryError;
@@ -30,7 +31,8 @@ impl History {
     /// Returns the notification, or the decision not to notify, with this ID. Blocks on I/O.
     pub fn notification_detail(&self, id: i64) -> Result<Option<NotificationDetail>, HistoryError> {
         let connection = self.open()?;
-        let Some(entry) = entry_by_id(&connection, id)? else { return Ok(None) };
+        let Some(mut entry) = entry_by_id(&connection, id)? else { return Ok(None) };
+        add_names(&connection, std::slice::from_mut(&mut entry), None)?;
         let recording = HistoryReader::of(connection);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };
         let at = notification.at;

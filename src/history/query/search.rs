@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::alerts;
+use super::names::{AlertName, add_names};
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
 use crate::history::format::{details, notified};
@@ -33,8 +34,6 @@ pub struct Search {
     pub outcome: Option<String>,
     /// Only notifications with a failed attempt, even if a retry succeeded, and overdue ones.
     pub only_failures: bool,
-    /// Requests [`SearchEntry::labels`].
-    pub with_labels: bool,
     /// Inclusive.
     pub since: Option<Timestamp>,
     /// Inclusive.
@@ -69,13 +68,20 @@ pub struct SearchEntry {
     pub receivers: Vec<String>,
     /// For example, `team/webhook[0]`. Empty if the whole receiver was muted.
     pub integrations: Vec<String>,
-    /// The name of the first alert, which `summary` and `fingerprint` also describe.
+    /// The name of the first new alert, or else of the first. `summary`, `fingerprint` and `labels`
+    /// also describe it.
     pub alertname: String,
     pub summary: String,
     pub fingerprint: String,
     pub labels: Option<LabelSet>,
     /// The hash of its labels.
-    alert: u64,
+    pub(super) alert: u64,
+    /// Those that match the search come first, then those with new alerts.
+    pub names: Vec<AlertName>,
+    /// `None` if they were not recorded.
+    pub group_labels: Option<LabelSet>,
+    pub(super) stored_group_labels: Option<String>,
+    pub(super) new_alerts: details::NewAlerts,
     /// The number of alerts.
     pub count: u64,
     /// True if it had firing alerts, but those that match the search were all resolved.
@@ -155,12 +161,7 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
         }
     })?;
     let (mut entries, shown) = page(connection, newest, limit)?;
-    if search.with_labels {
-        let labels = alerts::labels_of(connection, entries.iter().map(|entry| entry.alert))?;
-        for entry in &mut entries {
-            entry.labels = labels.get(&entry.alert).cloned().flatten();
-        }
-    }
+    add_names(connection, &mut entries, wanted.as_ref())?;
     let names = NotificationOutcome::ALL.map(NotificationOutcome::as_str);
     let counts = names.into_iter().zip(counts).filter(|(_, count)| *count > 0).collect();
     Ok(SearchResult { counts, entries, more: matches.saturating_sub(shown), hours })
@@ -242,6 +243,10 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         fingerprint: row.get("fingerprint")?,
         labels: None,
         alert: row.get::<_, i64>("alert")?.cast_unsigned(),
+        names: Vec::new(),
+        group_labels: None,
+        stored_group_labels: row.get("group_labels")?,
+        new_alerts: details::NewAlerts::of(row)?,
         count: row.get::<_, i64>("alerts")?.cast_unsigned(),
         are_matches_resolved: false,
         why: row.get("why")?,

@@ -20,12 +20,13 @@ use crate::history::handle::History;
 
 /// A table comes before the tables that it refers to, because the writer keeps adding rows during
 /// the transfer.
-const TABLES: [&str; 13] = [
+const TABLES: [&str; 14] = [
     "recorded",
     "dropped",
     "gaps",
     "configurations",
     "silence_versions",
+    "acknowledged",
     "changes",
     "texts",
     "notified",

@@ -38,6 +38,7 @@ impl RowWriter<'_> {
                 event.report,
                 Report::Dropped { .. }
                     | Report::PushRejected { .. }
+                    | Report::Acknowledged { .. }
                     | Report::NotifiedByAlertmanager(_)
                     | Report::Confirmations { .. }
             )
@@ -82,6 +83,9 @@ impl RowWriter<'_> {
             Report::Rejected { url, alert, reason } => self.rejected(event.at, url, alert, reason),
             Report::Tested { request, answer } => self.tested(event, request, answer),
             Report::Silence(silence) => self.silence(event.at, silence),
+            Report::Acknowledged { silence, alert, since } => {
+                self.acknowledged(event.at, silence, alert, *since)
+            }
             Report::Configured => self.configured(event),
             Report::Started => self.fail_in_flight(event.at),
             Report::Downtime(since) => {

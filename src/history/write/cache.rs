@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use rusqlite::Connection;
 
 use super::known_alerts::KnownAlerts;
+use super::upstream_log::UpstreamLog;
 use crate::engine::Report;
 use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::Block;
@@ -24,6 +25,7 @@ pub(super) struct RowCache {
     pub(super) alerts: KnownAlerts,
     /// When a peer last sent a notification, by the combined hash of alert and integration.
     pub(super) by_peers: HashedMap<i64>,
+    pub(super) upstream: UpstreamLog,
     pub(super) block: Block,
     pub(super) notified: List,
     pub(super) forwarded: List,
@@ -37,6 +39,7 @@ impl RowCache {
             open,
             alerts: KnownAlerts::default(),
             by_peers: HashedMap::default(),
+            upstream: UpstreamLog::default(),
             block: Block::default(),
             notified: List::new(notified::TABLE),
             forwarded: List::new(forwarded::TABLE),

@@ -1,9 +1,10 @@
 //! Inserts and updates the rows for alerts, notifications and silences.
 
 use rusqlite::{Transaction, params};
+use xxhash_rust::xxh64::xxh64;
 
 use super::cache::{LastRows, RowCache};
-use super::row::NotificationRow;
+use super::row::{Added, NotificationRow};
 use crate::engine::{NotifyRequest, RequestStatus};
 use crate::history::event::{HistoryEvent, PushOrigin};
 use crate::history::format::blocks::{self, ChangeKind};
@@ -109,10 +110,7 @@ impl<'a> RowWriter<'a> {
             self.update(event.at, id, &row)?;
             id
         } else {
-            let alerts = request.alerts.iter();
-            let alerts: Vec<_> =
-                alerts.map(|alert| (&**alert, !alert.is_resolved_at(request.flushed_at))).collect();
-            self.insert(request.flushed_at, &row, &alerts)?
+            self.insert(request.flushed_at, &row, &flagged_alerts(request))?
         };
         match answer {
             RequestStatus::Accepted
@@ -168,7 +166,7 @@ impl<'a> RowWriter<'a> {
         update.execute(params![
             details::encode_warnings(warnings),
             millis(request.flushed_at),
-            request.alerts.first().map_or(0, |alert| key(&alert.labels)),
+            leading_key(request),
             &**receiver,
             format!("{kind}[{index}]"),
         ])?;
@@ -186,12 +184,19 @@ impl<'a> RowWriter<'a> {
         let IntegrationId { receiver, kind, index } = &request.integration;
         let mut find = self.transaction.prepare_cached(&format!(
             "SELECT id FROM notifications \
-             WHERE {UNFINISHED} AND at = ? AND receiver = ? AND integration = ? AND alert = ?"
+             WHERE {UNFINISHED} AND at = ? AND receiver = ? AND integration = ? AND alert IN (?, ?)"
         ))?;
-        let alert = request.alerts.first().map_or(0, |alert| key(&alert.labels));
+        // Before schema 11, a row had the first alert even if another was new.
+        let first = request.alerts.first().map_or(0, |alert| key(&alert.labels));
         let integration = format!("{kind}[{index}]");
         let rows = find.query_map(
-            params![millis(request.flushed_at), &**receiver, integration, alert],
+            params![
+                millis(request.flushed_at),
+                &**receiver,
+                integration,
+                first,
+                leading_key(request)
+            ],
             |row| row.get(0),
         )?;
         // Two routes may send an alert to the same receiver at the same time.
@@ -214,13 +219,17 @@ impl<'a> RowWriter<'a> {
             self.ensure_recorded(*key, alert, at)?;
         }
         self.last.forget(&keys, row.receiver);
-        let first = alerts.first().map(|(alert, _)| *alert);
+        let new = row.added.indexes(alerts);
+        let leading = leading_index(new.as_deref());
+        let first = alerts.get(leading).map(|(alert, _)| *alert);
+        let group = row.group_labels.zip(first);
         let mut insert = self.transaction.prepare_cached(
             "INSERT INTO notifications (at, outcome, receiver, integration, alert, fingerprint, name, \
              summary, alerts, why, fallback, reason, unconfirmed, retried, answered_at, duration, \
              attempts, cause, rule, file, line, last_error, failed_at, unconfirmed_at, warnings, \
-             omitted, escalated_from, escalated_when, escalation_file, escalation_line) \
-             VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+             omitted, escalated_from, escalated_when, escalation_file, escalation_line, \
+             group_labels, new_count, new_alerts) \
+             VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
         )?;
         let escalation = row.escalation.as_ref();
         let Rule { text, file, line } = &*row.rule;
@@ -229,7 +238,7 @@ impl<'a> RowWriter<'a> {
             row.outcome.as_str(),
             row.receiver,
             row.integration,
-            keys.first().map_or(0, |(key, _)| key.cast_signed()),
+            keys.get(leading).map_or(0, |(key, _)| key.cast_signed()),
             first.map(|alert| alert.fingerprint().to_string()).unwrap_or_default(),
             first.map(|alert| truncate_for_display(alert.name())).unwrap_or_default(),
             first.map(|alert| truncate_for_display(alert.summary())).unwrap_or_default(),
@@ -255,6 +264,9 @@ impl<'a> RowWriter<'a> {
             escalation.map(|rule| &rule.when),
             escalation.map(|rule| &rule.file),
             escalation.map(|rule| rule.line),
+            group.map(|(group, alert)| details::encode_group_labels(group, &alert.labels)),
+            new.as_ref().and_then(|new| i64::try_from(new.len()).ok()),
+            new.as_ref().and_then(|new| details::encode_new_alerts(new, &keys)),
         ])?;
         self.add_to_index(at, id, (row.receiver, row.outcome), &keys)?;
         Ok(id)
@@ -273,6 +285,23 @@ impl<'a> RowWriter<'a> {
             notified::item(millis(at), id, receiver, outcome),
             alerts,
         )
+    }
+
+    /// Records that an acknowledgement covers the firing that began at `since`. The engine reports
+    /// that again after a restart, and for each group of the alert.
+    pub(super) fn acknowledged(
+        &mut self,
+        at: Timestamp,
+        silence: &Silence,
+        alert: &Alert,
+        since: Timestamp,
+    ) -> rusqlite::Result<()> {
+        let key = hash_labels(&alert.labels);
+        self.ensure_recorded(key, alert, at)?;
+        let insert = "INSERT OR IGNORE INTO acknowledged VALUES (?, ?, ?, ?, ?)";
+        let id = xxh64(silence.id.as_bytes(), key).cast_signed();
+        let row = (id, &*silence.id, millis(silence.starts_at), key.cast_signed(), millis(since));
+        self.transaction.prepare_cached(insert)?.execute(row).map(drop)
     }
 
     pub(super) fn silence(&self, at: Timestamp, silence: &Silence) -> rusqlite::Result<()> {
@@ -302,6 +331,24 @@ impl<'a> RowWriter<'a> {
             ])
             .map(drop)
     }
+}
+
+/// Returns the alerts of a request, each with whether it is firing.
+fn flagged_alerts(request: &NotifyRequest) -> Vec<(&Alert, bool)> {
+    let alerts = request.alerts.iter();
+    alerts.map(|alert| (&**alert, !alert.is_resolved_at(request.flushed_at))).collect()
+}
+
+/// Returns the index of the alert that a row describes: the first new one, or else the first.
+fn leading_index(new: Option<&[usize]>) -> usize {
+    new.and_then(<[usize]>::first).copied().unwrap_or_default()
+}
+
+/// Returns the `alert` column of a request's row.
+fn leading_key(request: &NotifyRequest) -> i64 {
+    let alerts = flagged_alerts(request);
+    let leading = leading_index(Added::of(request).indexes(&alerts).as_deref());
+    alerts.get(leading).map_or(0, |(alert, _)| key(&alert.labels))
 }
 
 /// Formats the matchers of a silence.

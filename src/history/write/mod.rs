@@ -14,4 +14,5 @@ pub(super) mod retention;
 mod room;
 mod row;
 mod upstream;
+mod upstream_log;
 pub(super) mod writer;

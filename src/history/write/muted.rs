@@ -83,7 +83,11 @@ fn row<'a>(
     reason: Suppression,
     by: &MutedBy,
 ) -> NotificationRow<'a> {
-    let row = NotificationRow { receiver: &group.receiver, ..NotificationRow::default() };
+    let row = NotificationRow {
+        receiver: &group.receiver,
+        group_labels: Some(&group.labels),
+        ..NotificationRow::default()
+    };
     match by {
         MutedBy::Silence(silence) => NotificationRow {
             outcome: NotificationOutcome::Silenced,

@@ -46,6 +46,7 @@ impl RowWriter<'_> {
                 reason: format!("by a peer of the cluster{which}{when}"),
                 rule: Cow::Borrowed(event.rules.route(group.route)),
                 escalation: event.rules.escalation(group.route),
+                group_labels: Some(&group.labels),
                 ..NotificationRow::default()
             };
             if !alerts.is_empty() {

@@ -89,8 +89,8 @@ fn oldest(connection: &Connection) -> rusqlite::Result<Option<i64>> {
     connection.query_row(
         "SELECT min(at) FROM (SELECT min(until) AS at FROM changes UNION ALL SELECT min(until) FROM notified \
          UNION ALL SELECT min(until) FROM forwarded UNION ALL SELECT min(at) FROM dropped \
-         UNION ALL SELECT min(at) FROM silence_versions UNION ALL SELECT min(at) FROM plans \
-         WHERE id > (SELECT min(id) FROM plans))",
+         UNION ALL SELECT min(at) FROM silence_versions UNION ALL SELECT min(at) FROM acknowledged \
+         UNION ALL SELECT min(at) FROM plans WHERE id > (SELECT min(id) FROM plans))",
         [],
         |row| row.get(0),
     )
@@ -148,6 +148,7 @@ fn remove_some(
     for (table, selection, cutoff, limit) in [
         ("silences", "silences WHERE ends_at < ?1", cutoff, rows),
         ("silence_versions", "silence_versions WHERE at < ?1", cutoff, rows),
+        ("acknowledged", "acknowledged WHERE at < ?1", cutoff, rows),
         ("dropped", "dropped WHERE at < ?1", cutoff, rows),
         // A resolved notification may be newer than the firing that it refers to.
         ("texts", "changes WHERE until < ?1 ORDER BY id", earlier, pages),

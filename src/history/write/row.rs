@@ -1,13 +1,47 @@
 //! A row of `notifications` before it is written.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 
 use crate::engine::{NotifyRequest, RequestStatus};
 use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::rules::Rule;
-use crate::model::Receipt;
+use crate::model::{Alert, Fingerprint, LabelSet, NotificationReason, Receipt};
+
+/// Which of a notification's firing alerts are new to its integration.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) enum Added<'a> {
+    #[default]
+    Unknown,
+    All,
+    Only(&'a [Fingerprint]),
+}
+
+impl<'a> Added<'a> {
+    pub(super) fn of(request: &'a NotifyRequest) -> Self {
+        match request.reason {
+            NotificationReason::FirstNotification => Self::All,
+            _ => Self::Only(&request.newly_firing),
+        }
+    }
+
+    /// Returns the indexes of the new ones among `alerts`, which are each firing or not.
+    pub(super) fn indexes(self, alerts: &[(&Alert, bool)]) -> Option<Vec<usize>> {
+        let firing = alerts.iter().enumerate().filter(|(_, (_, is_firing))| *is_firing);
+        match self {
+            Self::Unknown => None,
+            Self::All => Some(firing.map(|(index, _)| index).collect()),
+            Self::Only([]) => Some(Vec::new()),
+            Self::Only(new) => {
+                let new: HashSet<Fingerprint> = new.iter().copied().collect();
+                let new = firing.filter(|(_, (alert, _))| new.contains(&alert.fingerprint()));
+                Some(new.map(|(index, _)| index).collect())
+            }
+        }
+    }
+}
 
 /// A row of `notifications`, without its alerts.
 #[derive(Debug, Default)]
@@ -34,6 +68,8 @@ pub(super) struct NotificationRow<'a> {
     /// The label hashes of the alerts that the delivered message left out.
     pub(super) omitted: &'a [u64],
     pub(super) escalation: Option<Escalation>,
+    pub(super) group_labels: Option<&'a LabelSet>,
+    pub(super) added: Added<'a>,
 }
 
 impl<'a> NotificationRow<'a> {
@@ -55,6 +91,8 @@ impl<'a> NotificationRow<'a> {
             answered_at: Some(millis(event.at)),
             rule: Cow::Borrowed(event.rules.route(request.group.route)),
             escalation: event.rules.escalation(request.group.route),
+            group_labels: Some(&request.group.labels),
+            added: Added::of(request),
             warnings: receipt.map(|receipt| &receipt.warnings[..]).unwrap_or_default(),
             ..Self::default()
         };

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 use rusqlite::{Connection, OptionalExtension as _};
 
 use super::insert::RowWriter;
-use super::row::NotificationRow;
+use super::row::{Added, NotificationRow};
 use crate::engine::Report;
 use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
@@ -60,6 +60,7 @@ impl RowWriter<'_> {
         entry: &UpstreamNotification,
         known: &mut HashSet<Listed>,
     ) -> rusqlite::Result<()> {
+        let new = self.cache.upstream.advance(entry);
         let firing = entry.firing.iter().map(|alert| (&**alert, true));
         let mut alerts = Vec::new();
         for (alert, fires) in firing.chain(entry.resolved.iter().map(|alert| (&**alert, false))) {
@@ -80,7 +81,15 @@ impl RowWriter<'_> {
             NotificationOutcome::UpstreamResolved
         };
         let reason = "sent by Alertmanager".to_owned();
-        let row = NotificationRow { outcome, reason, ..row(&entry.url, &subject) };
+        let row = NotificationRow {
+            outcome,
+            reason,
+            // They are also empty if no known route has the group.
+            group_labels: Some(&entry.group_labels)
+                .filter(|labels| !labels.is_empty() || entry.group_key.ends_with(":{}")),
+            added: new.as_deref().map_or(Added::Unknown, Added::Only),
+            ..row(&entry.url, &subject)
+        };
         self.insert(entry.at, &row, &alerts).map(drop)
     }
 

@@ -139,6 +139,7 @@ pub(super) fn request_of(notification: Notification) -> NotifyRequest {
         attempts: notification.attempt,
         flushed_at: notification.at,
         alerts: notification.alerts.to_vec(),
+        newly_firing: notification.newly_firing,
         muted: Vec::new(),
     }
 }

@@ -24,6 +24,7 @@ impl LocalDelivery {
     /// Brings the escalation checks forward for a new acknowledgement. A group in which no clock runs
     /// finds it at its next flush.
     pub(in crate::engine) fn check_after(&mut self, silence: &Silence, now: Timestamp) {
+        self.outbox.acknowledged.note_arrival(silence, now);
         let mut rules = self.plan.iter().flat_map(|plan| &plan.definition().escalations);
         if !acknowledges(silence, Timestamp::ZERO, now + ANNOUNCE_DELAY)
             || !rules.any(|rule| rule.when == EscalateWhen::Acknowledged)

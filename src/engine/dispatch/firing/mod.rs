@@ -8,11 +8,13 @@
 //! firing. An entry proves a delivery only if it was written after the page became due. See
 //! `docs/paging.md` for the rules that follow.
 
+mod acknowledged;
 mod ends;
 mod review;
 
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::acknowledged::AcknowledgedFirings;
 pub(in crate::engine) use self::ends::Firings;
 use crate::engine::mute::silence::Silences;
 use crate::engine::routing::integration_set::IntegrationSet;

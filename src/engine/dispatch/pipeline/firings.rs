@@ -26,4 +26,21 @@ pub(super) fn update_firings(batch: &FlushBatch, context: &mut FlushContext<'_>)
             context.group.set_firing(alert.id, firing);
         }
     }
+    report_acknowledged(batch, context);
+}
+
+/// Reports what the arrival of an acknowledgement has not: it may have started later or arrived
+/// before the alert, or the journal is being replayed.
+fn report_acknowledged(batch: &FlushBatch, context: &mut FlushContext<'_>) {
+    let FlushContext { group, silences, outbox, grace, now, .. } = context;
+    if silences.table().acknowledgements_below == 0
+        || !outbox.reports.is_enabled()
+        || !group.kind().is_routed()
+    {
+        return;
+    }
+    for member in batch.alerts.iter().filter_map(|alert| group.member(alert.id)) {
+        silences.compare_acknowledgements(member.id, &member.alert.labels, *now);
+        outbox.report_acknowledged((member, member.firing), silences, *grace, *now);
+    }
 }

@@ -332,6 +332,7 @@ fn report(
         attempts: run.attempts,
         flushed_at: batch.at,
         alerts: run.alerts(batch).map(|alert| as_sent(alert, run.bit, batch.at)).collect(),
+        newly_firing: newly_firing(run, batch, context),
         muted: muted.map(|alert| Arc::clone(&alert.alert)).collect(),
     });
     context.outbox.reports.push(context.now, Report::Notify { request, answer });

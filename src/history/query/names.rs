@@ -1,0 +1,100 @@
+//! Names a notification by its group labels and by the names of its alerts. A row describes only
+//! one alert, so the others are looked up in the index.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use rusqlite::Connection;
+
+use super::alerts::labels_of;
+use super::search::SearchEntry;
+use crate::history::format::schema::millis;
+use crate::history::format::{details, notified};
+use crate::history::write::receiver_tests::RECEIVER_TEST;
+use crate::model::{Fingerprint, HashedMap, LabelSet, truncate_for_display};
+
+/// How many names an entry lists.
+const MAX_NAMES: usize = 100;
+
+/// The alerts of a notification that share an `alertname`.
+#[derive(Debug, Clone, Default)]
+pub struct AlertName {
+    pub name: String,
+    pub count: u64,
+    /// How many were new to the integration. `None` if that was not recorded.
+    pub new: Option<u64>,
+    pub resolved: u64,
+    /// The fingerprint of the most relevant one, which `labels` also describes.
+    pub fingerprint: String,
+    pub labels: Option<LabelSet>,
+}
+
+/// Whether an alert matches the search, is new, and is resolved. The greatest comes first.
+type Relevance = (bool, Option<bool>, bool);
+
+/// Sets the `names`, `group_labels` and `labels` of each entry. `wanted` has the alerts that match
+/// the search, if it selects any.
+pub(super) fn add_names(
+    connection: &Connection,
+    entries: &mut [SearchEntry],
+    wanted: Option<&HashedMap<()>>,
+) -> rusqlite::Result<()> {
+    let Some(since) = entries.iter().map(|entry| millis(entry.at)).min() else { return Ok(()) };
+    // The alert of a receiver test is not recorded, and a search for it would read every change.
+    let recorded = entries.iter().filter(|entry| entry.why != RECEIVER_TEST);
+    let mut alerts: HashedMap<Vec<(u64, bool)>> =
+        recorded.map(|entry| (entry.id.cast_unsigned(), Vec::new())).collect();
+    notified::visit(connection, since, |item, listed| {
+        if let Some(alerts) = alerts.get_mut(&u64::from(item.id)) {
+            alerts.extend(listed.iter());
+        }
+    })?;
+    let labels = labels_of(connection, alerts.values().flatten().map(|(alert, _)| *alert))?;
+    let find_labels = |alert: u64| labels.get(&alert).and_then(Option::as_ref);
+    for entry in entries {
+        let listed = alerts.remove(&entry.id.cast_unsigned()).unwrap_or_default();
+        let listed = listed.into_iter().filter_map(|(alert, is_firing)| {
+            let matches = wanted.is_some_and(|wanted| wanted.contains_key(&alert));
+            let is_new = entry.new_alerts.contains(alert, is_firing);
+            Some((find_labels(alert)?, (matches, is_new, !is_firing)))
+        });
+        entry.names = names(listed);
+        if entry.names.is_empty() {
+            entry.names.push(AlertName {
+                name: entry.alertname.clone(),
+                count: 1,
+                fingerprint: entry.fingerprint.clone(),
+                ..AlertName::default()
+            });
+        }
+        entry.labels = find_labels(entry.alert).cloned();
+        entry.group_labels = (entry.stored_group_labels.as_deref())
+            .and_then(|stored| details::decode_group_labels(stored, entry.labels.as_ref()));
+    }
+    Ok(())
+}
+
+/// Counts alerts by name. The names are sorted by their most relevant alert, then largest first.
+fn names<'a>(alerts: impl Iterator<Item = (&'a LabelSet, Relevance)>) -> Vec<AlertName> {
+    let mut by_name = BTreeMap::new();
+    for (labels, relevance @ (_, is_new, is_resolved)) in alerts {
+        let name = labels.get("alertname").unwrap_or_default();
+        let (best, leading, counts) =
+            by_name.entry(name).or_insert_with(|| (relevance, labels, AlertName::default()));
+        if relevance > *best {
+            (*best, *leading) = (relevance, labels);
+        }
+        counts.count += 1;
+        counts.new = is_new.map(|is_new| counts.new.unwrap_or_default() + u64::from(is_new));
+        counts.resolved += u64::from(is_resolved);
+    }
+    let mut names = Vec::from_iter(by_name);
+    names.sort_by_key(|(_, (best, _, counts))| Reverse((*best, counts.count)));
+    let names = names.into_iter().take(MAX_NAMES).map(|(name, (_, leading, counts))| AlertName {
+        name: truncate_for_display(name).into_owned(),
+        fingerprint: Fingerprint::of(leading).to_string(),
+        labels: Some(leading.clone()),
+        ..counts
+    });
+    names.collect()
+}
