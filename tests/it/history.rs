@@ -2,6 +2,7 @@
 //! restart.
 
 mod delivery;
+mod names;
 
 use std::process::Stdio;
 

@@ -5,6 +5,9 @@ use serde_json::Value;
 use crate::history::describe_attempts;
 use crate::model::Timestamp;
 
+/// The longest response to a delivered notification that the list shows.
+const MAX_RESPONSE_CHARS: usize = 40;
+
 /// Returns when the notification was delivered, or else when its group was flushed.
 pub(super) fn shown_time(entry: &Value) -> &str {
     entry["deliveredAt"].as_str().unwrap_or_else(|| text(&entry["at"]))
@@ -12,7 +15,37 @@ pub(super) fn shown_time(entry: &Value) -> &str {
 
 /// Formats the response or error, with the retries, the delay and the warnings.
 pub(super) fn result(entry: &Value) -> String {
+    result_with(entry, text(&entry["reason"]))
+}
+
+/// Like [`result`], without the long body of a successful response. Some services return the whole
+/// message.
+pub(super) fn short_result(entry: &Value) -> String {
     let reason = text(&entry["reason"]);
+    let is_delivered = matches!(text(&entry["outcome"]), "notified" | "resolved");
+    match reason.rsplit_once(" in ").filter(|_| is_delivered && reason.ends_with(" ms")) {
+        Some((response, latency)) if response.chars().count() > MAX_RESPONSE_CHARS => {
+            let status = response.split_once(": ").map_or(response, |(status, _)| status);
+            result_with(entry, &format!("{} in {latency}", clip(status, MAX_RESPONSE_CHARS)))
+        }
+        _ => result(entry),
+    }
+}
+
+/// Truncates a string to `max` characters and an ellipsis.
+pub(super) fn clip(text: &str, max: usize) -> String {
+    match text.char_indices().nth(max) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Returns true if a `when: acknowledged` rule sent the notification.
+pub(super) fn is_announcement(entry: &Value) -> bool {
+    entry["escalation"]["when"] == "acknowledged"
+}
+
+fn result_with(entry: &Value, reason: &str) -> String {
     let attempts = entry["attempts"].as_u64().unwrap_or_default() as u32;
     let failed = if entry["unconfirmed"] == true { "UNCONFIRMED" } else { "FAILED" };
     let mut parts = vec![match (text(&entry["outcome"]), attempts) {
@@ -32,7 +65,8 @@ pub(super) fn result(entry: &Value) -> String {
     }
     let rule = &entry["escalation"];
     if let Some(from) = rule["from"].as_str() {
-        parts.push(format!("escalated from {from} ({}:{})", text(&rule["file"]), rule["line"]));
+        let how = if is_announcement(entry) { "announced for" } else { "escalated from" };
+        parts.push(format!("{how} {from} ({}:{})", text(&rule["file"]), rule["line"]));
     }
     parts.extend(list(&entry["warnings"]).map(|warning| format!("warning: {}", text(warning))));
     parts.join("; ")

@@ -2,6 +2,7 @@
 
 mod as_test;
 mod entry;
+mod names;
 mod show;
 
 use std::collections::HashSet;
@@ -14,7 +15,8 @@ use clap::{Args, Subcommand};
 use http::StatusCode;
 use serde_json::Value;
 
-use self::entry::{list, result, shown_time, text};
+use self::entry::{is_announcement, list, short_result, shown_time, text};
+use self::names::names;
 use crate::cli::amtool::Table;
 use crate::cli::connection::Connection;
 use crate::cli::selector::selector;
@@ -208,19 +210,19 @@ fn row(event: &Value) -> [String; 6] {
         event["id"].to_string(),
         format_local(shown_time(event)),
         receivers.collect::<Vec<_>>().join(", "),
-        match text(&event["alertname"]) {
-            "" => format!("(no name) ×{}", event["count"]),
-            name => format!("{name} ×{}", event["count"]),
-        },
+        names(event),
         match text(&event["why"]) {
             "" => outcome_name(outcome),
             why if event["matchesResolved"] == true => {
                 format!("{why}; the matching alerts only as resolved")
             }
+            "first notification" | "new alerts added" if is_announcement(event) => {
+                "acknowledged".to_owned()
+            }
             why if event["fallback"] == true => format!("{why} (fallback)"),
             why => why.to_owned(),
         },
-        result(event),
+        short_result(event),
     ];
     cells.map(|cell| printable_line(&cell))
 }
@@ -309,6 +311,36 @@ mod tests {
             [&row[2], &row[4], &row[5]],
             ["team/slack[0]", "notified by Alertmanager", "sent by Alertmanager (http://am:9093)"]
         );
+    }
+
+    #[test]
+    fn an_announced_acknowledgement_is_not_an_escalation() {
+        let cells = |when: &str| {
+            let escalation = json!({ "from": "oncall", "when": when, "file": "t.yml", "line": 4 });
+            let row = row(&json!({
+                "outcome": "notified", "why": "first notification", "reason": "200 OK",
+                "escalation": escalation,
+            }));
+            row[4..].join(" | ")
+        };
+        assert_eq!(
+            [cells("acknowledged"), cells("unacknowledged")],
+            [
+                "acknowledged | 200 OK; announced for oncall (t.yml:4)",
+                "first notification | 200 OK; escalated from oncall (t.yml:4)"
+            ]
+        );
+    }
+
+    #[test]
+    fn the_list_omits_the_long_body_of_a_success() {
+        let result = |outcome: &str, reason: &str| {
+            row(&json!({ "outcome": outcome, "reason": reason }))[5].clone()
+        };
+        let long = format!(r#"200 OK: {{"message":"Down in eu{}"}} in 4 ms"#, "x".repeat(150));
+        assert_eq!(result("notified", &long), "200 OK in 4 ms");
+        assert_eq!(result("resolved", "200 OK: ok in 4 ms"), "200 OK: ok in 4 ms");
+        assert_eq!(result("failed", &long), format!("FAILED: {long}"));
     }
 
     #[test]
