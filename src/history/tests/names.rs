@@ -73,12 +73,19 @@ fn new_alerts_come_first_unless_others_were_searched_for() {
 
 #[test]
 fn rows_of_schema_10_are_named_by_all_their_alerts() {
-    let directory = tempfile::tempdir().unwrap();
-    written_across_restarts(directory.path(), vec![incident()]).stop_within(Duration::from_mins(1));
-    let downgrade = "ALTER TABLE notifications DROP COLUMN group_labels; DROP TABLE acknowledged; \
-        ALTER TABLE notifications DROP COLUMN new_count; \
-        ALTER TABLE notifications DROP COLUMN new_alerts; PRAGMA user_version = 10";
-    Connection::open(directory.path().join(FILE_NAME)).unwrap().execute_batch(downgrade).unwrap();
+    let [current, directory] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    written_across_restarts(current.path(), vec![incident()]).stop_within(Duration::from_mins(1));
+    let old = Connection::open(directory.path().join(FILE_NAME)).unwrap();
+    old.execute_batch(include_str!("../testdata/schema-10.sql")).unwrap();
+    old.execute("ATTACH ? AS source", [current.path().join(FILE_NAME).to_str()]).unwrap();
+    for table in ["changes", "texts", "notified", "notifications"] {
+        let columns =
+            column(&old, &format!("SELECT name FROM pragma_table_info('{table}', 'main')"));
+        let copy =
+            format!("INSERT INTO main.{table} SELECT {} FROM source.{table}", columns.join(","));
+        old.execute_batch(&copy).unwrap();
+    }
+    drop(old);
     let history = start(directory.path());
     outcomes(&history, &Search::default(), 3);
     assert_eq!(named(&history, "{alertname=Postgres}"), ["Postgres? Load?"; 2]);
