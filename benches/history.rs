@@ -3,7 +3,7 @@
 //!
 //!     cargo bench --bench history [-- different]
 //!
-//! It queries a running tocsin as `tocsin history` and `tocsin explain` do, then runs the SQL in
+//! It queries a running tocsin as `history`, `explain` and `report` do, then runs the SQL in
 //! `docs/reference/history.md` on an export. Each alert fires ten times; with `different`, all alerts are
 //! distinct. `--test` uses a hundredth of the data.
 
@@ -29,7 +29,7 @@ const DAYS: u64 = 30;
 const ALERTS: u64 = 10_000 * DAYS;
 /// Each query runs seven times. `TIME` is the middle of the month, and `FINGERPRINT` belongs to the
 /// alert that fires then.
-const QUERIES: [(&str, &str); 12] = [
+const QUERIES: [(&str, &str); 14] = [
     ("latest events", "history"),
     ("web UI, last 24h", "history?hours=24"),
     ("by receiver", "history?receiver=team-3"),
@@ -42,6 +42,8 @@ const QUERIES: [(&str, &str); 12] = [
     ("explain by fingerprint", "explain/FINGERPRINT"),
     ("explain the past, verbose", "explain?filter=alertname=%22Alert7%22&at=TIME&verbose=true"),
     ("explain an unknown alert", "explain?filter=alertname=%22Never%22"),
+    ("report, 7d", "report?tz=Europe/Berlin"),
+    ("report, everything", "report?tz=Europe/Berlin&since=2000-01-01T00:00:00Z"),
 ];
 
 fn main() {
@@ -140,6 +142,7 @@ fn time_query(server: &Server, path: &str, count: u64) -> Duration {
         "history" => {
             response.contains(&format!(r#""counts":{{"notified":{count},"resolved":{count}}}"#))
         }
+        _ if path.starts_with("report") => response.contains(r#""name":"team-3""#),
         _ if path.contains("Never") => response.starts_with("HTTP/1.1 404"),
         _ if path.starts_with("explain") => response.contains(r#""verdict":"#),
         _ => response.starts_with("HTTP/1.1 200"),

@@ -34,6 +34,7 @@ cfg_if::cfg_if! {
         mod blocking;
         mod lz4;
         mod metrics;
+        mod report;
 
         pub mod net;
 

@@ -262,6 +262,9 @@ impl Api {
                 v1::explain::get(daemon, intake.drops().list(), uri, headers, mode).await
             }
             Route::Compare => v1::compare::get(daemon, self.config.confirm_margin, query).await,
+            Route::Report => {
+                v1::report::get(daemon, self.config.confirm_margin.is_some(), query).await
+            }
             Route::UiGroups => v1::groups::list(daemon, tables, query, headers, mode).await,
             Route::Acknowledgements => {
                 v1::acknowledgements::list(daemon, tables, query, headers, mode).await

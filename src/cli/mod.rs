@@ -28,6 +28,7 @@ mod notify_test;
 mod queues;
 mod rejected;
 mod replay;
+mod report;
 mod selector;
 mod serve;
 mod silence;
@@ -107,6 +108,7 @@ enum Command {
     Rejected(rejected::Rejected),
     Explain(explain::Explain),
     History(history::History),
+    Report(report::Report),
     Compare(compare::Compare),
     /// Send test notifications.
     #[command(subcommand)]
@@ -165,6 +167,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Rejected(command)) => command.run(),
         Some(Command::Explain(command)) => command.run(),
         Some(Command::History(command)) => command.run(),
+        Some(Command::Report(command)) => command.run(),
         Some(Command::Compare(command)) => command.run(),
         Some(Command::Notify(command)) => command.run(),
         Some(Command::Test(command)) => command.run(),

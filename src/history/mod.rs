@@ -21,6 +21,7 @@ pub use event::{HistoryEvent, PushOrigin};
 pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};
 pub use handle::History;
+pub use query::activity::{Activity, ActivityRecord};
 pub use query::alert_history::AlertHistory;
 pub use query::configs::ConfigHistory;
 pub use query::dropped::Dropped;

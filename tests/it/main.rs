@@ -57,6 +57,7 @@ mod receiver_tests;
 mod regexes;
 mod reload;
 mod replay;
+mod report;
 mod reverse_proxy;
 mod services;
 mod shadow;

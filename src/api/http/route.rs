@@ -34,6 +34,8 @@ pub enum Route {
     Explain,
     /// `GET /api/v1/compare`
     Compare,
+    /// `GET /api/v1/report`
+    Report,
     /// `GET /api/v1/groups`: firing alerts for the web UI
     UiGroups,
     /// `GET /api/v1/acknowledgements`
@@ -104,6 +106,7 @@ impl Route {
             Self::HistoryNotification => "/api/v1/history/{id}",
             Self::Explain => "/api/v1/explain",
             Self::Compare => "/api/v1/compare",
+            Self::Report => "/api/v1/report",
             Self::UiGroups => "/api/v1/groups",
             Self::Acknowledgements => "/api/v1/acknowledgements",
             Self::Silenced => "/api/v1/silenced",
@@ -150,6 +153,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/api/v1/history/copy" => read(Route::HistoryCopy),
         "/api/v1/explain" => read(Route::Explain),
         "/api/v1/compare" => read(Route::Compare),
+        "/api/v1/report" => read(Route::Report),
         "/api/v1/groups" => read(Route::UiGroups),
         "/api/v1/acknowledgements" => read(Route::Acknowledgements),
         "/api/v1/silenced" => read(Route::Silenced),

@@ -18,6 +18,7 @@ pub mod history_notification;
 mod notifications;
 pub mod operations;
 mod params;
+pub mod report;
 pub mod routes;
 mod selection;
 pub mod silences;

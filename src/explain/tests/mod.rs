@@ -6,5 +6,6 @@ mod escalations;
 mod forwarding;
 mod instance;
 mod missing_evidence;
+mod report;
 mod simulation;
 mod verdicts;

@@ -1,5 +1,6 @@
 //! The read path. Each query opens its own read-only connection.
 
+pub(super) mod activity;
 pub(super) mod alert_history;
 pub(super) mod alerts;
 pub(super) mod configs;

@@ -83,6 +83,7 @@ impl Server {
             ("history", "", 0),
             ("history show", "1", 0),
             ("history export", "copy.db", 0),
+            ("report", "", 0),
             ("ack", "Disk -a me", 0),
             ("unack", "Disk", 0),
             // The server's verdict is "unknown", because it is not a shadow. An error would be 2.

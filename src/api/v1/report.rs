@@ -1,0 +1,44 @@
+//! `GET /api/v1/report`: the totals of a period, beside those of the period before it.
+
+use std::time::Duration;
+
+use http::StatusCode;
+use jiff::tz::TimeZone;
+
+use super::error::{error_response, history_disabled, history_error};
+use super::params::{has_peers, time};
+use crate::api::http::query::{Query, run_query};
+use crate::api::http::response::{self, Response};
+use crate::daemon::{Handle, clock};
+use crate::model::Timestamp;
+use crate::report::{ReportError, Request, report};
+
+const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
+
+/// `confirms` is `--delivery.confirm`.
+pub(crate) async fn get(daemon: &Handle, confirms: bool, query: Option<&str>) -> Response {
+    let Some(history) = daemon.history().cloned() else { return *history_disabled() };
+    let (query, rules, has_peers) = (Query::new(query), daemon.rules(), has_peers(daemon));
+    let result = run_query(move || {
+        let now = clock::now();
+        let until = time(&query, "until")?.map_or(now, |until| until.min(now));
+        let since = time(&query, "since")?.unwrap_or(until - DEFAULT_PERIOD);
+        let since = since.max(Timestamp::UNIX_EPOCH);
+        if since >= until {
+            let why = "the period is empty: since must be before until, and in the past";
+            return Err(error_response(StatusCode::BAD_REQUEST, why));
+        }
+        // The response names the zone, so a client sees if its own was unknown.
+        let zone = query.last("tz").and_then(|name| TimeZone::get(name).ok());
+        let zone = zone.unwrap_or(TimeZone::UTC);
+        let request = Request { since, until, zone, rules, confirms, has_peers };
+        report(&history, &request).map_err(|error| match &error {
+            ReportError::TooLarge => error_response(StatusCode::BAD_REQUEST, &error.to_string()),
+            ReportError::History(error) => history_error(error),
+        })
+    });
+    match result.await {
+        Ok(report) => response::json(StatusCode::OK, format!("{report}\n")),
+        Err(rejection) => *rejection,
+    }
+}

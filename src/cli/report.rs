@@ -1,0 +1,223 @@
+//! `tocsin report`: the totals for an on-call review, as text, Markdown or JSON.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::bail;
+use clap::Args;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use serde_json::Value;
+
+use super::amtool::Table;
+use super::connection::Connection;
+use super::explain::labels;
+use super::time::{Since, parse_since, parse_time};
+use crate::model::{format_duration, printable, printable_line};
+
+/// The fields of `totals`, and their names.
+const TOTALS: [(&str, &str); 10] = [
+    ("pages", "Pages"),
+    ("escalations", "Escalations"),
+    ("late", "Late"),
+    ("undelivered", "Not delivered"),
+    ("notForwarded", "Not forwarded"),
+    ("firings", "Firings"),
+    ("flaps", "Flaps"),
+    ("acknowledged", "Acknowledged firings"),
+    ("medianSecondsToAcknowledge", "Time to acknowledge, median"),
+    ("p90SecondsToAcknowledge", "Time to acknowledge, p90"),
+];
+const BAR_WIDTH: u64 = 30;
+
+/// Summarize pages, noisy alerts and failed deliveries for an on-call review.
+///
+/// Each figure is shown beside that of the previous period of the same length.
+#[derive(Debug, Args)]
+#[command(mut_arg("timeout", |timeout| timeout.default_value("1m")))]
+pub(super) struct Report {
+    #[command(flatten)]
+    connection: Connection,
+    /// Start of the period: a time, or a duration before --until.
+    #[arg(long, value_name = "TIME", default_value = "7d", value_parser = parse_since,
+        allow_hyphen_values = true)]
+    since: Since,
+    /// End of the period: 09:00, -3h or 2026-12-17T09:00:00Z. Default: now.
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
+    until: Option<Timestamp>,
+    /// Print Markdown.
+    #[arg(long, conflicts_with = "json")]
+    markdown: bool,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+impl Report {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let since = self.since.start(self.until.unwrap_or_else(Timestamp::now));
+        let since = since.unwrap_or_default().max(Timestamp::UNIX_EPOCH);
+        let mut query = vec![("since", since.to_string())];
+        query.extend(self.until.map(|until| ("until", until.to_string())));
+        query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
+        let (status, response) = self.connection.get("/api/v1/report", &query)?;
+        if !status.is_success() {
+            let error = printable_line(text(&response["error"]));
+            bail!("{} returned {status}: {error}", self.connection.display_url());
+        }
+        let format = if self.markdown { Format::Markdown } else { Format::Text };
+        let shown = if self.json { format!("{response}\n") } else { format.render(&response) };
+        print!("{}", printable(&shown));
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Text,
+    Markdown,
+}
+
+impl Format {
+    fn render(self, report: &Value) -> String {
+        let [since, until] = ["since", "until"].map(|field| local_time(report, &report[field]));
+        let zone = text(&report["timeZone"]);
+        let mark = if self == Self::Markdown { "# " } else { "" };
+        let notes = list(&report["notes"]).map(|note| format!("- {}\n", text(note)));
+        let named = |row: &Value| figures(self.quote(text(&row["name"])), &row["pages"]);
+        let flapping = |row: &Value| figures(self.quote(&labels(&row["labels"])), &row["flaps"]);
+        let escalation = |row: &Value| {
+            let [from, to, when] = ["from", "to", "when"].map(|field| text(&row[field]));
+            figures(format!("{} to {}, {when}", self.quote(from), self.quote(to)), &row["count"])
+        };
+        let sections = [
+            format!("{mark}On-call report, {since} to {until} ({zone})\n"),
+            notes.collect(),
+            self.table(&["Total", "This period", "Previous"], totals(report)),
+            self.list(report, "receivers", &["Receiver", "Pages", "Previous"], named),
+            self.list(report, "alerts", &["Alert", "Pages", "Previous"], named),
+            self.list(report, "flapping", &["Flapping alert", "Flaps", "Previous"], flapping),
+            self.list(report, "escalations", &["Escalation", "Count", "Previous"], escalation),
+            self.list(
+                report,
+                "problems",
+                &["Late or not delivered", "Result", "Receiver", "Alert", "Error"],
+                |row| self.problem(report, row),
+            ),
+            self.table(&["Hour", "Pages", "Previous", ""], hours(report)),
+        ];
+        sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
+    }
+
+    fn problem(self, report: &Value, problem: &Value) -> Vec<String> {
+        let result = match problem["delaySeconds"].as_u64() {
+            Some(delay) => format!("{} late", seconds(delay)),
+            None if problem["mayHaveArrived"] == true => "may have arrived".to_owned(),
+            None => "not delivered".to_owned(),
+        };
+        let target = format!("{}/{}", text(&problem["receiver"]), text(&problem["integration"]));
+        let name = self.quote(text(&problem["alertname"]));
+        let alerts = match problem["alerts"].as_u64() {
+            Some(count @ 2..) => format!("{name} and {} more", count - 1),
+            _ => name,
+        };
+        let at = local_time(report, &problem["at"]);
+        vec![at, result, self.quote(&target), alerts, self.quote(text(&problem["error"]))]
+    }
+
+    /// Renders one of the report's lists, and says how many rows it leaves out.
+    fn list(
+        self,
+        report: &Value,
+        field: &str,
+        headings: &[&str],
+        row: impl Fn(&Value) -> Vec<String>,
+    ) -> String {
+        let table = self.table(headings, list(&report[field]).map(row).collect());
+        let gap = if self == Self::Markdown { "\n" } else { "" };
+        match report["more"][field].as_u64() {
+            Some(more @ 1..) => format!("{table}{gap}and {more} more\n"),
+            _ => table,
+        }
+    }
+
+    /// A table without rows is left out.
+    fn table(self, headings: &[&str], rows: Vec<Vec<String>>) -> String {
+        if rows.is_empty() {
+            return String::new();
+        }
+        if self == Self::Markdown {
+            let rows: String =
+                rows.iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
+            let rule = "---|".repeat(headings.len());
+            return format!("| {} |\n|{rule}\n{rows}", headings.join(" | "));
+        }
+        let mut table = Table::new(headings);
+        rows.into_iter().for_each(|row| table.row(row));
+        table.text().lines().flat_map(|line| [line.trim_end(), "\n"]).collect()
+    }
+
+    /// Makes a user's string inert. In Markdown, only a code span also stops autolinks and mentions.
+    /// Renderers disagree on backslashes there, so what would end the span or the cell is replaced.
+    fn quote(self, text: &str) -> String {
+        let text = printable_line(if text.is_empty() { "(none)" } else { text });
+        match self {
+            Self::Text => text,
+            Self::Markdown => format!("`{}`", text.replace('`', r"\u0060").replace('|', r"\u007c")),
+        }
+    }
+}
+
+fn totals(report: &Value) -> Vec<Vec<String>> {
+    let rows = TOTALS.into_iter().filter_map(|(field, name)| {
+        let pair = &report["totals"][field];
+        let values = [&pair["current"], &pair["previous"]].map(Value::as_u64);
+        let show: fn(u64) -> String =
+            if field.contains("Seconds") { seconds } else { |count: u64| count.to_string() };
+        let [current, previous] = values.map(|value| or_unknown(value.map(show)));
+        // This one does not apply to a tocsin without Alertmanagers.
+        (field != "notForwarded" || values != [None, None])
+            .then(|| vec![name.to_owned(), current, previous])
+    });
+    rows.collect()
+}
+
+fn hours(report: &Value) -> Vec<Vec<String>> {
+    let pages = |pair: &Value| pair["current"].as_u64().unwrap_or_default();
+    let Some(most @ 1..) = list(&report["hours"]).map(pages).max() else { return Vec::new() };
+    let rows = list(&report["hours"]).enumerate().map(|(hour, pair)| {
+        let mut row = figures(format!("{hour:02}:00"), pair);
+        let width = pages(pair).saturating_mul(BAR_WIDTH).div_ceil(most.max(BAR_WIDTH));
+        row.push("█".repeat(width as usize));
+        row
+    });
+    rows.collect()
+}
+
+fn figures(name: String, pair: &Value) -> Vec<String> {
+    let show = |period: &str| or_unknown(pair[period].as_u64().map(|count| count.to_string()));
+    vec![name, show("current"), show("previous")]
+}
+
+fn or_unknown(value: Option<String>) -> String {
+    value.unwrap_or_else(|| "-".to_owned())
+}
+
+fn seconds(seconds: u64) -> String {
+    format_duration(Duration::from_secs(seconds))
+}
+
+/// Uses the zone of the report's hours, which is UTC if the server does not know the local one.
+fn local_time(report: &Value, at: &Value) -> String {
+    let zone = TimeZone::get(text(&report["timeZone"])).unwrap_or(TimeZone::UTC);
+    let at = text(at).parse::<Timestamp>().unwrap_or_default();
+    at.to_zoned(zone).strftime("%Y-%m-%d %H:%M").to_string()
+}
+
+fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}

@@ -1,0 +1,449 @@
+//! Tests `tocsin report` with the same engine and history as `explain`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+
+use super::instance::{Instance, Reply, at, destination, labels};
+use crate::engine::{Engine, Event, Options, Report, Scheduled, VirtualRun};
+use crate::model::{
+    Accepted, Alert, Confirmation, ConfirmationState, ConfirmationSubject, EscalateWhen,
+    ForwardOutcome, IntegrationId, LabelSet, Notification, NotificationReason as Reason, Outcome,
+    Timestamp, UpstreamNotification,
+};
+use crate::report::Request;
+
+const HOUR: u64 = 3600;
+const BY_NAME: &str = "route: {receiver: pager, group_by: [alertname]}";
+
+fn report_with(tocsin: &Instance, since: u64, change: impl FnOnce(&mut Request)) -> Value {
+    let sources = tocsin.sources();
+    let mut request = Request {
+        since: at(since),
+        until: tocsin.now,
+        zone: TimeZone::UTC,
+        rules: sources.rules,
+        confirms: false,
+        has_peers: false,
+    };
+    change(&mut request);
+    crate::report::report(&sources.history.unwrap(), &request).unwrap()
+}
+
+fn report(tocsin: &Instance, since: u64) -> Value {
+    report_with(tocsin, since, |_| {})
+}
+
+fn pair(current: impl Into<Value>, previous: impl Into<Value>) -> Value {
+    json!({ "current": current.into(), "previous": previous.into() })
+}
+
+#[track_caller]
+fn assert_note(report: &Value, text: &str) {
+    assert!(report["notes"].to_string().contains(text), "{report:#}");
+}
+
+/// Fires an alert for one minute.
+fn blip(tocsin: &mut Instance, alert: &str, second: u64) -> Accepted {
+    tocsin.run_until(at(second));
+    let accepted = tocsin.fire(alert);
+    tocsin.run_until(at(second + 60));
+    tocsin.resolve(alert, second);
+    accepted
+}
+
+#[test]
+fn hours_follow_daylight_saving_time() {
+    let mut tocsin = Instance::new(BY_NAME);
+    // 05:00 UTC on March 28. Berlin's clocks go forward on the 29th.
+    let saturday = (80 * 24 + 17) * HOUR;
+    blip(&mut tocsin, "Disk", saturday);
+    blip(&mut tocsin, "Disk", saturday + 24 * HOUR);
+    let report = report_with(&tocsin, saturday, |request| {
+        request.zone = TimeZone::get("Europe/Berlin").unwrap();
+    });
+    let hours = [5, 6, 7].map(|hour| report["hours"][hour]["current"].clone());
+    assert_eq!(hours, [0, 1, 1], "{report:#}");
+}
+
+#[test]
+fn a_period_that_the_history_does_not_cover_is_unknown() {
+    let mut tocsin = Instance::new(BY_NAME);
+    blip(&mut tocsin, "Disk", 60);
+    blip(&mut tocsin, "Disk", 2 * HOUR);
+    tocsin.run_until(at(3 * HOUR));
+    let young = report(&tocsin, HOUR);
+    assert_eq!(young["totals"]["pages"], pair(1, Value::Null));
+    assert_note(&young, "begins at 2026-01-06 12:00 UTC, so the previous period is unknown");
+    let before = report_with(&tocsin, 0, |request| {
+        (request.since, request.until) = (at(0) - Duration::from_hours(2), at(0));
+    });
+    assert_eq!(before["totals"]["firings"], pair(Value::Null, Value::Null));
+
+    tocsin.restart(Duration::from_hours(10));
+    tocsin.run_until(at(14 * HOUR));
+    let after_downtime = report(&tocsin, 12 * HOUR);
+    assert_eq!(after_downtime["totals"]["pages"], pair(0, Value::Null));
+    assert_note(&after_downtime, "restarted at 2026-01-07T01:00");
+}
+
+#[test]
+fn a_shadow_pages_no_one_and_its_time_is_not_compared() {
+    let mut tocsin = Instance::new(BY_NAME);
+    tocsin.reload_with(BY_NAME, Options { shadow: true, ..Options::default() });
+    blip(&mut tocsin, "Disk", 60);
+    tocsin.run_until(at(HOUR));
+    let shadow = report(&tocsin, 0);
+    assert_eq!(shadow["totals"]["pages"], pair(Value::Null, Value::Null));
+    assert_note(&shadow, "is a shadow");
+
+    tocsin.reload(BY_NAME);
+    blip(&mut tocsin, "Disk", HOUR + 60);
+    tocsin.run_until(at(2 * HOUR));
+    assert_eq!(report(&tocsin, 0)["totals"]["pages"]["current"], 1);
+    let totals = &report(&tocsin, HOUR)["totals"];
+    assert_eq!((&totals["pages"], &totals["firings"]), (&pair(1, Value::Null), &pair(1, 1)));
+}
+
+#[test]
+fn a_plain_sidecar_knows_firings_but_no_pages() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    blip(&mut tocsin, "Disk", HOUR + 60);
+    tocsin.run_until(at(HOUR + 600));
+    let Accepted { id, sequence, change, .. } = tocsin.fire("Disk");
+    let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
+    tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
+    tocsin.run_until(at(2 * HOUR));
+    // Confirmation that has never worked shows nothing either.
+    let unread = report_with(&tocsin, HOUR, |request| request.confirms = true);
+    assert_eq!(unread["totals"]["pages"], pair(Value::Null, Value::Null));
+    assert_note(&unread, "could not tell");
+    let report = report(&tocsin, HOUR);
+    assert_eq!(report["totals"]["pages"], pair(Value::Null, Value::Null));
+    assert_eq!(report["totals"]["notForwarded"], pair(1, 0));
+    let flapping = json!([{ "labels": { "alertname": "Disk" }, "flaps": pair(1, 0) }]);
+    assert_eq!(report["flapping"], flapping);
+    assert_note(&report, "without --delivery.confirm");
+}
+
+fn pagerduty(index: u32) -> IntegrationId {
+    IntegrationId { receiver: "oncall".into(), kind: "pagerduty".into(), index }
+}
+
+/// Reports a log entry for each of two integrations, a second apart.
+fn log(tocsin: &mut Instance, second: u64, firing: &[&Arc<Alert>], resolved: &[&Arc<Alert>]) {
+    tocsin.run_until(at(second + 10));
+    for index in 0..2 {
+        tocsin.note(Report::NotifiedByAlertmanager(Box::new(UpstreamNotification {
+            url: destination("am").url,
+            at: at(second + u64::from(index)),
+            group_key: "{}:{}".into(),
+            group_labels: LabelSet::default(),
+            integration: pagerduty(index),
+            firing: firing.iter().copied().cloned().collect(),
+            resolved: resolved.iter().copied().cloned().collect(),
+        })));
+    }
+}
+
+#[test]
+fn confirmation_counts_the_pages_of_alertmanager() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    blip(&mut tocsin, "BeforeConfirmation", 60);
+    tocsin.run_until(at(HOUR));
+    let [disk, lag, down] = ["Disk", "Lag", "Down"].map(|name| tocsin.fire(name).alert);
+    tocsin.run_until(at(HOUR + 460));
+    let changed = vec![Confirmation {
+        url: destination("am").url,
+        subject: ConfirmationSubject::Integration(pagerduty(0)),
+        state: ConfirmationState::Overdue { accepted_at: at(HOUR), deadline: at(HOUR + 450) },
+    }];
+    tocsin.note(Report::Confirmations { alert: Arc::clone(&disk), changed });
+    log(&mut tocsin, HOUR + 490, &[&disk, &lag], &[]);
+    log(&mut tocsin, HOUR + 800, &[&disk], &[&lag]);
+    log(&mut tocsin, HOUR + 1100, &[&down], &[&disk]);
+    log(&mut tocsin, HOUR + 1400, &[&down], &[]);
+    log(&mut tocsin, HOUR + 1700, &[], &[&down]);
+    tocsin.run_until(at(2 * HOUR));
+    let report = report_with(&tocsin, HOUR, |request| request.confirms = true);
+    assert_eq!(report["totals"]["pages"], pair(3, Value::Null), "{report:#}");
+    assert_eq!(report["alerts"][0], json!({ "name": "Down", "pages": pair(2, Value::Null) }));
+    let problem = ["kind", "sender", "delaySeconds"].map(|field| &report["problems"][0][field]);
+    assert_eq!(json!(problem), json!(["late", "alertmanager", 40]));
+}
+
+#[test]
+fn a_lost_response_may_have_arrived_and_a_failed_resolve_is_no_lost_page() {
+    let mut tocsin = Instance::new(BY_NAME);
+    blip(&mut tocsin, "Delivered", 0);
+    tocsin.replies.insert(("pager", 0), Reply::Lost);
+    blip(&mut tocsin, "Lost", 600);
+    tocsin.run_until(at(HOUR));
+    let report = report(&tocsin, 0);
+    assert_eq!(report["totals"]["undelivered"]["current"], 1, "{report:#}");
+    let problem = ["alertname", "mayHaveArrived"].map(|field| &report["problems"][0][field]);
+    assert_eq!(json!(problem), json!(["Lost", true]));
+    assert_note(&report, "resolves failed");
+}
+
+#[test]
+fn lists_are_bounded() {
+    let mut tocsin = Instance::new(BY_NAME);
+    (0..12).for_each(|number| drop(tocsin.fire(&format!("Disk{number}"))));
+    tocsin.run_until(at(60));
+    let report = report(&tocsin, 0);
+    assert_eq!(report["alerts"].as_array().unwrap().len(), 10);
+    assert_eq!(report["more"]["alerts"], 2);
+}
+
+const ALERTS: [&str; 4] = ["Disk node=a", "Disk node=b", "Down node=a", "Lag node=b"];
+/// The length of each of the simulation's two periods.
+const PERIOD: u64 = 6 * HOUR;
+
+/// Each figure that is not 0, by its name and its period.
+type Figures = BTreeMap<(String, &'static str), u64>;
+
+/// A day of random alerts and failing receivers, as the rule engine and the receivers see it.
+struct World {
+    tocsin: Instance,
+    random: fastrand::Rng,
+    /// Each request, and when the receiver accepted it.
+    requests: Vec<(Notification, Option<Timestamp>)>,
+    /// When each firing alert started, and whether it is acknowledged.
+    firing: BTreeMap<&'static str, (Timestamp, bool)>,
+    resolved: BTreeMap<&'static str, Timestamp>,
+    expected: Figures,
+}
+
+impl VirtualRun for World {
+    fn parts(&mut self) -> (&mut Engine, &mut Timestamp, &mut Scheduled) {
+        self.tocsin.parts()
+    }
+
+    fn deliver(&mut self, notification: Notification) {
+        let id = &notification.integration;
+        let fails = self.tocsin.replies.iter().any(|((name, index), reply)| {
+            (*name, *index) == (&*id.receiver, id.index) && *reply != Reply::Ok
+        });
+        let accepted_at = (!fails).then_some(self.tocsin.now + self.tocsin.latency);
+        self.requests.push((notification.clone(), accepted_at));
+        self.tocsin.deliver(notification);
+    }
+
+    fn report(&mut self) {
+        self.tocsin.report();
+    }
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let mut tocsin = Instance::new(BY_NAME);
+        match seed % 5 {
+            0 => tocsin.reload("route: {receiver: both, group_by: [node], repeat_interval: 20m}"),
+            1 => tocsin.reload(
+                "route: {receiver: void, group_by: [alertname], group_interval: 2m, routes: \
+                 [{matchers: [node=a], receiver: pager, continue: true}, {receiver: both}]}",
+            ),
+            2 => tocsin.escalate_with("both", EscalateWhen::Unacknowledged, |rule| {
+                rule.repeat_interval = Some(Duration::from_mins(5));
+            }),
+            3 => tocsin.escalate("pager", EscalateWhen::Undelivered),
+            _ => tocsin.escalate_with("pager", EscalateWhen::Acknowledged, |rule| {
+                rule.after = Duration::ZERO;
+            }),
+        }
+        Self {
+            tocsin,
+            random: fastrand::Rng::with_seed(seed),
+            requests: Vec::new(),
+            firing: BTreeMap::new(),
+            resolved: BTreeMap::new(),
+            expected: Figures::new(),
+        }
+    }
+
+    fn expect(&mut self, name: impl Into<String>, time: Timestamp) {
+        let period = if time >= at(PERIOD) { "current" } else { "previous" };
+        *self.expected.entry((name.into(), period)).or_default() += 1;
+    }
+
+    fn step(&mut self) {
+        let pause = Duration::from_millis(self.random.u64(1000..300_000));
+        self.run_until(self.tocsin.now + pause);
+        let now = self.tocsin.now;
+        match self.random.u8(..10) {
+            0..3 => {
+                let integrations = [("pager", 0), ("both", 0), ("both", 1)];
+                let replies = [Reply::Ok, Reply::Ok, Reply::Unavailable, Reply::BadRequest];
+                let integration = self.random.choice(integrations).unwrap();
+                self.tocsin.replies.insert(integration, self.random.choice(replies).unwrap());
+            }
+            3 => {
+                self.tocsin.acknowledge("Down", Duration::from_mins(10));
+                if let Some((_, is_acknowledged @ false)) = self.firing.get_mut("Down node=a") {
+                    *is_acknowledged = true;
+                    self.expect("acknowledged", now);
+                }
+                // A change at the same instant would be neither before nor after it.
+                return;
+            }
+            _ => {}
+        }
+        for alert in ALERTS {
+            if self.random.u8(..7) == 0 {
+                self.toggle(alert);
+            }
+        }
+    }
+
+    fn toggle(&mut self, name: &'static str) {
+        let now = self.tocsin.now;
+        let pause = self.resolved.get(name).map_or(Duration::MAX, |end| now.since(*end));
+        let (starts_at, ends_at) = if let Some((starts_at, _)) = self.firing.remove(name) {
+            self.resolved.insert(name, now);
+            (starts_at, now)
+        } else if pause < Duration::from_mins(11) {
+            // Without a flush in between, the engine would take the two firings for one.
+            return;
+        } else {
+            self.firing.insert(name, (now, false));
+            self.expect("firings", now);
+            if pause <= Duration::from_mins(30) {
+                self.expect("flaps", now);
+            }
+            (now, now + Duration::from_hours(100))
+        };
+        let alert = Alert {
+            labels: labels(name),
+            annotations: LabelSet::default(),
+            starts_at,
+            ends_at,
+            updated_at: now,
+            generator_url: "".into(),
+            timeout: false,
+        };
+        self.submit(Event::Alerts { alerts: vec![alert], path: None });
+    }
+
+    fn expect_pages(&mut self, requests: &[(Notification, Option<Timestamp>)]) {
+        let mut flushes = BTreeSet::new();
+        for (message, accepted_at) in requests {
+            let Some(time) = *accepted_at else { continue };
+            let receiver = &message.integration.receiver;
+            let is_resolve =
+                matches!(message.reason, Reason::SomeAlertsResolved | Reason::AllAlertsResolved);
+            if is_resolve || !flushes.insert((receiver, &message.group_key, message.at)) {
+                continue;
+            }
+            self.expect("pages", time);
+            self.expect(format!("receiver {receiver}"), time);
+            self.expect(format!("hour {}", time.unix_seconds() / 3600 % 24), time);
+            let firing = message.alerts.iter().filter(|alert| !message.is_resolved(alert));
+            for name in firing.map(|alert| alert.name()).collect::<BTreeSet<_>>() {
+                self.expect(format!("alert {name}"), time);
+            }
+            if &**receiver == "quiet" && message.reason != Reason::RepeatIntervalElapsed {
+                self.expect("escalations", time);
+            }
+        }
+    }
+
+    fn expect_problems(&mut self, requests: &[(Notification, Option<Timestamp>)]) {
+        let (mut due, mut problems) = (BTreeMap::new(), BTreeSet::new());
+        for (message, accepted_at) in requests {
+            let group = (message.integration.to_string(), &message.group_key);
+            for alert in message.alerts.iter().filter(|alert| !message.is_resolved(alert)) {
+                let page = (group.clone(), alert.fingerprint().to_string(), alert.starts_at);
+                let is_new = message.reason == Reason::FirstNotification
+                    || message.newly_firing.contains(&alert.fingerprint());
+                // If an acknowledgement ends between two retries, the page is due at the next flush.
+                if is_new && message.attempt == 1 {
+                    due.entry(page.clone()).or_insert(message.at);
+                }
+                if let Some(accepted_at) = accepted_at
+                    && let Some(since) = due.remove(&page)
+                    && accepted_at.since(since) > Duration::from_mins(1)
+                {
+                    problems.insert(("late", group.clone(), since));
+                }
+            }
+        }
+        problems.extend(due.into_iter().map(|((group, ..), since)| ("undelivered", group, since)));
+        problems.into_iter().for_each(|(kind, _, since)| self.expect(kind, since));
+    }
+}
+
+fn figures(report: &Value) -> Figures {
+    let mut pairs: Vec<(String, &Value)> = Vec::new();
+    for name in ["pages", "escalations", "late", "undelivered", "firings", "flaps", "acknowledged"]
+    {
+        pairs.push((name.to_owned(), &report["totals"][name]));
+    }
+    for (kind, field) in [("receiver", "receivers"), ("alert", "alerts")] {
+        for row in report[field].as_array().unwrap() {
+            pairs.push((format!("{kind} {}", row["name"].as_str().unwrap()), &row["pages"]));
+        }
+    }
+    pairs.extend((0..24_usize).map(|hour| (format!("hour {hour}"), &report["hours"][hour])));
+    let mut figures = Figures::new();
+    for (name, pair) in pairs {
+        for period in ["current", "previous"] {
+            let count = pair[period].as_u64().filter(|count| *count > 0);
+            figures.extend(count.map(|count| ((name.clone(), period), count)));
+        }
+    }
+    figures
+}
+
+fn simulate(seeds: std::ops::Range<u64>) {
+    let mut seen = BTreeSet::new();
+    for seed in seeds {
+        let mut world = World::new(seed);
+        while world.tocsin.now < at(2 * PERIOD - 600) {
+            world.step();
+        }
+        world.run_until(at(2 * PERIOD));
+        let mut requests = std::mem::take(&mut world.requests);
+        requests.retain(|(message, _)| {
+            let when = message.route_labels.get("escalated_when");
+            when.is_none_or(|when| when != "acknowledged")
+        });
+        world.expect_pages(&requests);
+        world.expect_problems(&requests);
+        assert_eq!(figures(&report(&world.tocsin, PERIOD)), world.expected, "seed {seed}");
+        seen.extend(world.expected.into_keys().map(|(name, _)| name));
+    }
+    for name in ["escalations", "late", "undelivered", "flaps", "acknowledged"] {
+        assert!(seen.contains(name), "no run had {name}");
+    }
+}
+
+#[test]
+fn the_totals_agree_with_the_receivers() {
+    simulate(0..5);
+}
+
+#[test]
+#[ignore = "long"]
+fn long_totals_agree_with_the_receivers() {
+    simulate(5..200);
+}
+
+#[test]
+fn time_to_acknowledge_counts_the_first_acknowledgement_of_a_firing() {
+    let mut tocsin = Instance::new(BY_NAME);
+    for name in ["A", "B", "C", "Ignored"] {
+        tocsin.fire(name);
+    }
+    for (name, second) in [("A", 60), ("B", 120), ("C", 600), ("A", 900)] {
+        tocsin.run_until(at(second));
+        tocsin.acknowledge(name, Duration::from_mins(5));
+    }
+    tocsin.run_until(at(HOUR));
+    let totals = &report(&tocsin, 0)["totals"];
+    let fields = ["acknowledged", "medianSecondsToAcknowledge", "p90SecondsToAcknowledge"];
+    assert_eq!(fields.map(|field| totals[field]["current"].clone()), [3, 120, 600]);
+}

@@ -1,0 +1,268 @@
+//! Reads the notifications, firings and acknowledgements of a period, for `tocsin report`.
+
+use std::collections::hash_map::Entry;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use rusqlite::{Connection, OptionalExtension as _, Row};
+use smol_str::SmolStr;
+
+use crate::history::error::HistoryError;
+use crate::history::format::details::{self, NewAlerts};
+use crate::history::format::lists::{self, Alerts};
+use crate::history::format::notified::{self, IndexEntry};
+use crate::history::format::schema::{millis, timestamp};
+use crate::history::format::texts::ContentReader;
+use crate::history::format::{blocks, forwarded};
+use crate::history::handle::History;
+use crate::history::records::{Escalation, NotificationOutcome};
+use crate::history::types::Firing;
+use crate::history::write::receiver_tests::RECEIVER_TEST;
+use crate::model::{EscalateWhen, HashedMap, LabelSet, NotificationReason, Outcome, Timestamp};
+
+/// How much memory the notifications may take.
+const MAX_BYTES: usize = 200 << 20;
+/// How far outside the period events are read. They decide what is late and what flaps.
+const MARGIN: Duration = Duration::from_hours(24);
+/// How long an Alertmanager may take to respond to a push.
+const PUSH_TIME: Duration = Duration::from_mins(1);
+
+/// What happened in and around a period. Alerts are identified by their label hashes.
+#[derive(Debug, Default)]
+pub struct Activity {
+    /// When the history began, regardless of retention. `None` if it is empty.
+    pub began_at: Option<Timestamp>,
+    /// Oldest first.
+    pub notifications: Vec<ActivityRecord>,
+    /// Oldest first.
+    pub firings: Vec<(u64, Firing)>,
+    pub labels: HashedMap<LabelSet>,
+    /// When each acknowledged firing began, and when it was first acknowledged.
+    pub acknowledgements: Vec<(Timestamp, Timestamp)>,
+    /// When each firing arrived that no Alertmanager accepted.
+    pub not_forwarded: Vec<Timestamp>,
+    /// The time of the first state that confirmation read from an Alertmanager.
+    pub confirmed_since: Option<Timestamp>,
+    /// True if confirmation could not tell the state of some alert in the period.
+    pub has_unconfirmed: bool,
+}
+
+/// A notification that was delivered with firing alerts, failed, or is overdue at an Alertmanager.
+/// Receiver tests and announcements of acknowledgements are left out.
+#[derive(Debug)]
+pub struct ActivityRecord {
+    /// The flush, the time of a log entry, or the deadline that an Alertmanager missed.
+    pub at: Timestamp,
+    pub delivered_at: Option<Timestamp>,
+    pub is_by_alertmanager: bool,
+    pub receiver: SmolStr,
+    pub integration: SmolStr,
+    /// True if it was sent only because alerts resolved.
+    pub is_resolve: bool,
+    pub is_repeat: bool,
+    pub firing: Box<[u64]>,
+    pub escalation: Option<Box<Escalation>>,
+    /// Set if it was not delivered, or only slowly.
+    pub trouble: Option<Box<Trouble>>,
+}
+
+#[derive(Debug)]
+pub struct Trouble {
+    /// The firing alerts that the integration did not know of yet.
+    pub new_alerts: Vec<u64>,
+    pub error: String,
+    pub may_have_arrived: bool,
+}
+
+impl History {
+    /// Returns `None` if the period has too many notifications. A delivery that took longer than
+    /// `slow` gets a [`Trouble`]. Blocks on I/O.
+    pub fn activity(
+        &self,
+        period: &RangeInclusive<Timestamp>,
+        slow: Duration,
+    ) -> Result<Option<Activity>, HistoryError> {
+        let connection = self.open()?;
+        // One snapshot for all queries. Closing the connection ends it.
+        connection.execute_batch("BEGIN")?;
+        let mut activity = Activity::default();
+        if !activity.read_notifications(&connection, period, slow)? {
+            return Ok(None);
+        }
+        activity.read_firings(&connection, period)?;
+        let began = "SELECT min(at) FROM (SELECT min(at) AS at FROM plans UNION ALL \
+                     SELECT min(at) FROM configurations UNION ALL SELECT min(until) FROM changes)";
+        let began: Option<i64> = connection.query_row(began, [], |row| row.get(0))?;
+        activity.began_at = began.map(timestamp);
+        let first = "SELECT since, min(at) FROM acknowledged GROUP BY alert, since";
+        activity.acknowledgements = connection
+            .prepare(first)?
+            .query_map([], |row| Ok((timestamp(row.get(0)?), timestamp(row.get(1)?))))?
+            .collect::<rusqlite::Result<_>>()?;
+        Ok(Some(activity))
+    }
+}
+
+impl Activity {
+    /// Scans the index once, and reads only the rows that can count. Returns false if they exceed
+    /// [`MAX_BYTES`].
+    fn read_notifications(
+        &mut self,
+        connection: &Connection,
+        period: &RangeInclusive<Timestamp>,
+        slow: Duration,
+    ) -> rusqlite::Result<bool> {
+        use NotificationOutcome::{Failed, Notified, UpstreamNotified, UpstreamUnknown};
+        let mut query = connection.prepare(
+            "SELECT why, escalated_when, answered_at, receiver, integration, new_count \
+             FROM notifications WHERE id = ?",
+        )?;
+        let (mut bytes, mut error) = (0, None);
+        notified::visit(connection, millis(*period.start() - MARGIN), |entry, alerts| {
+            let (at, outcome) = (timestamp(entry.at), entry.outcome);
+            if outcome == UpstreamUnknown {
+                self.has_unconfirmed |= period.contains(&at);
+            } else if outcome.is_confirmation() {
+                self.confirmed_since = Some(at);
+            }
+            let is_wanted =
+                matches!(outcome, Notified | Failed | UpstreamNotified) || outcome.is_overdue();
+            if !is_wanted || at > *period.end() + MARGIN || bytes > MAX_BYTES || error.is_some() {
+                return;
+            }
+            let read = |row: &Row<'_>| record(connection, row, entry, alerts, slow);
+            match query.query_row([entry.id], read).optional() {
+                Ok(Some(Some(record))) => {
+                    let trouble = record.trouble.as_ref();
+                    bytes += size_of_val(&record)
+                        + size_of_val(&*record.firing)
+                        + trouble.map_or(0, |one| one.error.len() + 8 * one.new_alerts.len());
+                    self.notifications.push(record);
+                }
+                Ok(_) => {}
+                Err(failure) => error = Some(failure),
+            }
+        })?;
+        self.notifications.reverse();
+        self.notifications.sort_by_key(|record| record.at);
+        error.map_or(Ok(bytes <= MAX_BYTES), Err)
+    }
+
+    fn read_firings(
+        &mut self,
+        connection: &Connection,
+        period: &RangeInclusive<Timestamp>,
+    ) -> rusqlite::Result<()> {
+        let since = *period.start() - MARGIN;
+        let forwarded = forwarded(connection, since)?;
+        let mut texts = ContentReader::new(connection);
+        for span in blocks::firings(connection, None, millis(*period.end() + MARGIN))? {
+            if span.times.resolved_at.is_some_and(|at| at < since) {
+                continue;
+            }
+            if let Entry::Vacant(slot) = self.labels.entry(span.alert)
+                && let Some(labels) = texts.labels(span.texts)?.and_then(LabelSet::from_packed)
+            {
+                slot.insert(labels);
+            }
+            let Firing { accepted_at, resolved_at, .. } = span.times;
+            let next = forwarded.partition_point(|one| *one < (span.alert, millis(accepted_at)));
+            let is_forwarded = forwarded.get(next).is_some_and(|(alert, at)| {
+                let ended_at = resolved_at.map(|end| end.max(accepted_at) + PUSH_TIME);
+                *alert == span.alert && ended_at.is_none_or(|end| timestamp(*at) <= end)
+            });
+            let is_settled = resolved_at.is_some() || accepted_at + PUSH_TIME < *period.end();
+            if !is_forwarded && is_settled && !span.lacks_start {
+                self.not_forwarded.push(accepted_at);
+            }
+            self.firings.push((span.alert, span.times));
+        }
+        Ok(())
+    }
+}
+
+/// Returns each time at which an Alertmanager accepted a firing alert, or relabelling dropped it,
+/// sorted by alert and time.
+fn forwarded(connection: &Connection, since: Timestamp) -> rusqlite::Result<Vec<(u64, i64)>> {
+    let mut found = Vec::new();
+    lists::visit(connection, forwarded::TABLE, millis(since), |item, alerts| {
+        let outcome = Outcome::ALL.get(usize::from(item.outcome));
+        if let Some(Outcome::Delivered | Outcome::Suppressed(_)) = outcome {
+            found.extend(firing(&alerts).map(|alert| (alert, item.at)));
+        }
+    })?;
+    found.sort_unstable();
+    Ok(found)
+}
+
+fn firing(alerts: &Alerts<'_>) -> impl Iterator<Item = u64> {
+    alerts.iter().filter_map(|(alert, is_firing)| is_firing.then_some(alert))
+}
+
+/// `row` has only the columns that every record needs. It is read by position, which is faster.
+fn record(
+    connection: &Connection,
+    row: &Row<'_>,
+    entry: IndexEntry,
+    alerts: Alerts<'_>,
+    slow: Duration,
+) -> rusqlite::Result<Option<ActivityRecord>> {
+    use NotificationReason::{AllAlertsResolved, RepeatIntervalElapsed, SomeAlertsResolved};
+    let (why, escalated_when) = (row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str_or_null()?);
+    if why == RECEIVER_TEST || escalated_when == Some(EscalateWhen::Acknowledged.as_str()) {
+        return Ok(None);
+    }
+    let is_by_alertmanager = entry.outcome.is_upstream();
+    let is_resolve = if is_by_alertmanager {
+        // A log entry has no reason.
+        alerts.iter().any(|(_, is_firing)| !is_firing)
+            && row.get::<_, Option<i64>>(5)?.is_none_or(|new_count| new_count == 0)
+    } else {
+        why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str()
+    };
+    let has_failed = entry.outcome == NotificationOutcome::Failed || entry.outcome.is_overdue();
+    let answered_at = row.get::<_, Option<i64>>(2)?.unwrap_or(entry.at);
+    let mut record = ActivityRecord {
+        at: timestamp(entry.at),
+        delivered_at: (!has_failed).then(|| timestamp(answered_at)),
+        is_by_alertmanager,
+        receiver: row.get_ref(3)?.as_str()?.into(),
+        integration: row.get_ref(4)?.as_str()?.into(),
+        is_resolve,
+        is_repeat: why == RepeatIntervalElapsed.as_str(),
+        firing: firing(&alerts).collect(),
+        escalation: None,
+        trouble: None,
+    };
+    let is_troubled = record.delivered_at.is_none_or(|at| at.since(record.at) > slow);
+    if is_troubled || escalated_when.is_some() {
+        let mut query = connection.prepare_cached("SELECT * FROM notifications WHERE id = ?")?;
+        query.query_row([entry.id], |row| {
+            record.escalation = details::escalation(row)?.map(Box::new);
+            if is_troubled { record.add_trouble(row) } else { Ok(()) }
+        })?;
+    }
+    Ok(Some(record))
+}
+
+impl ActivityRecord {
+    fn add_trouble(&mut self, row: &Row<'_>) -> rusqlite::Result<()> {
+        let error = if self.is_by_alertmanager {
+            self.at = timestamp(row.get("failed_at")?);
+            row.get("reason")?
+        } else {
+            let reason = || row.get::<_, String>("reason");
+            row.get::<_, Option<String>>("last_error")?.map_or_else(reason, Ok)?
+        };
+        let new = NewAlerts::of(row)?;
+        // Older rows do not say which alerts were new.
+        let may_be_new = !self.is_resolve && !self.is_repeat;
+        let is_new = |alert: &u64| new.contains(*alert, true).unwrap_or(may_be_new);
+        self.trouble = Some(Box::new(Trouble {
+            new_alerts: self.firing.iter().copied().filter(is_new).collect(),
+            error,
+            may_have_arrived: row.get("unconfirmed")?,
+        }));
+        Ok(())
+    }
+}

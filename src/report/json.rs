@@ -1,0 +1,188 @@
+//! Counts a period's activity, and renders the counts as JSON.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::coverage::{CURRENT, Counts, Coverage, Periods};
+use super::problems::{self, Problem};
+use super::{Request, pages};
+use crate::history::Activity;
+use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
+
+/// An alert flaps if it fires again this soon after it resolved.
+const FLAP_WINDOW: Duration = Duration::from_mins(30);
+/// How many rows a list has, and how many a ranking of alerts.
+const MAX_ROWS: usize = 50;
+const MAX_ALERTS: usize = 10;
+
+pub(super) fn render(request: &Request, activity: &Activity, coverage: Coverage) -> Value {
+    let Coverage { alerts, pages, forwarding, notes } = coverage;
+    let mut report = json!({
+        "since": request.since.to_rfc3339_millis(),
+        "until": request.until.to_rfc3339_millis(),
+        "previousSince": request.previous_since().to_rfc3339_millis(),
+        "timeZone": request.zone.iana_name().unwrap_or("UTC"),
+        "notes": notes,
+    });
+    add_pages(&mut report, request, activity, &pages);
+    add_problems(&mut report, activity, &pages);
+    add_firings(&mut report, activity, &alerts);
+    add_acknowledgements(&mut report, activity, &alerts);
+    let missed = forwarding.count(activity.not_forwarded.iter().copied());
+    report["totals"]["notForwarded"] = forwarding.json(missed);
+    report
+}
+
+fn add_pages(report: &mut Value, request: &Request, activity: &Activity, periods: &Periods) {
+    let mut hours = [Counts::default(); 24];
+    let (mut receivers, mut names) = (Tally::default(), Tally::default());
+    let (mut escalations, mut listed) = (Tally::default(), Vec::<&str>::new());
+    pages::visit(&activity.notifications, |at, record| {
+        let Some(period) = periods.of(at) else { return };
+        let at = jiff::Timestamp::from_second(at.unix_seconds()).unwrap_or_default();
+        hours[usize::from(request.zone.to_datetime(at).hour().unsigned_abs())][period] += 1;
+        receivers.add(record.receiver.as_str(), period);
+        listed.extend(record.firing.iter().map(|alert| alertname(activity, *alert)));
+        listed.sort_unstable();
+        listed.dedup();
+        listed.drain(..).for_each(|name| names.add(name, period));
+        if let Some(rule) = record.escalation.as_ref().filter(|_| !record.is_repeat) {
+            escalations.add((&rule.from, &record.receiver, &rule.when), period);
+        }
+    });
+    report["totals"]["pages"] = periods.json(receivers.total());
+    report["totals"]["escalations"] = periods.json(escalations.total());
+    report["hours"] = json!(hours.map(|counts| periods.json(counts)));
+    let named = |(name, counts): (&str, Counts)| json!({ "name": truncate_for_display(name), "pages": periods.json(counts) });
+    add_list(report, "receivers", MAX_ROWS, receivers.ranked(), named);
+    add_list(report, "alerts", MAX_ALERTS, names.ranked(), named);
+    add_list(
+        report,
+        "escalations",
+        MAX_ROWS,
+        escalations.ranked(),
+        |((from, to, when), counts)| json!({ "from": from, "to": to, "when": when, "count": periods.json(counts) }),
+    );
+}
+
+fn add_problems(report: &mut Value, activity: &Activity, periods: &Periods) {
+    let mut problems = problems::find(activity);
+    for (field, is_late) in [("late", true), ("undelivered", false)] {
+        let of_kind = problems.iter().filter(|problem| problem.delay.is_some() == is_late);
+        let counts = periods.count(of_kind.map(|problem| problem.record.at));
+        report["totals"][field] = periods.json(counts);
+    }
+    problems.retain(|problem| periods.of(problem.record.at) == Some(CURRENT));
+    problems.reverse();
+    add_list(report, "problems", MAX_ROWS, problems, |one| problem(activity, &one));
+    let has_other_failures = activity.notifications.iter().any(|record| {
+        record.delivered_at.is_none()
+            && record.trouble.as_ref().is_some_and(|trouble| trouble.new_alerts.is_empty())
+            && periods.of(record.at) == Some(CURRENT)
+    });
+    if has_other_failures && let Some(notes) = report["notes"].as_array_mut() {
+        notes.push(json!("Some repeats or resolves failed. `tocsin history --failed` lists them."));
+    }
+}
+
+fn problem(activity: &Activity, problem: &Problem<'_>) -> Value {
+    let Problem { record, alerts, delay, may_have_arrived } = problem;
+    let name = alerts.iter().map(|alert| alertname(activity, *alert)).min().unwrap_or_default();
+    json!({
+        "kind": if delay.is_some() { "late" } else { "undelivered" },
+        "at": record.at.to_rfc3339_millis(),
+        "sender": if record.is_by_alertmanager { "alertmanager" } else { "tocsin" },
+        "receiver": truncate_for_display(&record.receiver),
+        "integration": record.integration,
+        "alertname": truncate_for_display(name),
+        "alerts": alerts.len(),
+        "delaySeconds": delay.map(|delay| delay.as_secs()),
+        "error": record.trouble.as_ref().map(|trouble| truncate_for_display(&trouble.error)),
+        "mayHaveArrived": may_have_arrived,
+    })
+}
+
+fn add_firings(report: &mut Value, activity: &Activity, periods: &Periods) {
+    let mut resolved: HashedMap<Option<Timestamp>> = HashedMap::default();
+    let mut flaps = Tally::default();
+    for (alert, firing) in &activity.firings {
+        // An alert that timed out and returns with its old `startsAt` has never stopped firing.
+        let is_flap = (resolved.insert(*alert, firing.resolved_at).flatten())
+            .is_some_and(|end| firing.starts_at >= end && firing.began().since(end) <= FLAP_WINDOW);
+        if is_flap && let Some(period) = periods.of(firing.accepted_at) {
+            flaps.add(*alert, period);
+        }
+    }
+    let firings = periods.count(activity.firings.iter().map(|(_, firing)| firing.accepted_at));
+    report["totals"]["firings"] = periods.json(firings);
+    report["totals"]["flaps"] = periods.json(flaps.total());
+    add_list(report, "flapping", MAX_ALERTS, flaps.ranked(), |(alert, counts)| {
+        let labels = activity.labels.get(&alert).map(LabelSet::shortened).unwrap_or_default();
+        json!({ "labels": labels, "flaps": periods.json(counts) })
+    });
+}
+
+/// A period without acknowledgements is unknown, because older releases did not record them.
+fn add_acknowledgements(report: &mut Value, activity: &Activity, periods: &Periods) {
+    let mut seconds = [Vec::new(), Vec::new()];
+    for (began_at, at) in &activity.acknowledgements {
+        if let Some(period) = periods.of(*at) {
+            seconds[period].push(at.since(*began_at).as_secs());
+        }
+    }
+    for (period, mut seconds) in ["current", "previous"].into_iter().zip(seconds) {
+        seconds.sort_unstable();
+        let percentile = |rank: usize| {
+            (seconds.len() * rank).div_ceil(100).checked_sub(1).map(|index| seconds[index])
+        };
+        let totals = &mut report["totals"];
+        totals["acknowledged"][period] = json!((!seconds.is_empty()).then_some(seconds.len()));
+        totals["medianSecondsToAcknowledge"][period] = json!(percentile(50));
+        totals["p90SecondsToAcknowledge"][period] = json!(percentile(90));
+    }
+}
+
+fn alertname(activity: &Activity, alert: u64) -> &str {
+    activity.labels.get(&alert).and_then(|labels| labels.get("alertname")).unwrap_or_default()
+}
+
+/// Adds the first `limit` rows, and the number of the others.
+fn add_list<T>(
+    report: &mut Value,
+    field: &str,
+    limit: usize,
+    rows: Vec<T>,
+    render: impl Fn(T) -> Value,
+) {
+    report["more"][field] = json!(rows.len().saturating_sub(limit));
+    report[field] = rows.into_iter().take(limit).map(render).collect();
+}
+
+/// Counts by key.
+struct Tally<K>(BTreeMap<K, Counts>);
+
+impl<K> Default for Tally<K> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<K: Ord> Tally<K> {
+    fn add(&mut self, key: K, period: usize) {
+        self.0.entry(key).or_default()[period] += 1;
+    }
+
+    fn total(&self) -> Counts {
+        [0, 1].map(|period| self.0.values().map(|counts| counts[period]).sum())
+    }
+
+    /// Largest first.
+    fn ranked(self) -> Vec<(K, Counts)> {
+        let mut rows: Vec<_> = self.0.into_iter().collect();
+        rows.sort_by_key(|(_, counts)| Reverse(*counts));
+        rows
+    }
+}

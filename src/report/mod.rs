@@ -1,0 +1,59 @@
+//! Totals a period of the history for an on-call review, beside the period before it.
+//!
+//! `coverage` decides which figures are known. `pages` and `problems` reduce the notifications, and
+//! `json` builds the response that the CLI and the web UI display.
+
+mod coverage;
+mod json;
+mod pages;
+mod problems;
+
+use std::ops::RangeInclusive;
+
+use jiff::tz::TimeZone;
+use serde_json::Value;
+
+use crate::history::{History, HistoryError, Rules};
+use crate::model::Timestamp;
+
+/// What to report on, and how this tocsin is deployed.
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) since: Timestamp,
+    /// Inclusive.
+    pub(crate) until: Timestamp,
+    pub(crate) zone: TimeZone,
+    pub(crate) rules: Rules,
+    /// `--delivery.confirm`
+    pub(crate) confirms: bool,
+    pub(crate) has_peers: bool,
+}
+
+impl Request {
+    fn previous_since(&self) -> Timestamp {
+        self.since - self.until.since(self.since)
+    }
+
+    fn both_periods(&self) -> RangeInclusive<Timestamp> {
+        self.previous_since()..=self.until
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ReportError {
+    #[error("the period has too many notifications; use a shorter --since")]
+    TooLarge,
+    #[error(transparent)]
+    History(#[from] HistoryError),
+}
+
+/// Builds the response of `GET /api/v1/report`. Blocks on I/O.
+pub(crate) fn report(history: &History, request: &Request) -> Result<Value, ReportError> {
+    history.flush();
+    let gaps = history.gaps()?;
+    let configs = history.configs(request.previous_since(), request.until, &request.rules)?;
+    let activity = history.activity(&request.both_periods(), problems::LATE_AFTER)?;
+    let activity = activity.ok_or(ReportError::TooLarge)?;
+    let coverage = coverage::Coverage::new(request, &activity, &gaps, &configs);
+    Ok(json::render(request, &activity, coverage))
+}

@@ -1,0 +1,98 @@
+//! Finds the pages that were late or never delivered.
+//!
+//! A failing page is sent again at every flush, each time as a new notification. So this follows
+//! each firing at each integration, from its first failure to its delivery.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use crate::history::{Activity, ActivityRecord};
+use crate::model::{HashedMap, Timestamp};
+
+pub(super) const LATE_AFTER: Duration = Duration::from_mins(1);
+
+/// The alerts of one notification that were late, or those that were never delivered.
+#[derive(Debug)]
+pub(super) struct Problem<'a> {
+    /// The first notification that had these alerts.
+    pub(super) record: &'a ActivityRecord,
+    pub(super) alerts: Vec<u64>,
+    /// The longest delay. `None` if the alerts were not delivered.
+    pub(super) delay: Option<Duration>,
+    /// True if a failed request with one of the alerts got no response.
+    pub(super) may_have_arrived: bool,
+}
+
+/// Whether an Alertmanager sends, the receiver, the integration, the alert and its `startsAt`.
+type Key<'a> = (bool, &'a str, &'a str, u64, Timestamp);
+
+/// A page that has not been delivered yet.
+#[derive(Debug, Clone, Copy)]
+struct Pending {
+    /// The index of its first notification.
+    first: usize,
+    may_have_arrived: bool,
+}
+
+/// Returns the problems, oldest first.
+pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
+    let records = &activity.notifications;
+    let starts = Starts::of_troubled(activity);
+    let mut pending: HashMap<Key<'_>, Pending> = HashMap::new();
+    let mut problems = BTreeMap::new();
+    let mut add = |page: Pending, alert: u64, delay: Option<Duration>| {
+        let record = &records[page.first];
+        let new = Problem { record, alerts: Vec::new(), delay, may_have_arrived: false };
+        let problem = problems.entry((page.first, delay.is_some())).or_insert(new);
+        problem.alerts.push(alert);
+        problem.delay = problem.delay.max(delay);
+        problem.may_have_arrived |= page.may_have_arrived;
+    };
+    for (index, record) in records.iter().enumerate() {
+        if let Some(trouble) = &record.trouble {
+            for key in trouble.new_alerts.iter().filter_map(|alert| starts.key(record, *alert)) {
+                let new = Pending { first: index, may_have_arrived: false };
+                pending.entry(key).or_insert(new).may_have_arrived |= trouble.may_have_arrived;
+            }
+        }
+        let Some(delivered_at) = record.delivered_at else { continue };
+        for &alert in &record.firing {
+            let key = starts.key(record, alert);
+            let Some(page) = key.and_then(|key| pending.remove(&key)) else { continue };
+            let delay = delivered_at.since(records[page.first].at);
+            if delay > LATE_AFTER || record.is_by_alertmanager {
+                add(page, alert, Some(delay));
+            }
+        }
+    }
+    for ((.., alert, _), page) in pending {
+        add(page, alert, None);
+    }
+    problems.into_values().collect()
+}
+
+/// When each firing of an alert arrived, and its `startsAt`, oldest first.
+struct Starts(HashedMap<Vec<(Timestamp, Timestamp)>>);
+
+impl Starts {
+    fn of_troubled(activity: &Activity) -> Self {
+        let troubles = activity.notifications.iter().filter_map(|record| record.trouble.as_ref());
+        let alerts = troubles.flat_map(|trouble| &trouble.new_alerts);
+        let mut starts: HashedMap<Vec<_>> = alerts.map(|alert| (*alert, Vec::new())).collect();
+        for (alert, firing) in &activity.firings {
+            if let Some(starts) = starts.get_mut(alert) {
+                starts.push((firing.accepted_at, firing.starts_at));
+            }
+        }
+        Self(starts)
+    }
+
+    /// Returns `None` for an alert that never had trouble.
+    fn key<'a>(&self, record: &'a ActivityRecord, alert: u64) -> Option<Key<'a>> {
+        let starts = self.0.get(&alert)?;
+        let arrived = starts.partition_point(|(arrived_at, _)| *arrived_at <= record.at);
+        let starts_at = starts.get(arrived.saturating_sub(1)).map_or(Timestamp::ZERO, |one| one.1);
+        let (receiver, integration) = (record.receiver.as_str(), record.integration.as_str());
+        Some((record.is_by_alertmanager, receiver, integration, alert, starts_at))
+    }
+}

@@ -1,0 +1,79 @@
+//! `tocsin report` against a running server.
+
+use serde_json::{Value, json};
+
+use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually};
+
+/// An alert name that is markup, ends a table cell and a code span, and clears the terminal.
+const HOSTILE: &str = "<b>|`[x](http://a)\n\u{1b}[2J";
+
+async fn start(sink: &Sink) -> Tocsin {
+    let url = |path| format!("{{url: 'http://{}/{path}'}}", sink.address());
+    let config = format!(
+        "route: {{receiver: oncall, group_wait: 0s, group_by: [team], \
+           routes: [{{matchers: [team=b], receiver: broken}}]}}\n\
+         receivers:\n\
+         - {{name: oncall, webhook_configs: [{}, {}]}}\n\
+         - {{name: broken, webhook_configs: [{}]}}\n\
+         - {{name: tested, webhook_configs: [{}]}}\n",
+        url("phone"),
+        url("chat"),
+        url("broken"),
+        url("tested"),
+    );
+    TocsinBuilder::new(&config)
+        .file("tocsin.yml", "receiver_tests: [{receiver: tested, every: 1w}]")
+        .flag("--config.file=tocsin.yml")
+        .start()
+        .await
+}
+
+/// The rows of text tables, with single spaces.
+fn rows(printed: &str) -> Vec<String> {
+    printed.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
+}
+
+#[tokio::test]
+async fn the_report_counts_pages_and_keeps_labels_as_text() {
+    let sink = Sink::start().await;
+    sink.set_reply_at("/broken", Reply::Status(400));
+    let tocsin = start(&sink).await;
+    let alerts = [("DiskFull", "a"), (HOSTILE, "a"), ("Lag", "b")]
+        .map(|(name, team)| json!({ "labels": { "alertname": name, "team": team } }));
+    assert_eq!(tocsin.push(&json!(alerts)).await, Ok(200));
+    // Both integrations of `oncall`, and the test.
+    eventually("the history has every notification", || async {
+        let counts = tocsin.json("/api/v1/history").await["counts"].take();
+        (counts["notified"] == 3 && counts["failed"] == 1).then_some(())
+    })
+    .await;
+    assert!(tocsin.command(&["ack", "DiskFull", "-a", "ana"]).await.status.success());
+
+    let report = eventually("the acknowledgement is recorded", || async {
+        let printed = tocsin.printed(&["report", "--json"]).await;
+        let report: Value = serde_json::from_str(&printed).expect("JSON");
+        (report["totals"]["acknowledged"]["current"] == 1).then_some(report)
+    })
+    .await;
+    let once = json!({ "current": 1, "previous": null });
+    assert_eq!(report["receivers"], json!([{ "name": "oncall", "pages": once }]), "{report:#}");
+
+    let text = tocsin.printed(&["report", "--since", "7d"]).await;
+    println!("{text}");
+    let escaped = r"<b>|`[x](http://a)\u000a\u001b[2J 1 -";
+    for row in ["Pages 1 -", "Not delivered 1 -", "Firings 3 -", "DiskFull 1 -", escaped] {
+        assert!(rows(&text).iter().any(|found| found == row), "{row} is not in {text}");
+    }
+    for part in ["not delivered broken/webhook[0] Lag", "the previous one is unknown"] {
+        assert!(rows(&text).iter().any(|found| found.contains(part)), "{part} is not in {text}");
+    }
+    let markdown = tocsin.printed(&["report", "--markdown"]).await;
+    println!("{markdown}");
+    let row = r"| `<b>\u007c\u0060[x](http://a)\u000a\u001b[2J` | 1 | - |";
+    assert!(markdown.lines().any(|found| found == row), "{markdown}");
+
+    assert_eq!(tocsin.json("/api/v1/report?tz=Asia/Tokyo").await["timeZone"], "Asia/Tokyo");
+    let empty = tocsin.command(&["report", "--since=1h", "--until=1960-01-01"]).await;
+    assert_eq!(empty.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&empty.stderr).contains("the period is empty"), "{empty:?}");
+}
