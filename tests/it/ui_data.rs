@@ -92,3 +92,25 @@ async fn a_sidecar_shows_the_silences_of_a_real_alertmanager() {
         assert_eq!(rows(&sidecar, "").await, ["Loud"], "{version}");
     }
 }
+
+#[tokio::test]
+async fn the_open_row_lists_every_alert_page_by_page() {
+    let tocsin = TocsinBuilder::new(ALERTMANAGER_YML).start().await;
+    let pods =
+        (0..130).map(|pod| json!({ "labels": { "alertname": "Down", "pod": pod.to_string() } }));
+    assert_eq!(tocsin.push(&pods.collect::<Value>()).await, Ok(200));
+    let row = async |query: &str| {
+        tocsin.json(&format!("/api/v1/groups?{query}")).await["groups"][0].clone()
+    };
+    let open = "open=%7B%22alertname%22%3A%22Down%22%7D";
+
+    let mut pods = std::collections::BTreeSet::new();
+    for (asked, offset, count) in [(0, 0, 100), (100, 100, 30), (999, 100, 30)] {
+        let row = row(&format!("{open}&offset={asked}")).await;
+        let alerts = row["alerts"].as_array().expect("a list");
+        assert_eq!((&row["offset"], alerts.len()), (&json!(offset), count));
+        pods.extend(alerts.iter().map(|alert| alert["labels"]["pod"].to_string()));
+    }
+    assert_eq!(pods.len(), 130);
+    assert_eq!(row("open=other").await["alerts"].as_array().map(Vec::len), Some(6));
+}

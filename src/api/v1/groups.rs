@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Range;
 
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
@@ -31,6 +32,8 @@ const MAX_ROWS: usize = 1000;
 /// Limits the total size of the listed alerts' labels.
 const MAX_LABEL_BYTES: usize = 2 << 20;
 const MAX_ALERTS_PER_ROW: usize = 6;
+/// How many alerts the `open` row lists at a time.
+const ALERTS_PER_PAGE: usize = 100;
 /// How many of a row's alerts are sampled, besides the listed ones, to find their common labels.
 const SAMPLE_SIZE: usize = 40;
 
@@ -62,6 +65,9 @@ struct RowJson<'a> {
     summary: Cow<'a, str>,
     notifications: Vec<Notification>,
     alerts: Vec<AlertJson<'a>>,
+    /// How many of the row's alerts precede `alerts`. Only the `open` row has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    offset: Option<usize>,
 }
 
 #[derive(Serialize)]
@@ -127,21 +133,27 @@ struct ListOptions {
     group: Option<String>,
     limit: usize,
     expand: Option<String>,
+    /// The key of the row that lists a page of its alerts, starting at `offset`.
+    open: Option<String>,
+    offset: usize,
 }
 
 impl ListOptions {
     fn read(query: &Query) -> Result<Self, Box<Response>> {
         let text = |name| query.last(name).filter(|text| !text.is_empty());
-        let limit = text("limit").map_or(Ok(DEFAULT_ROWS), str::parse);
+        let number = |name, default: usize| {
+            text(name).map_or(Ok(default), str::parse).map_err(|_error| {
+                let why = format!("{name} must be a non-negative integer");
+                error_response(StatusCode::BAD_REQUEST, &why)
+            })
+        };
         Ok(Self {
             states: parse_states(text("state").unwrap_or("firing,acknowledged"))?,
             group: text("group").map(str::to_owned),
-            limit: limit
-                .map_err(|_error| {
-                    error_response(StatusCode::BAD_REQUEST, "limit must be a non-negative integer")
-                })?
-                .min(MAX_ROWS),
+            limit: number("limit", DEFAULT_ROWS)?.min(MAX_ROWS),
             expand: text("expand").map(str::to_owned),
+            open: text("open").map(str::to_owned),
+            offset: number("offset", 0)?,
         })
     }
 }
@@ -211,7 +223,7 @@ fn render(
         bytes <= MAX_LABEL_BYTES
     });
     let groups: Vec<_> =
-        fit.map(|(labels, alerts)| row_json(table, labels.clone(), alerts)).collect();
+        fit.map(|(labels, alerts)| row_json(table, labels.clone(), alerts, options)).collect();
     let shown = GroupsJson {
         counts,
         facets: table.facets.count(&listed, options.expand.as_deref()),
@@ -312,32 +324,48 @@ impl Rows {
     }
 }
 
-fn row_json<'a>(table: &'a AlertTable, labels: LabelSet, indexes: &[usize]) -> RowJson<'a> {
+/// Returns the positions in `indexes` that the `open` row lists. An `offset` past the end, as after
+/// alerts have resolved, selects the last page.
+fn page(table: &AlertTable, indexes: &[usize], offset: usize) -> Range<usize> {
+    let last_page = indexes.len().saturating_sub(1) / ALERTS_PER_PAGE * ALERTS_PER_PAGE;
+    let start = if offset < indexes.len() { offset } else { last_page };
+    let mut bytes = 0;
+    let fit = indexes[start..].iter().take(ALERTS_PER_PAGE).take_while(|index| {
+        let has_room = bytes <= MAX_LABEL_BYTES;
+        bytes += table.live.alerts[**index].alert.labels.as_packed().len();
+        has_room
+    });
+    start..start + fit.count()
+}
+
+fn row_json<'a>(
+    table: &'a AlertTable,
+    labels: LabelSet,
+    indexes: &[usize],
+    options: &ListOptions,
+) -> RowJson<'a> {
+    let key = row_key(&labels);
+    let open = (options.open.as_ref() == Some(&key)).then(|| page(table, indexes, options.offset));
+    let listed = &indexes[open.clone().unwrap_or(0..indexes.len().min(MAX_ALERTS_PER_ROW))];
     let first = indexes.first().copied().unwrap_or_default();
     let since = indexes
         .iter()
         .map(|index| table.entries[*index].starts_at)
         .min()
         .unwrap_or(Timestamp::ZERO);
-    let sample = indexes
-        .iter()
-        .take(MAX_ALERTS_PER_ROW)
-        .chain(indexes.iter().step_by(indexes.len() / SAMPLE_SIZE + 1));
+    let sample = listed.iter().chain(indexes.iter().step_by(indexes.len() / SAMPLE_SIZE + 1));
     let common_labels =
         if indexes.len() > 1 { table.common_labels(sample) } else { LabelSet::default() };
     RowJson {
-        key: row_key(&labels),
+        key,
         labels,
         count: indexes.len(),
         severity: table.entries[first].severity.as_str(),
         since: since.to_rfc3339_millis(),
         summary: truncate_for_display(table.live.alerts[first].alert.summary()),
         notifications: notifications(table, indexes),
-        alerts: indexes
-            .iter()
-            .take(MAX_ALERTS_PER_ROW)
-            .map(|index| alert_json(table, *index, &common_labels))
-            .collect(),
+        alerts: listed.iter().map(|index| alert_json(table, *index, &common_labels)).collect(),
+        offset: open.map(|page| page.start),
     }
 }
 
