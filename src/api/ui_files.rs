@@ -36,11 +36,12 @@ macro_rules! embedded {
 }
 
 /// Every file in `src/api/ui`. A test checks that the list is complete.
-const EMBEDDED: [(&str, &[u8]); 42] = embedded!(
+const EMBEDDED: [(&str, &[u8]); 47] = embedded!(
     "ack.css" "ack.js" "acknowledgements.js" "actions.js" "address.js" "alert.js" "alert_list.js"
     "alerts.css" "alerts.js" "app.js" "author.js" "base.css" "delivery.js" "feed.js" "filters.css"
     "history.js" "history_entries.js" "history_range.js" "html.js" "icon.svg" "icons.js"
-    "index.html" "layout.css" "links.js" "matchers.js" "panel.css" "parts.js" "routes.js"
+    "index.html" "layout.css" "links.js" "matchers.js" "on_demand.js" "panel.css" "panel_focus.js"
+    "parts.js" "report.css" "report.js" "report_charts.js" "routes.js"
     "row_labels.js" "screen.js" "search.js" "settings.js" "silence_form.js" "silence_preview.js"
     "silences.css" "silences.js" "time.js" "time_field.js" "trial.js" "upstream.js" "verdict.js"
     "views.css"
@@ -90,8 +91,8 @@ impl UiFiles {
         }
         let version = self.version().await;
         let Some(page) = version.get("index.html") else { return not_found() };
-        let modules = version.files.iter().filter(|(name, _)| name.ends_with(".js"));
-        let preload = |(name, _): &(String, Bytes)| {
+        let modules = version.initial_modules().into_iter();
+        let preload = |name: &str| {
             format!("<link rel=\"modulepreload\" href=\"ui/{}/{name}\">", version.hash)
         };
         let mode = if self.mode == UiMode::ReadOnly { " read-only" } else { "" };
@@ -148,6 +149,23 @@ impl Bundle {
     fn get(&self, name: &str) -> Option<&Bytes> {
         self.files.iter().find(|(known, _)| known == name).map(|(_, text)| text)
     }
+
+    /// Returns `app.js` and all that it imports statically. The other modules load on demand.
+    fn initial_modules(&self) -> Vec<&str> {
+        let mut modules = vec!["app.js"];
+        let mut next = 0;
+        while let Some(name) = modules.get(next) {
+            let source = self.get(name).and_then(|text| std::str::from_utf8(text).ok());
+            let imports = source.unwrap_or_default().split(" from './").skip(1);
+            for (import, _) in imports.filter_map(|rest| rest.split_once('\'')) {
+                if !modules.contains(&import) {
+                    modules.push(import);
+                }
+            }
+            next += 1;
+        }
+        modules
+    }
 }
 
 /// Removes indentation and whole-line comments, which a phone on a slow network would otherwise
@@ -195,6 +213,19 @@ mod tests {
             read_ui_folder(&folder).into_iter().map(|(name, _)| name).collect();
         on_disk.sort();
         assert_eq!(on_disk, EMBEDDED.map(|(name, _)| name));
+    }
+
+    #[test]
+    fn preloads_only_static_imports() {
+        let files = [
+            ("app.js", "import { a } from './a.js';\nconst view = () => import('./view.js');"),
+            ("a.js", "import {\n  b,\n} from './b.js';\nimport { app } from './app.js';"),
+            ("b.js", ""),
+            ("view.js", "import { chart } from './chart.js';"),
+            ("chart.js", ""),
+        ];
+        let files = files.map(|(name, text)| (name.to_owned(), Bytes::from(text)));
+        assert_eq!(Bundle::new(files.into()).initial_modules(), ["app.js", "a.js", "b.js"]);
     }
 
     #[test]

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { newPage } from './browser.mjs';
 import { axeFaults, layoutFaults } from './pictures.mjs';
+import { reportTests } from './report.mjs';
 import { startTocsin } from './tocsin.mjs';
 
 const WIDTHS = {
@@ -31,6 +32,19 @@ async function acknowledgedNodes(page, tocsin, count) {
 }
 
 const nodeNames = (prefix, count) => Array.from({ length: count }, (_, index) => `${prefix}-${10 + index}`);
+
+const focusIsOn = locator => eventually(() => locator.evaluate(element => element === document.activeElement));
+
+/** True if the element's text is neither clipped by an ancestor nor off the screen. */
+const isWhollyShown = locator =>
+  locator.evaluate(element => {
+    const { right, bottom } = element.getBoundingClientRect();
+    for (let parent = element.parentElement; parent; parent = parent.parentElement) {
+      const box = parent.getBoundingClientRect();
+      if (getComputedStyle(parent).overflow !== 'visible' && (right > box.right + 1 || bottom > box.bottom + 1)) return false;
+    }
+    return right <= innerWidth;
+  });
 
 /** Fills in the dialog that the first acknowledgement opens. */
 export async function giveName(page, name) {
@@ -71,6 +85,8 @@ route:
     - { matchers: [alertname=Watchdog], receiver: heartbeat, group_interval: 1s, repeat_interval: 1s }
     - { matchers: [team=payments], receiver: payments }
     - { matchers: [team=data], receiver: data }
+    - { matchers: [team=db], group_by: [namespace], group_interval: 1s }
+    - { matchers: [team=storage], group_by: ['...'] }
 receivers:
   - { name: oncall, webhook_configs: [${hook('oncall')}] }
   - { name: lead, webhook_configs: [${hook('lead')}] }
@@ -309,6 +325,142 @@ const tests = {
     await button(page, 'Silence 2 alerts').waitFor();
   },
 
+  'a row lists every alert of its group': async ({ page, start, picture }) => {
+    const tocsin = await start();
+    const pods = (name, count) => nodeNames('api', count).map(pod => alert(name, { pod, instance: 'kube-state-metrics' }));
+    await tocsin.push([...pods('PodNotReady', 28), ...pods('CrashLooping', 130)]);
+    const listed = name => row(page, name).locator('.members .label').allInnerTexts();
+    const expected = count => nodeNames('api', count).map(pod => `pod=${pod}`).sort();
+    await page.goto(tocsin.url);
+    await button(page, 'PodNotReady').click();
+    await page.getByRole('link', { name: 'Show all 28' }).click();
+    await page.locator('.members li').nth(27).waitFor();
+    assert.deepEqual((await listed('PodNotReady')).sort(), expected(28));
+    await picture('members');
+    await button(page, 'PodNotReady').click();
+    await page.locator('.members').waitFor({ state: 'detached' });
+
+    await button(page, 'CrashLooping').click();
+    await page.getByRole('link', { name: 'Show 100 of 130' }).click();
+    await page.getByText('1–100 of 130').waitFor();
+    const first = await listed('CrashLooping');
+    await page.getByRole('link', { name: 'Next' }).click();
+    await page.reload();
+    await page.getByText('101–130 of 130').waitFor();
+    assert.deepEqual([...first, ...(await listed('CrashLooping'))].sort(), expected(130));
+  },
+
+  'the labels that differ come first': async ({ page, start, receiver, picture }) => {
+    const tocsin = await start();
+    const shared = { team: 'storage', instance: '10.20.30.40:10250', job: 'kubelet', namespace: 'monitoring' };
+    const volumes = ['data-prometheus-k8s-0', 'data-prometheus-k8s-1'];
+    await tocsin.push(volumes.map(volume => alert('KubePersistentVolumeFillingUp', { ...shared, storage_volume_claim: volume })));
+    await eventually(() => receiver.bodies['/oncall']?.length === 2);
+    const views = {
+      alerts: ['#/alerts', '.groups > li'],
+      history: ['#/history', '.log li'],
+      preview: ['#/silences/new?filter=team%3Dstorage', 'ul.sample li'],
+    };
+    for (const [name, [hash, rows]] of Object.entries(views)) {
+      await page.goto(tocsin.url + hash);
+      await page.locator(rows).nth(1).waitFor();
+      const firsts = (await page.locator(rows).all()).map(one => one.locator('.label').first());
+      const texts = await Promise.all(firsts.map(label => label.innerText()));
+      assert.deepEqual(texts.sort(), volumes.map(volume => `storage_volume_claim=${volume}`), name);
+      for (const label of firsts) assert.ok(await isWhollyShown(label), name);
+      await picture(`differing-${name}`);
+    }
+  },
+
+  'the focus moves to the panel and back': async ({ page, start }) => {
+    const tocsin = await start();
+    await tocsin.push(['A', 'B', 'C'].map(name => alert(name)));
+    await page.goto(tocsin.url);
+    const [rows, panel] = [page.locator('.groups > li'), page.locator('.panel')];
+    await rows.nth(1).press('Enter');
+    await focusIsOn(panel);
+    await page.keyboard.press('Tab');
+    await focusIsOn(page.getByLabel('Copy link'));
+    await page.keyboard.press('Escape');
+    await focusIsOn(rows.nth(1));
+
+    await page.keyboard.press('Enter');
+    await focusIsOn(panel);
+    // On a phone the panel covers the list.
+    if (page.viewportSize().width > 760) {
+      await page.keyboard.press('j');
+      await focusIsOn(rows.nth(2));
+      await page.keyboard.press('Enter');
+      await focusIsOn(panel);
+    }
+    await page.reload();
+    await focusIsOn(panel);
+    await page.keyboard.press('Escape');
+    await focusIsOn(page.locator('main'));
+  },
+
+  'a History row is explained at its own time': async ({ page, start, receiver, picture }) => {
+    const tocsin = await start();
+    const down = alert('PostgresDown', { team: 'db', namespace: 'orders' });
+    await tocsin.push([down, alert('CheckoutErrors', { team: 'payments' })]);
+    await page.goto(`${tocsin.url}#/history`);
+    const notified = page.locator('.log .notified a', { hasText: 'PostgresDown' });
+    await notified.waitFor();
+    await tocsin.push([{ ...down, endsAt: new Date() }]);
+    await eventually(() => receiver.bodies['/oncall'].length === 2);
+    const matchers = [{ name: 'team', value: 'db', isRegex: false }];
+    await tocsin.silence({ matchers, startsAt: new Date(), endsAt: new Date(Date.now() + HOUR), createdBy: 'ana', comment: '' });
+    await tocsin.push([{ ...down, startsAt: new Date() }]);
+
+    await notified.click();
+    await page.locator('.verdict.good').getByText('oncall was notified').waitFor();
+    await page.locator('.panel').getByText(/As of \d\d/).waitFor();
+    assert.equal(await button(page, 'Acknowledge').count(), 0);
+    await picture('history-as-of');
+    await page.getByRole('link', { name: 'Show the current state' }).click();
+    await page.locator('.verdict').getByText('silenced by ana').waitFor();
+    const earlier = page.locator('.firings li', { hasText: '1 page: oncall' });
+    await earlier.waitFor();
+    await picture('earlier-firings');
+    await earlier.getByRole('link').click();
+    await page.locator('.verdict').getByText('oncall was notified').waitFor();
+    await page.keyboard.press('Escape');
+    await focusIsOn(notified);
+
+    await page.locator('.log .failed a').first().click();
+    await page.locator('.verdict').getByText('400').waitFor();
+    await page.keyboard.press('Escape');
+    await page.waitForURL(/#\/history$/);
+  },
+
+  'a History row names its group and its alerts, new ones first': async ({ page, start, receiver, picture }) => {
+    const tocsin = await start();
+    const labels = { team: 'db', namespace: 'orders' };
+    await tocsin.push(['a', 'b'].map(pod => alert('CPUThrottlingHigh', { ...labels, pod })));
+    await eventually(() => receiver.bodies['/oncall']);
+    await tocsin.push([alert('PostgresDown', labels, { summary: 'The primary is down' })]);
+    await page.goto(`${tocsin.url}#/history`);
+    const entry = page.locator('.log a', { hasText: 'PostgresDown' });
+    const words = async locator => (await locator.innerText()).replace(/\s+/g, ' ').trim();
+    assert.equal(await words(entry.locator('.what')), 'PostgresDown new CPUThrottlingHigh 2 namespace=orders The primary is down');
+    await picture('history-names');
+    await entry.click();
+    await page.locator('.panel').getByRole('heading', { name: 'PostgresDown' }).waitFor();
+    await page.goto(`${tocsin.url}#/silences/new?filter=alertname%3DPostgresDown`);
+    assert.equal(await words(page.locator('ol.sample .names')), 'PostgresDown new CPUThrottlingHigh 2 oncall');
+  },
+
+  'a view that cannot be downloaded offers a reload': async ({ page, start }) => {
+    const tocsin = await start();
+    await page.route('**/history.js', request => request.abort());
+    await page.goto(tocsin.url);
+    await page.getByRole('link', { name: 'History' }).click();
+    await page.getByText('Cannot load this view').waitFor();
+    await page.unroute('**/history.js');
+    await button(page, 'Reload').click();
+    await page.getByText('No notifications yet').waitFor();
+  },
+
   'partial delivery is amber, failure first': async ({ page, start, picture }) => {
     const tocsin = await start();
     await tocsin.push([alert('CheckoutErrors', { team: 'payments' })]);
@@ -397,9 +549,9 @@ async function run(test, browser, width, folder) {
     running.push(await startTocsin({ files: { ...config, ...files }, flags }));
     return running.at(-1);
   };
-  const save = name => folder && page.screenshot({ path: `${folder}/feature-${name}-${width}.png` });
-  const picture = async name => {
-    await save(name);
+  const save = (name, options) => folder && page.screenshot({ path: `${folder}/feature-${name}-${width}.png`, ...options });
+  const picture = async (name, options) => {
+    await save(name, options);
     assert.deepEqual([...(await layoutFaults(page)), ...(await axeFaults(page))], [], name);
   };
   try {
@@ -416,7 +568,7 @@ async function run(test, browser, width, folder) {
 }
 
 export async function testFeatures(browser, folder, report) {
-  for (const [name, test] of Object.entries(tests))
+  for (const [name, test] of Object.entries({ ...tests, ...reportTests }))
     for (const width of Object.keys(WIDTHS))
       await report(`feature: ${name} (${width})`, () => run(test, browser, width, folder));
 }

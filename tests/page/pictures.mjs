@@ -11,6 +11,7 @@ const VIEWS = {
   silences: '#/silences',
   'silence-new': '#/silences/new?filter=%7Bteam%3D%22payments%22%2Cseverity%3D%22critical%22%7D&comment=Failover',
   history: '#/history',
+  report: '#/report',
   delivery: '#/delivery',
   routes: '#/routes?filter=severity%3D%22critical%22%20team%3D%22payments%22',
   empty: '#/alerts?text=nothing-like-this',

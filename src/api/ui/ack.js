@@ -8,7 +8,7 @@ import { icon } from './icons.js';
 import { linkify } from './links.js';
 import { matchersFor, printMatchers } from './matchers.js';
 import { age, message, notificationList, number, plural, waitingFor } from './parts.js';
-import { identifyingFirst, plainLabels } from './row_labels.js';
+import { differingFirst, plainLabels } from './row_labels.js';
 import { draw } from './screen.js';
 import { isReadOnly, serverUser } from './settings.js';
 import { duration } from './time.js';
@@ -81,17 +81,18 @@ function noAlerts(params) {
 function content(group, params, feed) {
   const { count, alerts, escalation } = group;
   const { alertname, ...shared } = group.labels;
+  const sorted = differingFirst(alerts.map(alert => alert.labels));
   const all = new URLSearchParams({ filter: printMatchers(matchersFor([group.labels])) });
   return html`
     <div class="ack">
       <h1>${icon(alerts[0].severity, alerts[0].severity)}<bdi>${alertname ?? plural(count, 'alert')}</bdi></h1>
-      <p>${plainLabels(identifyingFirst(shared))}</p>
+      <p>${plainLabels(sorted(shared))}</p>
       ${acknowledgementList(group.acknowledgements)}
       ${escalation && escalationNotice(escalation)}
       ${notificationList(group.notifications.filter(({ state }) => state !== 'acknowledged'))}
       <h2>${plural(count, 'firing alert')}</h2>
       <ul class="list">
-        ${alerts.map(alert => keyed(alert.fingerprint, alertRow(alert, group.labels)))}
+        ${alerts.map(alert => keyed(alert.fingerprint, alertRow(alert, group.labels, sorted)))}
         ${count > alerts.length && html`<li><a href="#/alerts?${all}">Show all ${number(count)}</a></li>`}
       </ul>
       <div class="actions">
@@ -104,9 +105,10 @@ function content(group, params, feed) {
 /**
  * @param {Alert} alert
  * @param {Labels} shared
+ * @param {ReturnType<typeof differingFirst>} sorted
  */
-function alertRow({ fingerprint, labels, summary, state, since }, shared) {
-  const own = identifyingFirst(labels).filter(([name]) => !Object.hasOwn(shared, name));
+function alertRow({ fingerprint, labels, summary, state, since }, shared, sorted) {
+  const own = sorted(labels).filter(([name]) => !Object.hasOwn(shared, name));
   return html`
     <li>
       <p dir="auto">${linkify(summary)}</p>

@@ -1,38 +1,55 @@
 // One alert, beside the list: was anybody notified, and why (not)? First the answer, then what happened, newest first.
 
 import { html } from './html.js';
-import { acknowledgementList, alertQuery, escalationNotice, unacknowledge } from './acknowledgements.js';
+import { acknowledgementList, acknowledgementsUrl, alertQuery, escalationNotice, unacknowledge } from './acknowledgements.js';
 import { acknowledgeSelected, copyLink } from './actions.js';
 import { linkTo } from './address.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
 import { matchersFor, printMatchers } from './matchers.js';
-import { distance, labelList, safeLink, waitingFor } from './parts.js';
-import { canAcknowledge, canSilence } from './settings.js';
-import { clock, duration, now, toMs } from './time.js';
+import { distance, labelList, nameList, plural, safeLink, waitingFor } from './parts.js';
+import { canAcknowledge, canSilence, forwardsOnly } from './settings.js';
+import { clock, duration, now, toMs, zone } from './time.js';
 import { routeList, verdictBox } from './verdict.js';
 
 const EVENTS_SHOWN = 30;
+const FIRINGS_SHOWN = 5;
 /** What is shown in a place of its own. */
 const KNOWN = ['summary', 'description', 'message'];
 
+export function panelRequests(params) {
+  const [alert, at] = [params.get('alert'), params.get('time')];
+  if (!alert) return {};
+  return {
+    alert: `api/v1/explain/${encodeURIComponent(alert)}?${new URLSearchParams({ tz: zone.name, ...(at && { at }) })}`,
+    ...(!forwardsOnly && !at && { acknowledgements: acknowledgementsUrl({ fingerprint: alert }) }),
+  };
+}
+
+export function panelClosed({ view, params }) {
+  return linkTo(view, params, { alert: null, time: null });
+}
+
 export function alertPanel(feed, { view, params }) {
   const answer = feed.get('alert');
-  const closed = linkTo(view, params, { alert: null });
+  const closed = panelClosed({ view, params });
+  const time = toMs(params.get('time')) || undefined;
+  const present = html`<a href=${linkTo(view, params, { time: null })}>Show the current state</a>`;
   return html`
-    <aside class="panel" aria-label="Alert" tabindex="-1">
+    <aside id="panel" class="panel" aria-label="Alert" tabindex="-1">
       <div class="panel-buttons">
         <button class="quiet" aria-label="Copy link" title="Copy link (c)" @click=${copyLink}>
           ${icon('link')}
         </button>
         <a class="button quiet" aria-label="Close" title="Close (Esc)" href=${closed}>${icon('close')}</a>
       </div>
-      ${answer.data ? content(answer.data, feed) : waitingFor(answer)}
+      ${time && html`<p class="as-of">As of <b>${clock(time)}</b>. ${present}</p>`}
+      ${answer.data && !answer.isWaiting ? content(answer.data, feed, time, { view, params }) : waitingFor(answer)}
     </aside>
   `;
 }
 
-function content({ alert, verdict, events, next, routes = [], firings, notes = [] }, feed) {
+function content({ alert, verdict, events, next, routes = [], firings, notes = [] }, feed, time, address) {
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(printMatchers(matchersFor([labels])));
   const silenceLink = html`<a class="button main" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
@@ -44,40 +61,43 @@ function content({ alert, verdict, events, next, routes = [], firings, notes = [
   const links = others.filter(([, value]) => /^https?:\/\/\S+$/.test(value));
   const texts = others.filter(entry => !links.includes(entry));
   const [summary, description] = KNOWN.map(name => annotations[name]).filter(Boolean);
+  const timeline = [...next.map(item => nextItem(item, time)), ...events.map(item => eventItem(item, time))];
+  const earlier = firings.slice(1).map(item => firingItem(item, address));
   return html`
     <h2>${icon(labels.severity, labels.severity)}<span>${labels.alertname ?? 'Unnamed alert'}</span></h2>
     <p class="summary" dir="auto">${linkify(summary ?? '')}</p>
-    ${verdictBox(verdict)}
+    ${verdictBox(verdict, time)}
     ${acknowledgementList(acknowledgements)}
     ${escalation && escalationNotice(escalation)}
     <div class="buttons">
-      ${canSilence && alert.state === 'firing' && html`${silenceLink}${canAcknowledge && acknowledgeButton}`}
+      ${canSilence && alert.state === 'firing' && html`${silenceLink}${canAcknowledge && !time && acknowledgeButton}`}
       ${links.map(([name, value]) => safeLink(value, linkName(name)))}${safeLink(generatorURL, 'Graph')}
     </div>
     ${description && html`<p class="description" dir="auto">${linkify(description)}</p>`}
 
-    <h3>Timeline</h3>
+    <h3>Timeline${firings[0] && html`<small> · ${firingLength(firings[0], time)}</small>`}</h3>
     ${notes.map(note => html`<p class="faint">${note}</p>`)}
-    <ol class="timeline">${next.map(nextItem)}${events.slice(0, EVENTS_SHOWN).map(eventItem)}</ol>
+    ${foldedList('timeline', timeline, EVENTS_SHOWN)}
+    ${earlier.length > 0 && html`<h3>Earlier firings</h3>${foldedList('firings', earlier, FIRINGS_SHOWN)}`}
     ${routeList(routes, filter)}
 
     <h3>Labels</h3>
     ${labelList(labels, { view: 'alerts', params: new URLSearchParams() })}
     ${texts.length > 0 && html`<h3>Annotations</h3><dl class="texts">${texts.map(annotation)}</dl>`}
-
-    ${firings.length > 0 && html`<h3>Recent firings</h3><ul class="firings">${firings.map(firingItem)}</ul>`}
   `;
 }
 
-function nextItem({ at, text }) {
+function nextItem({ at, text }, time) {
+  const when = time ? clock(at) : html`in ${distance(at)}`;
   return html`
-    <li class="faint">${icon('pending')}<span>${text}</span><span class="time">in ${distance(at)}</span></li>
+    <li class="faint">${icon('pending')}<span>${text}</span><span class="time">${when}</span></li>
   `;
 }
 
 /** `file` and `line` say which part of the configuration decided. */
-function eventItem({ at, kind, text, detail, silence, alert, file, line }) {
-  const link = silence ? `#/silences?id=${silence}` : alert && `#/alerts?alert=${alert}`;
+function eventItem({ at, kind, text, detail, silence, alert, file, line }, time) {
+  const then = time && { time: new Date(time).toISOString() };
+  const link = silence ? `#/silences?id=${silence}` : alert && linkTo('alerts', { alert, ...then });
   return html`
     <li title=${line ? `${file}:${line}` : null}>
       ${icon(kind)}
@@ -87,10 +107,28 @@ function eventItem({ at, kind, text, detail, silence, alert, file, line }) {
   `;
 }
 
-function firingItem({ from, to }) {
-  const length = (to ? toMs(to) : now()) - toMs(from);
-  const text = to ? duration(length) : length < 0 ? `starts in ${duration(-length)}` : `still firing, ${duration(length)}`;
-  return html`<li><span>${clock(from, { seconds: false })}</span><span>${text}</span></li>`;
+function firingLength({ from, to }, time = now()) {
+  const length = (to ? toMs(to) : time) - toMs(from);
+  return to ? `fired for ${duration(length)}` : length < 0 ? `starts in ${duration(-length)}` : `firing for ${duration(length)}`;
+}
+
+function firingItem(firing, { view, params }) {
+  const { from, to, pages, receivers = [] } = firing;
+  const outcome = pages ? `${plural(pages, 'page')}: ${nameList(receivers, 2)}` : pages === 0 && 'no page';
+  return html`
+    <li>
+      <span><a href=${linkTo(view, params, { time: to ?? from })}>${clock(from)}</a>${to && `, ${firingLength(firing)}`}</span>
+      <span>${outcome}</span>
+    </li>
+  `;
+}
+
+function foldedList(kind, items, shown) {
+  const older = items.slice(shown);
+  return html`
+    <ol class=${kind}>${items.slice(0, shown)}</ol>
+    ${older.length > 0 && html`<details><summary>${older.length} older</summary><ol class=${kind}>${older}</ol></details>`}
+  `;
 }
 
 /** `runbook_url` → `Runbook`. */

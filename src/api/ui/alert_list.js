@@ -3,16 +3,18 @@
 import { html, keyed } from './html.js';
 import { acknowledgementsUrl, alertQuery, unacknowledge } from './acknowledgements.js';
 import { acknowledgeSelected, openSilenceForm } from './actions.js';
-import { linkTo, openLink, readAddress } from './address.js';
+import { linkTo, openLink, readAddress, replaceLink } from './address.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
-import { matchersFor, parseMatchers, printMatchers } from './matchers.js';
+import { parseMatchers } from './matchers.js';
 import { age, labelList, notificationList, number, plural } from './parts.js';
-import { differingLabel, identifyingFirst, ownLabels } from './row_labels.js';
+import { differingFirst, differingLabel, ownLabels } from './row_labels.js';
 import { attempt, draw } from './screen.js';
 import { canAcknowledge, canSilence } from './settings.js';
 
 export const DEFAULT_STATES = 'firing,acknowledged';
+
+const ALERTS_PER_PAGE = 100;
 
 const opened = new Set();
 const selected = new Set();
@@ -24,6 +26,7 @@ export function alertList(groups, isWaiting, address, feed) {
   const current = new Map(groups.map(group => [group.key, group]));
   const rows = frozen ? frozen.map(group => current.get(group.key) ?? { ...group, isGone: true }) : groups;
   const added = groups.length - rows.filter(row => !row.isGone).length;
+  const sorted = differingFirst(rows.map(rowLabels));
   const freeze = event => {
     if (event.pointerType === 'mouse' && !isWaiting) frozen ??= groups;
   };
@@ -33,7 +36,7 @@ export function alertList(groups, isWaiting, address, feed) {
       <span class="what">Alert</span><span class="age">Firing for</span><span class="notifications">Notified</span>
     </div>
     <ol class="list groups" @pointermove=${freeze} @pointerleave=${unfreeze}>
-      ${rows.map(group => keyed(group.key, groupRow(group, address, feed)))}
+      ${rows.map(group => keyed(group.key, groupRow(group, address, feed, sorted)))}
     </ol>
   `;
 }
@@ -49,14 +52,24 @@ function nameOf({ alertname, ...labels }) {
   return alertname ?? (Object.values(labels).join(' ') || 'Others');
 }
 
-function groupRow(group, { view, params }, feed) {
-  const { alertname, ...labels } = group.labels;
+function rowLabels({ count, alerts, labels }) {
+  return count === 1 ? alerts[0].labels : labels;
+}
+
+function groupRow(group, { view, params }, feed, sorted) {
   const name = nameOf(group.labels);
   const isSingle = group.count === 1;
-  const shownLabels = isSingle ? ownLabels(group.alerts[0].labels) : alertname ? identifyingFirst(labels) : [];
-  const isOpen = opened.has(group.key);
-  const link = linkTo(view, params, { alert: group.alerts[0].fingerprint });
-  const open = () => (isSingle ? openLink(link) : toggle(opened, group.key));
+  const labels = sorted(rowLabels(group));
+  const shownLabels = isSingle ? ownLabels(labels) : group.labels.alertname ? labels.slice(1) : [];
+  const isPaged = params.get('open') === group.key;
+  const isOpen = isPaged || opened.has(group.key);
+  const link = linkTo(view, params, { alert: group.alerts[0].fingerprint, time: null });
+  const open = () => {
+    if (isSingle) return openLink(link);
+    if (!isPaged) return toggle(opened, group.key);
+    opened.delete(group.key);
+    replaceLink(linkTo(view, params, { open: null, offset: null }));
+  };
   const click = event => {
     if (!event.target.closest('a, button, input, .members') && !getSelection().toString()) open();
   };
@@ -83,7 +96,7 @@ function groupRow(group, { view, params }, feed) {
       <span class="age">${age(group.since)}</span>
       ${group.isGone && html`<span class="notifications">Resolved or filtered out</span>`}
       ${!group.isGone && notificationList(group.notifications)}
-      ${isOpen && memberList(group, { view, params })}
+      ${isOpen && !isSingle && memberList(group, { view, params })}
     </li>
   `;
 }
@@ -114,24 +127,38 @@ function quickButtons(group, name, feed) {
 }
 
 function memberList(group, address) {
-  const filter = printMatchers(matchersFor([group.labels]));
-  const all = linkTo('alerts', address.params, { filter, group: 'instance' });
+  const sorted = differingFirst(group.alerts.map(alert => alert.labels));
   return html`
     <ul class="members">
-      ${group.alerts.map(alert => keyed(alert.fingerprint, memberRow(alert, address)))}
-      ${group.count > group.alerts.length && html`<li><a href=${all}>Show all ${number(group.count)}</a></li>`}
+      ${group.alerts.map(alert => keyed(alert.fingerprint, memberRow(alert, address, sorted)))}
+      ${group.count > group.alerts.length && pageLinks(group, address.params)}
     </ul>
   `;
 }
 
-function memberRow({ fingerprint, summary, labels, since }, { view, params }) {
+function pageLinks({ key, count, alerts, offset }, params) {
+  const focusRow = event => event.target.closest('.group').querySelector('h2 button').focus();
+  const link = (from, text) =>
+    html`<a href=${linkTo('alerts', params, { open: key, offset: from || null })} @click=${focusRow}>${text}</a>`;
+  const first = count > ALERTS_PER_PAGE ? `${ALERTS_PER_PAGE} of` : 'all';
+  if (offset === undefined) return html`<li class="pages">${link(0, `Show ${first} ${number(count)}`)}</li>`;
+  const end = offset + alerts.length;
+  return html`
+    <li class="pages">
+      <span class="faint">${number(offset + 1)}–${number(end)} of ${number(count)}</span>
+      ${offset > 0 && link(Math.max(0, offset - ALERTS_PER_PAGE), 'Previous')}${end < count && link(end, 'Next')}
+    </li>
+  `;
+}
+
+function memberRow({ fingerprint, summary, labels, since }, { view, params }, sorted) {
   const isCurrent = params.get('alert') === fingerprint;
   return html`
     <li data-alert=${fingerprint}>
-      <a data-row href=${linkTo(view, params, { alert: fingerprint })} aria-current=${isCurrent ? 'true' : null}>
+      <a data-row href=${linkTo(view, params, { alert: fingerprint, time: null })} aria-current=${isCurrent ? 'true' : null}>
         <bdi>${summary || 'No summary'}</bdi>
       </a>
-      ${labelList(Object.fromEntries(identifyingFirst(labels)), { view, params })}
+      ${labelList(Object.fromEntries(sorted(labels)), { view, params })}
       <span class="age">${age(since)}</span>
     </li>
   `;

@@ -43,7 +43,7 @@ export const alerts = {
 
   requests: ({ params }) => {
     const query = new URLSearchParams({ limit: PAGE_SIZE });
-    for (const name of ['filter', 'text', 'receiver', 'state', 'group', 'limit', 'expand'])
+    for (const name of ['filter', 'text', 'receiver', 'state', 'group', 'limit', 'expand', 'open', 'offset'])
       if (params.has(name)) query.set(name, params.get(name));
     return { groups: `api/v1/groups?${query}` };
   },

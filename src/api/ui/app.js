@@ -5,17 +5,15 @@
 
 import { html, render } from './html.js';
 import { ack } from './ack.js';
-import { acknowledgementsUrl } from './acknowledgements.js';
-import { linkTo, readAddress } from './address.js';
-import { alertPanel } from './alert.js';
+import { readAddress } from './address.js';
+import { alertPanel, panelClosed, panelRequests } from './alert.js';
 import { alerts } from './alerts.js';
 import { authorDialog } from './author.js';
-import { delivery } from './delivery.js';
 import { Feed } from './feed.js';
-import { history } from './history.js';
 import { icon } from './icons.js';
+import { onDemand } from './on_demand.js';
+import { currentRow, followPanel } from './panel_focus.js';
 import { message } from './parts.js';
-import { routes } from './routes.js';
 import { attempt, draw, setPage, showToast, toast } from './screen.js';
 import { canAcknowledge, canSilence, forwardsOnly, hasHistory } from './settings.js';
 import { silenceForm } from './silence_form.js';
@@ -28,9 +26,10 @@ const VIEWS = {
   alerts,
   ack,
   silences,
-  ...(hasHistory && { history }),
-  delivery,
-  ...(!forwardsOnly && { routes }),
+  ...(hasHistory && { history: onDemand(async () => (await import('./history.js')).history) }),
+  ...(hasHistory && { report: onDemand(async () => (await import('./report.js')).report) }),
+  delivery: onDemand(async () => (await import('./delivery.js')).delivery),
+  ...(!forwardsOnly && { routes: onDemand(async () => (await import('./routes.js')).routes) }),
   ...(canSilence && { 'silences/new': silenceForm }),
   ...(canSilence && !forwardsOnly && { 'silences/edit': silenceForm }),
 };
@@ -40,6 +39,7 @@ const TABS = [
   { view: 'alerts', name: 'Alerts', key: 'a', picture: 'alerts' },
   { view: 'silences', name: 'Silences', key: 's', picture: 'silenced' },
   { view: 'history', name: 'History', key: 'h', picture: 'history' },
+  { view: 'report', name: 'Report', key: 'w', picture: 'report' },
   { view: 'delivery', name: 'Delivery', key: 'd', picture: 'delivery' },
   { view: 'routes', name: 'Routes', key: 'r', picture: 'routes' },
 ].filter(({ view }) => view in VIEWS);
@@ -64,8 +64,6 @@ const phone = matchMedia('(max-width: 760px)');
 const feed = new Feed(draw);
 let address = readAddress();
 let isAfterG = false;
-/** What had the focus before an alert was opened. */
-let opener;
 
 function page() {
   const view = currentView();
@@ -155,21 +153,11 @@ function navigate() {
   address = readAddress();
   const view = currentView();
   view.enter?.(address, before);
-  const alert = address.params.get('alert');
-  const explained = alert && {
-    alert: `api/v1/explain/${encodeURIComponent(alert)}?tz=${encodeURIComponent(zone.name)}`,
-    ...(!forwardsOnly && { acknowledgements: acknowledgementsUrl({ fingerprint: alert }) }),
-  };
-  feed.request({ ...view.requests(address), ...explained });
+  const explained = panelRequests(address.params);
+  feed.request({ ...view.requests(address), ...explained }, view.interval);
   if (before.view !== address.view) scrollTo(0, 0);
   draw();
-  if (phone.matches && Boolean(alert) !== before.params.has('alert')) moveFocusToAlert(Boolean(alert));
-}
-
-/** On phones an alert covers the list: the focus goes there, and back when it closes. */
-function moveFocusToAlert(isOpen) {
-  if (isOpen) opener = document.activeElement;
-  requestAnimationFrame(() => (isOpen ? document.querySelector('.panel') : opener)?.focus());
+  followPanel(address.view, explained.alert && `${address.params.get('alert')} ${address.params.get('time')}`);
 }
 
 function pressKey(event) {
@@ -183,7 +171,7 @@ function pressKey(event) {
   else if (event.key === '?') showHelp();
   else if (event.key === '/') document.querySelector('input[type=search]')?.focus();
   else if (event.key === 'Escape' && field) field.blur();
-  else if (event.key === 'Escape') location.hash = linkTo(address.view, address.params, { alert: null });
+  else if (event.key === 'Escape') location.hash = panelClosed(address);
   else if (event.key === 'j' || event.key === 'k') moveFocus(event.key === 'j' ? 1 : -1);
   else if (ownKey) ownKey(event.target.closest('[data-key]')?.dataset.key, feed);
   else return;
@@ -193,7 +181,7 @@ function pressKey(event) {
 /** The focus is the cursor: it stays with its row when others come and go. */
 function moveFocus(by) {
   const rows = [...document.querySelectorAll('[data-row]')];
-  const current = rows.indexOf(document.activeElement.closest('[data-row]'));
+  const current = rows.indexOf(currentRow());
   rows[Math.max(0, Math.min(rows.length - 1, current < 0 ? 0 : current + by))]?.focus();
 }
 

@@ -1,16 +1,19 @@
 // The rows of the History view.
 
-import { html } from './html.js';
+import { html, keyed } from './html.js';
 import { linkTo } from './address.js';
 import { icon } from './icons.js';
 import { nameList, number, plural } from './parts.js';
-import { ownLabels, plainLabels } from './row_labels.js';
+import { alertNames, differingFirst, leadingSummary, ownLabels, plainLabels } from './row_labels.js';
 import { clock, duration, toMs } from './time.js';
 
 /**
  * @typedef {object} Entry
  * @property {string} at The time of the flush.
  * @property {string} [deliveredAt]
+ * @property {string} answeredAt When the last attempt ended.
+ * @property {import('./row_labels.js').Name[]} names
+ * @property {import('./row_labels.js').Labels} [groupLabels]
  * @property {string} alertname
  * @property {import('./row_labels.js').Labels} [labels] Those of the first alert.
  * @property {number} count
@@ -67,7 +70,8 @@ export function foldRepeats(entries) {
   const rows = [];
   for (const entry of entries) {
     const keys = entry.receivers.map(receiver => `${entry.fingerprint} ${receiver}`);
-    const kind = JSON.stringify([entry.outcome, entry.count, targets(entry).toSorted(), problem(entry), mutedBy(entry)]);
+    const names = entry.names.map(({ name, count }) => `${name} ${count}`).toSorted();
+    const kind = JSON.stringify([entry.outcome, entry.count, names, targets(entry).toSorted(), problem(entry), mutedBy(entry)]);
     const run = runs.get(keys[0]);
     if (run?.kind === kind && !entry.outcome.endsWith('resolved') && keys.every(key => runs.get(key) === run)) {
       Object.assign(run.row, { times: (run.row.times ?? 1) + 1, firstAt: entry.at });
@@ -81,20 +85,55 @@ export function foldRepeats(entries) {
 }
 
 /**
- * @param {Entry} entry
+ * @param {Entry[]} entries
  * @param {URLSearchParams} params
  */
-export function entryRow(entry, params) {
-  const { at, alertname, labels = {}, count, summary, fingerprint, outcome } = entry;
-  const isCurrent = params.get('alert') === fingerprint;
+export function entryRows(entries, params) {
+  const sorted = differingFirst(entries.map(entry => leadingAlert(entry).labels ?? {}));
+  return entries.map(entry => {
+    const key = [entry.firstAt ?? entry.at, entry.fingerprint, entry.receivers].join();
+    return keyed(key, entryRow(entry, params, sorted));
+  });
+}
+
+/** @param {Entry} entry */
+function leadingAlert(entry) {
+  return entry.names[0] ?? entry;
+}
+
+/**
+ * A single alert shows its own labels, which include its group's. Several show what they share first.
+ * @param {Entry} entry
+ * @param {ReturnType<typeof differingFirst>} sorted
+ */
+function entryLabels(entry, sorted) {
+  const own = ownLabels(sorted(leadingAlert(entry).labels ?? {}));
+  const group = Object.entries(entry.groupLabels ?? {}).filter(([name]) => name !== 'alertname');
+  if (entry.names.length > 1) return group;
+  return entry.count > 1 ? [...new Map([...group, ...own])] : own;
+}
+
+/**
+ * @param {Entry} entry
+ * @param {URLSearchParams} params
+ * @param {ReturnType<typeof differingFirst>} sorted
+ */
+function entryRow(entry, params, sorted) {
+  const { at, outcome } = entry;
+  // At the time of the flush, the outcome was still open.
+  const time = entry.answeredAt;
+  const alert = leadingAlert(entry).fingerprint;
+  const isCurrent = params.get('alert') === alert && params.get('time') === time;
+  const labels = html`<span class="labels">${plainLabels(entryLabels(entry, sorted))}</span>`;
+  const isMixed = entry.names.length > 1;
   return html`
     <li class=${outcome}>
-      <a data-row href=${linkTo('history', params, { alert: fingerprint })} aria-current=${isCurrent ? 'true' : null}>
+      <a data-row href=${linkTo('history', params, { alert, time })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
         ${icon(outcome.replace('alertmanager_', '').replace(/overdue|excluded/, 'failed'))}
         <span class="what">
-          <span><b>${alertname}</b> ${count > 1 && html`<span class="count">${number(count)}</span>`} ${plainLabels(ownLabels(labels))}</span>
-          <span class="faint"><bdi>${summary}</bdi></span>
+          <span class=${isMixed ? 'mixed' : null}>${alertNames(entry)}${!isMixed && labels}</span>
+          <span class="faint">${isMixed && labels}<bdi>${leadingSummary(entry)}</bdi></span>
         </span>
         <span class="result">${result(entry)}</span>
       </a>

@@ -1,44 +1,109 @@
 // Chooses the labels that tell alerts apart, for rows that have room for only a few.
 
 import { html } from './html.js';
+import { number } from './parts.js';
 
-/** @typedef {Record<string, string>} Labels */
+/**
+ * @typedef {Record<string, string>} Labels
+ * @typedef {{ name: string, count: number, new?: number, resolved: number, fingerprint: string, labels?: Labels }} Name
+ */
 
 /** Labels that usually name the affected object, most specific first. */
-const IDENTIFYING = ['pod', 'container', 'node', 'hostname', 'host', 'instance', 'mountpoint', 'device', 'service'];
+const IDENTIFYING = [
+  ...['persistentvolumeclaim', 'deployment', 'statefulset', 'daemonset', 'job_name', 'pod', 'container'],
+  ...['node', 'hostname', 'host', 'instance', 'mountpoint', 'device', 'service'],
+];
 /** A row shows these in another way. */
 const SHOWN_ELSEWHERE = ['alertname', 'severity'];
 const MAX_VALUES = 3;
+const MAX_NAMES = 10;
 
 /**
- * @param {Labels} labels
- * @returns {[string, string][]}
+ * Returns a function that sorts the labels of a listed alert. `alertname` comes first, then the labels with the most
+ * different values among the alerts of that name, then those that usually name an object, then the rarest.
+ * @param {Labels[]} listed
+ * @returns {(labels: Labels) => [string, string][]}
  */
-export function identifyingFirst(labels) {
+export function differingFirst(listed) {
+  /** @type {Map<string, Set<string>>} */
+  const values = new Map();
+  /** @type {Map<string, number>} */
+  const uses = new Map();
+  for (const labels of listed)
+    for (const [name, value] of Object.entries(labels)) {
+      const [key, pair] = [`${labels.alertname}\0${name}`, `${name}\0${value}`];
+      values.set(key, (values.get(key) ?? new Set()).add(value));
+      uses.set(pair, (uses.get(pair) ?? 0) + 1);
+    }
+  /** @param {string} key */
+  const variety = key => values.get(key)?.size ?? 1;
+  /** @param {string} pair */
+  const frequency = pair => uses.get(pair) ?? 0;
   /** @param {string} name */
   const rank = name => IDENTIFYING.indexOf(name) + 1 || IDENTIFYING.length + 1;
-  return Object.entries(labels).sort(([left], [right]) => rank(left) - rank(right));
+  return labels =>
+    Object.entries(labels).sort(
+      ([left], [right]) =>
+        Number(right === 'alertname') - Number(left === 'alertname') ||
+        variety(`${labels.alertname}\0${right}`) - variety(`${labels.alertname}\0${left}`) ||
+        rank(left) - rank(right) ||
+        frequency(`${left}\0${labels[left]}`) - frequency(`${right}\0${labels[right]}`),
+    );
 }
 
 /**
- * The labels of a single alert, without those that the row's title and icon show.
- * @param {Labels} labels
+ * Drops the labels that a row's title and icon show.
+ * @param {[string, string][]} labels
  */
 export function ownLabels(labels) {
-  return identifyingFirst(labels).filter(([name]) => !SHOWN_ELSEWHERE.includes(name));
+  return labels.filter(([name]) => !SHOWN_ELSEWHERE.includes(name));
 }
 
 /**
- * Summarizes the most identifying label in which a group's alerts differ, as in `pod=a, b, c, …`.
+ * Summarizes the label in which a group's alerts differ most, as in `pod=a, b, c, …`.
  * @param {{ count: number, alerts: { labels: Labels }[] }} group Its alerts have only the labels that differ.
  */
 export function differingLabel({ count, alerts }) {
-  const [name] = ownLabels(Object.assign({}, ...alerts.map(alert => alert.labels)))[0] ?? [];
+  const listed = alerts.map(({ labels }) => Object.fromEntries(ownLabels(Object.entries(labels))));
+  const [name] = differingFirst(listed)(Object.assign({}, ...listed))[0] ?? [];
   if (!name) return null;
   const values = [...new Set(alerts.map(alert => alert.labels[name]).filter(Boolean))];
   values.sort((left, right) => left.localeCompare(right, 'en', { numeric: true }));
   const hasMore = values.length > MAX_VALUES || count > alerts.length;
   return plainLabels([[name, values.slice(0, MAX_VALUES).join(', ') + (hasMore ? ', …' : '')]]);
+}
+
+/**
+ * Names the alerts of a notification in the server's order, and marks what changed unless that is all of them.
+ * @param {{ names: Name[], count: number }} entry
+ */
+export function alertNames({ names, count }) {
+  const shown = names.slice(0, MAX_NAMES);
+  const rest = shown.reduce((left, one) => left - one.count, count);
+  /**
+   * @param {Name} one
+   * @param {'new' | 'resolved'} change
+   */
+  const mark = (one, change) => {
+    const changed = one[change] ?? 0;
+    const total = names.reduce((sum, other) => sum + (other[change] ?? 0), 0);
+    const text = changed < one.count ? `${number(changed)} ${change}` : change;
+    return changed > 0 && total < count && html`<small class="change">${text}</small> `;
+  };
+  /** @param {Name} one */
+  const item = one => {
+    const size = one.count > 1 && html`<span class="count">${number(one.count)}</span> `;
+    return html`<span class="name"><b>${one.name || 'Unnamed alert'}</b> ${size}${mark(one, 'new')}${mark(one, 'resolved')}</span> `;
+  };
+  return html`${shown.map(item)}${rest > 0 && `and ${number(rest)} more `}`;
+}
+
+/**
+ * The summary of a notification, unless it is about another alert than the one that is named first.
+ * @param {{ names: Name[], alertname: string, summary: string }} entry
+ */
+export function leadingSummary({ names, alertname, summary }) {
+  return names[0]?.name === alertname ? summary : '';
 }
 
 /**

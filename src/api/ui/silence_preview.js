@@ -4,6 +4,7 @@ import { html, keyed } from './html.js';
 import { icon } from './icons.js';
 import { printMatchers } from './matchers.js';
 import { message, nameList, number, plural, waitingFor } from './parts.js';
+import { alertNames, differingFirst, leadingSummary, ownLabels, plainLabels } from './row_labels.js';
 import { forwardsOnly, hasHistory } from './settings.js';
 import { clock, now } from './time.js';
 
@@ -32,22 +33,22 @@ export function previewOf(matchers, expected, feed) {
 
 function alertsNow({ alerts, sample }, expected) {
   const others = `You selected ${plural(expected, 'alert')}. These matchers also match ${number(alerts - expected)} more.`;
+  const sorted = differingFirst(sample.map(one => one.labels));
   return html`
     <h2>${alerts ? html`Matches <b>${plural(alerts, 'firing alert')}</b>` : 'Matches no firing alerts'}</h2>
     ${alerts > expected && html`<p class="caution">${icon('warning')}${others}</p>`}
     <ul class="sample">
-      ${sample.map(one => keyed(one.fingerprint, alertRow(one)))}
+      ${sample.map(one => keyed(one.fingerprint, alertRow(one, sorted)))}
       ${alerts > sample.length && html`<li><p class="faint">and ${number(alerts - sample.length)} more</p></li>`}
     </ul>
   `;
 }
 
-function alertRow({ summary, severity, labels: { alertname, severity: _, ...others } }) {
-  const label = ([name, value]) => html`<span class="label"><i>${name}=</i><bdi>${value}</bdi></span>`;
+function alertRow({ summary, severity, labels }, sorted) {
   return html`
     <li>
       ${icon(severity, severity)}
-      <p><b>${alertname}</b> ${Object.entries(others).map(label)}</p>
+      <p><b>${labels.alertname}</b> <span class="labels">${plainLabels(ownLabels(sorted(labels)))}</span></p>
       <p><bdi>${summary}</bdi></p>
     </li>
   `;
@@ -76,12 +77,13 @@ function lastWeek({ data }, matchers) {
   `;
 }
 
-function notificationRow({ at, alertname, count, summary, receivers }) {
+function notificationRow(entry) {
+  const { at, receivers } = entry;
   return html`
     <li>
       ${icon('notified')}
-      <p><b>${alertname}</b> ${count > 1 && html`<span class="count">${number(count)}</span>`} ${nameList(receivers, 2)}</p>
-      <p class="faint"><time datetime=${at}>${clock(at, { seconds: false })}</time> <bdi>${summary}</bdi></p>
+      <p class="names">${alertNames(entry)} ${nameList(receivers, 2)}</p>
+      <p class="faint"><time datetime=${at}>${clock(at, { seconds: false })}</time> <bdi>${leadingSummary(entry)}</bdi></p>
     </li>
   `;
 }

@@ -3,6 +3,7 @@
 import { html } from './html.js';
 import { icon } from './icons.js';
 import { distance } from './parts.js';
+import { clock } from './time.js';
 
 const MAX_ROUTES = 5;
 
@@ -33,14 +34,17 @@ const ICONS = {
  */
 const TONES = { notified: 'good', failed: 'failed', overdue: 'failed' };
 
-/** @param {Verdict} verdict */
-export function verdictBox({ kind, label, text, until, silence }) {
+/**
+ * @param {Verdict} verdict
+ * @param {number} [time] The time that it is about, if that is not now.
+ */
+export function verdictBox({ kind, label, text, until, silence }, time) {
   return html`
     <div class="verdict ${TONES[kind]}" aria-live="polite">
       ${icon(ICONS[kind] ?? kind)}
       <p>
-        <b>${label}</b>
-        ${text} ${until && html`${distance(until)} left.`}
+        <b>${label} ${until && html`<small>${time ? `until ${clock(until)}` : html`${distance(until)} left`}</small>`}</b>
+        ${text}
         ${silence && html`<a href="#/silences?id=${silence}">View silence</a>`}
       </p>
     </div>

@@ -140,6 +140,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         "integrations": entry.integrations,
         "reason": entry.reason,
         "attempts": entry.attempts,
+        "answeredAt": entry.answered_at.to_rfc3339_millis(),
         "why": entry.why,
         "warnings": entry.warnings,
         "unconfirmed": entry.unconfirmed,

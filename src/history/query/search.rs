@@ -62,6 +62,8 @@ pub struct SearchEntry {
     pub id: i64,
     /// When the group was flushed.
     pub at: Timestamp,
+    /// When the last attempt ended, or `at` if there was none.
+    pub answered_at: Timestamp,
     /// When the service accepted the notification.
     pub delivered_at: Option<Timestamp>,
     pub outcome: NotificationOutcome,
@@ -231,6 +233,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
     Ok(SearchEntry {
         id: row.get("id")?,
         at: timestamp(at),
+        answered_at: timestamp(answered_at),
         delivered_at: outcome.is_delivered().then(|| timestamp(answered_at)),
         outcome,
         integrations: Vec::from_iter(
@@ -268,6 +271,7 @@ fn merge(entries: &mut [SearchEntry], entry: &SearchEntry) -> bool {
     let Some(last) = entries.last_mut().filter(|last| is_same_event(last, entry)) else {
         return false;
     };
+    last.answered_at = last.answered_at.max(entry.answered_at);
     last.delivered_at = last.delivered_at.max(entry.delivered_at);
     for name in &entry.receivers {
         if !last.receivers.contains(name) {

@@ -1,0 +1,256 @@
+// `#/report`: the figures of `GET /api/v1/report` for an on-call review, each beside the previous period.
+
+import { html } from './html.js';
+import { linkTo, openLink, replaceLink } from './address.js';
+import { icon } from './icons.js';
+import { matchersFor, printMatchers } from './matchers.js';
+import { number, plural, waitingFor } from './parts.js';
+import { barTable, figure, hourChart } from './report_charts.js';
+import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
+import { clock, duration, now, toMs, zone } from './time.js';
+import { timeField } from './time_field.js';
+
+/**
+ * @typedef {import('./report_charts.js').Pair} Pair
+ * @typedef {import('./row_labels.js').Labels} Labels
+ *
+ * @typedef {object} Problem
+ * @property {'late' | 'undelivered'} kind
+ * @property {string} at
+ * @property {string} sender
+ * @property {string} receiver
+ * @property {string} integration
+ * @property {string} alertname
+ * @property {number} alerts
+ * @property {number | null} delaySeconds
+ * @property {string | null} error
+ * @property {boolean} mayHaveArrived
+ *
+ * @typedef {object} Report
+ * @property {string} since
+ * @property {string} until
+ * @property {string} timeZone
+ * @property {string[]} notes
+ * @property {Record<string, Pair>} totals
+ * @property {{ name: string, pages: Pair }[]} receivers
+ * @property {Pair[]} hours
+ * @property {{ name: string, pages: Pair }[]} alerts
+ * @property {{ labels: Labels, flaps: Pair }[]} flapping
+ * @property {{ from: string, to: string, when: string, count: Pair }[]} escalations
+ * @property {Problem[]} problems
+ * @property {Record<string, number>} more How many rows each list omits.
+ */
+
+const HOUR = 3_600_000;
+const DAY = 24 * HOUR;
+const WEEK_DAYS = 7;
+const PERIODS = [1, WEEK_DAYS, 14, 30];
+const UNNAMED = 'Unnamed alert';
+
+/** @param {number} value */
+const seconds = value => duration(value * 1000);
+/** @type {{ field: string, name: string, hint?: string, tone?: string, format?: (value: number) => string }[]} */
+const TOTALS = [
+  { field: 'pages', name: 'Pages', hint: 'Delivered notifications of firing alerts, including repeats' },
+  { field: 'undelivered', name: 'Not delivered', tone: 'bad' },
+  { field: 'late', name: 'Late', hint: 'First pages that were over 1m late', tone: 'late' },
+  { field: 'escalations', name: 'Escalations' },
+  { field: 'notForwarded', name: 'Not forwarded', hint: 'Alerts that an Alertmanager rejected or never got', tone: 'bad' },
+  { field: 'firings', name: 'Firings' },
+  { field: 'flaps', name: 'Flaps', hint: 'An alert fired again within 30m of resolving' },
+  { field: 'acknowledged', name: 'Acknowledged' },
+  { field: 'medianSecondsToAcknowledge', name: 'Time to acknowledge', hint: 'The median', format: seconds },
+];
+
+// The view counts as loaded only with its style sheet.
+await new Promise((onload, onerror) => {
+  const href = new URL('report.css', import.meta.url).href;
+  document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href, onload, onerror }));
+});
+
+/** @type {import('./on_demand.js').View} */
+export const report = {
+  title: () => 'Report',
+  // Each request reads two periods of history.
+  interval: 60_000,
+
+  requests: ({ params }) => {
+    const { days, until } = periodOf(params);
+    const query = new URLSearchParams({ tz: zone.name });
+    if (until) query.set('until', iso(until));
+    if (days !== WEEK_DAYS) query.set('since', iso((until ?? now()) - days * DAY));
+    return { report: `api/v1/report?${query}` };
+  },
+
+  show: (feed, { params }) => {
+    const response = feed.get('report');
+    return html`
+      <div class="title"><h1>Report</h1>${periodFields(params)}</div>
+      ${response.data ? content(response.data, response.isWaiting) : waitingFor(response)}
+    `;
+  },
+};
+
+/** @param {URLSearchParams} params */
+function periodOf(params) {
+  const days = PERIODS.find(days => String(days) === params.get('days')) ?? WEEK_DAYS;
+  return { days, until: toMs(params.get('until')) || undefined };
+}
+
+/** @param {number} time */
+function iso(time) {
+  return new Date(time).toISOString();
+}
+
+/** @param {URLSearchParams} params */
+function periodFields(params) {
+  const { days, until } = periodOf(params);
+  /** @param {number | undefined} end */
+  const endingAt = end => linkTo('report', params, { until: end && end < now() ? iso(end) : null });
+  /** @param {number} length */
+  const choice = length => {
+    const choose = () => openLink(linkTo('report', params, { days: length }));
+    return html`<button class="filter" aria-pressed=${length === days} @click=${choose}>${length}d</button>`;
+  };
+  /** @param {number} periods */
+  const shift = periods => () => {
+    const end = (until ?? now()) + periods * days * DAY;
+    // Going back and forth returns to the present, not to the moment of the first click.
+    openLink(endingAt(end < now() - HOUR ? end : undefined));
+  };
+  return html`
+    <div class="period" role="group" aria-label="Period">
+      <div>${PERIODS.map(choice)}</div>
+      <div>
+        <button class="earlier" aria-label="Earlier period" title="Earlier period" @click=${shift(-1)}>${icon('open')}</button>
+        <button aria-label="Later period" title="Later period" ?disabled=${!until} @click=${shift(1)}>${icon('open')}</button>
+      </div>
+      ${timeField('Until', until, end => replaceLink(endingAt(end)))}
+    </div>
+  `;
+}
+
+/**
+ * @param {Report} data
+ * @param {boolean} isWaiting
+ */
+function content(data, isWaiting) {
+  const { since, until, totals, more } = data;
+  /** @param {Record<string, string>} filters */
+  const history = filters => linkTo('history', new URLSearchParams({ since, at: until, ...filters }));
+  const receivers = data.receivers.map(({ name, pages }) => ({
+    name: html`<a href=${history({ receiver: name })}>${name}</a>`,
+    pair: pages,
+  }));
+  const alerts = data.alerts.map(({ name, pages }) => ({
+    name: html`<a href=${history(filterFor({ alertname: name }))}>${name || UNNAMED}</a>`,
+    pair: pages,
+  }));
+  const sorted = differingFirst(data.flapping.map(({ labels }) => labels));
+  const flapping = data.flapping.map(({ labels, flaps }) => ({
+    name: html`
+      <a href=${history(filterFor(labels))}>${labels.alertname ?? UNNAMED}</a>
+      <span class="labels">${plainLabels(ownLabels(sorted(labels)))}</span>
+    `,
+    pair: flaps,
+  }));
+  const escalations = data.escalations.map(({ from, to, when, count }) => ({
+    name: html`${from} → ${to} <small>${when}</small>`,
+    pair: count,
+  }));
+  const hasHours = data.hours.some(({ current, previous }) => current || previous);
+  const problems = data.problems.length > 0 && html`<ol>${data.problems.map(problemRow)}</ol>`;
+  return html`
+    <div class="report" aria-busy=${isWaiting}>
+      <p class="legend">
+        <span class="current">${dayAndTime(since)} to ${dayAndTime(until)}</span>
+        <span class="previous">Previous ${duration(toMs(until) - toMs(since), 1)}</span>
+      </p>
+      ${data.notes.map(note => html`<p class="caution">${icon('info')}${note}</p>`)}
+      <dl class="totals">${TOTALS.map(total => tile(total, totals))}</dl>
+      ${card(`Pages by hour of day (${data.timeZone})`, hasHours && hourChart(data.hours), totals.pages)}
+      <div class="pair">
+        ${card('Alerts that paged most', alerts.length > 0 && barTable('Alert', 'Pages', alerts), totals.pages, more.alerts)}
+        ${card('Flapping alerts', flapping.length > 0 && barTable('Alert', 'Flaps', flapping), totals.flaps, more.flapping)}
+        ${card('Pages by receiver', receivers.length > 0 && barTable('Receiver', 'Pages', receivers), totals.pages, more.receivers)}
+        ${card('Escalations', escalations.length > 0 && barTable('Rule', 'Count', escalations), totals.escalations, more.escalations)}
+      </div>
+      ${card('Late or not delivered', problems, totals.undelivered, more.problems)}
+    </div>
+  `;
+}
+
+/** @param {string} time */
+function dayAndTime(time) {
+  const text = clock(time, { seconds: false });
+  return text.includes(',') ? text : `today, ${text}`;
+}
+
+/**
+ * @param {Pair} pair
+ * @param {(value: number) => string} format
+ */
+function comparison({ current, previous }, format) {
+  if (previous === null) return 'Previously unknown';
+  if (current === null) return `Previously ${format(previous)}`;
+  if (current === previous) return 'Unchanged';
+  return `${current > previous ? 'Up' : 'Down'} from ${format(previous)}`;
+}
+
+/** @param {Labels} labels */
+function filterFor(labels) {
+  return { filter: printMatchers(matchersFor([labels])) };
+}
+
+/**
+ * @param {(typeof TOTALS)[number]} total
+ * @param {Report['totals']} totals
+ */
+function tile({ field, name, hint, tone, format = number }, totals) {
+  const { current } = totals[field];
+  if (field === 'notForwarded' && current === null) return null;
+  const p90 = field === 'medianSecondsToAcknowledge' && current !== null && totals.p90SecondsToAcknowledge;
+  return html`
+    <div title=${hint}>
+      <dt>${name}</dt>
+      <dd><b class=${current ? tone : null}>${figure(current, format)}</b> ${p90 && html`<small>median</small>`}</dd>
+      <dd class="faint">${comparison(totals[field], format)}</dd>
+      ${p90 && html`<dd class="faint">p90 ${figure(p90.current, format)}, ${comparison(p90, format).toLowerCase()}</dd>`}
+    </div>
+  `;
+}
+
+/**
+ * @param {string} title
+ * @param {unknown} body False if there are no rows.
+ * @param {Pair} total Tells whether that means none or unknown.
+ * @param {number} [omitted]
+ */
+function card(title, body, total, omitted = 0) {
+  return html`
+    <section aria-label=${title}>
+      <h2>${title}</h2>
+      ${body || html`<p class="faint">${total.current === null ? 'Unknown.' : 'None in this period.'}</p>`}
+      ${omitted > 0 && html`<p class="faint">and ${number(omitted)} more</p>`}
+    </section>
+  `;
+}
+
+/** @param {Problem} problem */
+function problemRow({ kind, at, sender, receiver, integration, alertname, alerts, delaySeconds, error, mayHaveArrived }) {
+  const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
+  const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname }) }));
+  const failure = mayHaveArrived ? 'May not have been delivered' : 'Not delivered';
+  const outcome = kind === 'late' ? `${seconds(delaySeconds ?? 0)} late` : failure;
+  return html`
+    <li>
+      ${icon(kind === 'late' ? 'warning' : 'failed')}
+      <p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, 'alert')}</small>`}</p>
+      <p class="outcome">
+        ${outcome}: <b>${[receiver, integration].filter(Boolean).join('/')}</b>${sender === 'alertmanager' && ', by Alertmanager'}
+        <small>${error}</small>
+      </p>
+      <time class="faint" datetime=${at}>${dayAndTime(at)}</time>
+    </li>
+  `;
+}
