@@ -142,13 +142,11 @@ fn decode_headers(value: &Value<'_>) -> BTreeMap<String, String> {
         match HEADERS.iter().find(|(known, _)| *known == name) {
             None => {
                 let known = HEADERS.map(|(known, _)| known).join(", ");
-                let message = format!("HTTP header {name:?} can not be configured");
+                let message = format!("{name:?} is not one of the security headers");
                 value.key_error_with_help(message, format!("expected one of: {known}"));
             }
             Some((_, values)) if !values.is_empty() && !values.contains(&text.as_str()) => {
-                value.error(format!(
-                    "invalid value for {name}. Expected one of: {values:?}, but got: {text:?}"
-                ));
+                value.error(format!("{text:?} is not allowed here; use {}", values.join(" or ")));
             }
             Some(_) if http::HeaderValue::from_str(&text).is_err() => {
                 value.error("not a valid HTTP header value");

@@ -120,5 +120,5 @@ async fn commands_use_the_settings_in_http_config_file() {
     assert_eq!([request.header("authorization"), request.header("x-team")], ["Bearer t0ken", "db"]);
 
     let output = query("ana:secret@").await;
-    assert!(String::from_utf8_lossy(&output.stderr).contains("mutually exclusive"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("remove one of them"), "{output:?}");
 }

@@ -98,7 +98,7 @@ impl Amtool {
         let file = self.http_config.as_deref().filter(|file| !file.is_empty());
         let (text, login) = split_credentials(text);
         if login.is_some() && file.is_some() {
-            bail!("basic authentication and http.config.file are mutually exclusive");
+            bail!("the URL has credentials, and http.config.file is set too; remove one of them");
         }
         if self.verbose {
             println!("using Alertmanager at {text}");

@@ -79,8 +79,9 @@ impl ReceiverConfig {
         let mut labels: BTreeMap<String, String> = fields.get_or_default("labels");
         let label = labels.insert("name".to_owned(), name.clone());
         if let Some(label) = label.filter(|label| *label != name) {
-            let message =
-                format!("receiver label \"name\" must match receiver name {name:?}, got {label:?}");
+            let message = format!(
+                "the label `name` is {label:?}, but the receiver is {name:?}; remove the label"
+            );
             fields.error_at_keys(&["labels"], &message);
         }
         let integrations = KINDS.iter().flat_map(|kind| {

@@ -244,7 +244,7 @@ impl Decode for KubernetesRole {
         let role = all.into_iter().find(|role| role.name() == text);
         if role.is_none() {
             value.error_with_help(
-                format!("unknown Kubernetes SD role {text:?}"),
+                format!("{text:?} is not a role"),
                 "expected one of: pod, service, endpoints, endpointslice, node, ingress",
             );
         }
