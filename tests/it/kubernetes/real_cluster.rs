@@ -1,9 +1,12 @@
 //! The examples and Kubernetes discovery against a real API server.
 
 use serde_json::{Value, json};
+use tocsin::config::yaml::reinterpret;
+use tokio::process::Command;
 
 use super::control_plane::{ControlPlane, PORT};
 use super::{AS_A_POD, OPERATED, example, wait_for_active};
+use crate::docs::markdown::{read, root};
 use crate::harness::{Sink, TocsinBuilder, eventually, firing, in_own_network, shell};
 
 #[tokio::test]
@@ -13,6 +16,7 @@ async fn the_examples_are_accepted_and_discover_alertmanagers() {
     in_own_network(module_path!(), name, async {
         let cluster = ControlPlane::start().await;
         examples_pass_the_restricted_profile(&cluster).await;
+        the_dashboard_is_accepted(&cluster).await;
         discovery_needs_a_role_and_follows_endpoints(&cluster).await;
     })
     .await;
@@ -77,6 +81,16 @@ async fn examples_pass_the_restricted_profile(cluster: &ControlPlane) {
     }
     let error = cluster.create("plain", &unrestricted).await.expect_err("the profile is enforced");
     assert!(error.contains("violates PodSecurity"), "{error}");
+}
+
+/// The script's other objects need the operator's CRDs. promtool checks their rules.
+async fn the_dashboard_is_accepted(cluster: &ControlPlane) {
+    let script = root().join("examples/kubernetes-monitoring.sh");
+    let output = Command::new(script).arg("release=test").output().await.expect("the script");
+    let manifests = String::from_utf8(output.stdout).expect("UTF-8");
+    let (_, config_map) = manifests.rsplit_once("\n---\n").expect("several documents");
+    let created = cluster.create("monitoring", &reinterpret(config_map.to_owned())).await;
+    assert_eq!(created.expect("a ConfigMap")["data"]["tocsin.json"], read("examples/grafana.json"));
 }
 
 fn endpoint_slice(sink: &Sink) -> Value {
