@@ -218,3 +218,15 @@ fn span(fields: &mut Fields<'_>) -> (Duration, Option<Duration>) {
 fn labels(pairs: &BTreeMap<String, String>) -> LabelSet {
     pairs.iter().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::yaml::schema_check::assert_schema_has_the_keys;
+
+    #[test]
+    fn the_json_schema_has_every_key() {
+        let schema = include_str!("../../../schemas/tests.schema.json");
+        assert_schema_has_the_keys(schema, |text| TestFile::parse(Path::new("a.yml"), text));
+    }
+}

@@ -122,3 +122,18 @@ fn decode_receivers(
     }
     receivers
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::yaml::schema_check::assert_schema_has_the_keys;
+
+    #[test]
+    fn the_json_schema_has_every_key() {
+        let (path, mode) = (Path::new("a.yml"), MatcherMode::default());
+        let base = "{route: {receiver: a}, receivers: [{name: a}]}";
+        let base = AlertmanagerFile::parse(path, base, mode).unwrap();
+        let schema = include_str!("../../../schemas/tocsin.schema.json");
+        assert_schema_has_the_keys(schema, |text| TocsinFile::parse(path, text, mode, Some(&base)));
+    }
+}

@@ -186,6 +186,8 @@ impl<'a> Fields<'a> {
     }
 
     pub(super) fn finish(self) {
+        #[cfg(test)]
+        super::schema_check::record(&self.value.key_path(), &self.requested);
         for (name, value) in &self.entries {
             let is_known = self.requested.contains(name) || self.unsupported.contains(name);
             if !is_known && !value.error_limit_reached() {

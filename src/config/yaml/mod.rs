@@ -24,6 +24,8 @@ mod untrusted;
 mod value;
 
 #[cfg(test)]
+pub mod schema_check;
+#[cfg(test)]
 mod tests;
 
 pub use decode::Decode;

@@ -362,6 +362,11 @@ impl<'a> Value<'a> {
         self.resolves_paths.then_some(&self.context.directory)
     }
 
+    #[cfg(test)]
+    pub(super) fn key_path(&self) -> String {
+        self.path.to_string()
+    }
+
     /// Returns true if further errors would be dropped.
     pub(super) fn error_limit_reached(&self) -> bool {
         self.context.errors.borrow().len() >= MAX_DIAGNOSTICS
