@@ -275,6 +275,7 @@ impl Api {
             }
             Route::PreviewConfig => v1::config_preview::post(daemon, limits, request, mode).await,
             Route::Routes => v1::routes::show(daemon, query, headers, mode).await,
+            Route::OpenApiV1 => v1::openapi::document(&self.config.route_prefix),
             Route::Status => status::show(daemon),
             Route::Receivers => receivers::list(daemon, query, mode).await,
             Route::GetAlerts => {

@@ -48,6 +48,8 @@ pub enum Route {
     PreviewConfig,
     /// `GET /api/v1/routes`
     Routes,
+    /// `GET /api/v1/openapi.json`
+    OpenApiV1,
     /// `GET /api/v2/status`
     Status,
     /// `GET /api/v2/alerts`
@@ -113,6 +115,7 @@ impl Route {
             Self::PreviewSilence => "/api/v1/preview/silence",
             Self::PreviewConfig => "/api/v1/preview/config",
             Self::Routes => "/api/v1/routes",
+            Self::OpenApiV1 => "/api/v1/openapi.json",
             Self::Status => "/api/v2/status",
             Self::GetAlerts | Self::PostAlerts => "/api/v2/alerts",
             Self::RemovedV1 => "/api/v1",
@@ -161,6 +164,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/api/v1/preview/config" if *method == Method::POST => Ok(Route::PreviewConfig),
         "/api/v1/preview/config" => Err(NoRoute::Method("POST")),
         "/api/v1/routes" => read(Route::Routes),
+        "/api/v1/openapi.json" => read(Route::OpenApiV1),
         "/api/v1/alerts" | "/api/v1/status" | "/api/v1/receivers" | "/api/v1/silences" => {
             Ok(Route::RemovedV1)
         }

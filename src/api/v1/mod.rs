@@ -16,6 +16,7 @@ pub mod history;
 pub mod history_copy;
 pub mod history_notification;
 mod notifications;
+pub mod openapi;
 pub mod operations;
 mod params;
 pub mod report;

@@ -34,3 +34,20 @@ fn the_api_reference_lists_every_route() {
     let documented = rows.iter().flat_map(|row| code_spans(&row[0])).map(resolve).collect();
     assert_documented(PAGE, &routes_in_the_code(), &documented);
 }
+
+#[test]
+fn the_openapi_document_has_every_route_of_api_v1() {
+    let rows = Page::read(PAGE).table("| Endpoint |");
+    let endpoints = rows.iter().flat_map(|row| code_spans(&row[0]));
+    let endpoints =
+        endpoints.filter(|one| one.contains(" /api/v1/") && resolve(one) != "RemovedV1");
+
+    let file = "src/api/v1/openapi.json";
+    let document: serde_json::Value = serde_json::from_str(&read(file)).expect("JSON");
+    let paths = document["paths"].as_object().expect("paths");
+    let described = paths.iter().flat_map(|(path, operations)| {
+        let methods = operations.as_object().expect("operations").keys();
+        methods.map(move |method| format!("{} /api/v1{path}", method.to_uppercase()))
+    });
+    assert_documented(file, &endpoints.map(str::to_owned).collect(), &described.collect());
+}
