@@ -141,6 +141,7 @@ installed() {
   local url=--alertmanager.url=http://$listen service
   install "$1" 1
   ls /usr/share/doc/tocsin/{copyright,NOTICE,THIRD-PARTY-LICENSES} >/dev/null
+  ls /usr/share/tocsin/schemas/{tocsin.schema,tests.schema,openapi}.json >/dev/null
   systemd-analyze verify --man=no /usr/lib/systemd/system/tocsin.{service,socket}
   tocsin check-config /etc/tocsin/prometheus.yml
   tocsin demo --write /tmp/demo >/dev/null

@@ -33,6 +33,9 @@ put 644 LICENSE usr/share/doc/tocsin/copyright
 put 644 NOTICE usr/share/doc/tocsin/NOTICE
 put 644 "$packages/THIRD-PARTY-LICENSES" usr/share/doc/tocsin/THIRD-PARTY-LICENSES
 put 644 prometheus.yml.example usr/share/doc/tocsin/prometheus.yml.example
+for schema in schemas/*.json src/api/v1/openapi.json; do
+  put 644 "$schema" "usr/share/tocsin/schemas/$(basename "$schema")"
+done
 for page in "$work"/manual/*.1; do
   gzip -9n "$page"
   put 644 "$page.gz" "usr/share/man/man1/$(basename "$page").gz"

@@ -13,6 +13,7 @@ packaging/packages.sh 1
 mkdir -p "$artifacts"
 cp "$packages/tocsin_$version-1_$architecture.deb" "$packages/tocsin-$version-1.$(uname -m).rpm" "$artifacts"
 cp "$packages/sbom.cdx.json" "$artifacts/$name.cdx.json"
-tar --create --gzip --file="$artifacts/$name.tar.gz" --owner=0 --group=0 --numeric-owner --transform="s|^|$name/|" \
-  LICENSE NOTICE --directory="$packages" THIRD-PARTY-LICENSES tocsin
+tar --create --gzip --file="$artifacts/$name.tar.gz" --owner=0 --group=0 --numeric-owner \
+  --transform='s|^src/api/v1/|schemas/|' --transform="s|^|$name/|" \
+  LICENSE NOTICE schemas src/api/v1/openapi.json --directory="$packages" THIRD-PARTY-LICENSES tocsin
 packaging/checksums.sh

@@ -53,4 +53,5 @@ fi
 /usr/share/bash-completion/completions/tocsin
 /usr/share/fish/vendor_completions.d/tocsin.fish
 /usr/share/man/man1/tocsin*
+/usr/share/tocsin
 /usr/share/zsh/site-functions/_tocsin
