@@ -13,7 +13,8 @@ packages=$PWD/target/packages
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-cargo run -q --locked --example manual -- "$work/manual"
+# With this profile it shares the build of the tests.
+cargo run -q --locked --profile test --example manual -- "$work/manual"
 "$packages/tocsin" completion bash >"$work/manual/tocsin.bash"
 "$packages/tocsin" completion fish >"$work/manual/tocsin.fish"
 "$packages/tocsin" completion zsh >"$work/manual/_tocsin"
