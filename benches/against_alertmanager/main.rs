@@ -17,6 +17,7 @@
 mod callgrind;
 mod floor;
 mod instructions;
+mod mail;
 mod mix;
 mod notifying;
 mod reading;
@@ -36,15 +37,18 @@ const ONE_ROUTE: &str = "group_by: [namespace]";
 /// Runs a workload and returns its figures, or none if the program does not support it.
 type Workload = fn(&Program, Size) -> Vec<Figure>;
 
-const WORKLOADS: [(&str, Workload); 14] = [
+const WORKLOADS: [(&str, Workload); 17] = [
     ("rest", receiving::rest),
     ("intake", receiving::intake),
     ("million", receiving::million),
     ("forwarding", receiving::forwarding),
     ("fallback", receiving::fallback),
-    ("routes", receiving::routes),
     ("page", notifying::page),
     ("groups", notifying::groups),
+    ("few-groups", notifying::few_groups),
+    ("routes", notifying::routes),
+    ("slack", notifying::slack),
+    ("email", notifying::email),
     ("silences", notifying::silences),
     ("slow-silences", notifying::slow_silences),
     ("inhibition", notifying::inhibition),
@@ -238,11 +242,19 @@ impl Program {
     }
 }
 
-/// A config whose only receiver is the sink.
+/// A config whose only receiver is a webhook to the sink.
 fn configuration(sink: &Sink, route: &str, more: &str) -> String {
+    configuration_with(&webhook_to(sink), route, more)
+}
+
+fn webhook_to(sink: &Sink) -> String {
+    format!("webhook_configs: [{{url: 'http://127.0.0.1:{}/', max_alerts: 1}}]", sink.port)
+}
+
+/// A config whose only receiver has this integration.
+fn configuration_with(integration: &str, route: &str, more: &str) -> String {
     format!(
         "route: {{receiver: sink, repeat_interval: 12h, {route}}}\n{more}receivers:\n  - name: sink\n    \
-         webhook_configs: [{{url: 'http://127.0.0.1:{}/', max_alerts: 1}}]\n",
-        sink.port
+         {integration}\n"
     )
 }

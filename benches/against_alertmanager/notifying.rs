@@ -1,4 +1,4 @@
-//! Workloads from a push to a webhook, which runs in this process.
+//! Workloads from a push to a receiver, which runs in this process.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::mix::{self, CLUSTER, Mix};
 use super::support::Sink;
-use super::{Figure, Program, Size, configuration};
+use super::{Figure, Program, Size, configuration, configuration_with, mail, webhook_to};
 
 /// How long a workload waits for its notifications.
 const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(200);
@@ -18,9 +18,9 @@ const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(200);
 /// The latency from POST to webhook at 1,000 new groups per second, one per request.
 pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
     const CONNECTIONS: usize = 8;
-    let count = size.of(10_000);
+    let count = size.of(5_000);
     let mix = Mix::firing();
-    let (webhook, sink) = Webhook::start();
+    let (inbox, sink) = Inbox::webhook();
     let server = program.start(&configuration(&sink, "group_by: [instance], group_wait: 0s", ""));
     let before = server.cpu_seconds();
     let first = Instant::now();
@@ -44,10 +44,10 @@ pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
             .collect();
         senders.into_iter().flat_map(|sender| sender.join().expect("a sender")).collect()
     });
-    webhook.wait(count);
+    inbox.wait(count);
     server.settle();
     let cpu = server.cpu_seconds() - before;
-    let received = webhook.received();
+    let received = inbox.received();
     let mut latencies: Vec<f64> = received
         .iter()
         .filter_map(|(number, at)| {
@@ -66,13 +66,65 @@ pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
 
 /// 50,000 groups of one alert are received and notified.
 pub(super) fn groups(program: &Program, size: Size) -> Vec<Figure> {
-    let count = size.of(50_000);
-    let (webhook, sink) = Webhook::start();
-    let server = program.start(&configuration(&sink, "group_by: [instance], group_wait: 1s", ""));
+    let (inbox, sink) = Inbox::webhook();
+    storm(program, &webhook_to(&sink), &inbox, size.of(50_000), 0)
+}
+
+/// A tenth of [`groups`], which shows how the cost per group grows with their number.
+pub(super) fn few_groups(program: &Program, size: Size) -> Vec<Figure> {
+    let (inbox, sink) = Inbox::webhook();
+    storm(program, &webhook_to(&sink), &inbox, size.of(5_000), 0)
+}
+
+/// 10,000 groups of one alert, spread over 5,000 routes.
+pub(super) fn routes(program: &Program, size: Size) -> Vec<Figure> {
+    let (inbox, sink) = Inbox::webhook();
+    storm(program, &webhook_to(&sink), &inbox, size.of(10_000), size.of(5_000))
+}
+
+/// 5,000 groups of one alert, with the default Slack templates.
+pub(super) fn slack(program: &Program, size: Size) -> Vec<Figure> {
+    let inbox = Inbox::default();
+    let record = inbox.recorder();
+    let sink = Sink::responding(move |request| {
+        record(request);
+        "ok"
+    });
+    let slack = format!("slack_configs: [{{api_url: 'http://127.0.0.1:{}/'}}]", sink.port);
+    storm(program, &slack, &inbox, size.of(5_000), 0)
+}
+
+/// 5,000 groups of one alert, with the default email templates and without TLS.
+pub(super) fn email(program: &Program, size: Size) -> Vec<Figure> {
+    let inbox = Inbox::default();
+    let email = format!(
+        "email_configs: [{{to: oncall@example.net, from: alerts@example.net, \
+         smarthost: '127.0.0.1:{}', require_tls: false}}]",
+        mail::start(inbox.recorder()).port
+    );
+    storm(program, &email, &inbox, size.of(5_000), 0)
+}
+
+/// Pushes `count` alerts, each a group of its own, and waits until `integration` has sent them to
+/// `inbox`. They take turns among the child routes, if there are any.
+fn storm(
+    program: &Program,
+    integration: &str,
+    inbox: &Inbox,
+    count: usize,
+    routes: usize,
+) -> Vec<Figure> {
+    let children: Vec<_> =
+        (0..routes).map(|team| format!("{{matchers: [unit=team-{team}]}}")).collect();
+    let route = format!("group_by: [instance], group_wait: 1s, routes: [{}]", children.join(", "));
+    let server = program.start(&configuration_with(integration, &route, ""));
     let (idle_kib, mix, mut notified) = (server.resident_kib(), Mix::firing(), 0);
     let cpu = server.cost(|| {
-        server.connect().post_alerts(count, |number| mix.alert(number));
-        notified = webhook.wait(count);
+        server.connect().post_alerts(count, |number| match number.checked_rem(routes) {
+            Some(team) => mix.labelled(number, &[("unit", &format!("team-{team}"))]),
+            None => mix.alert(number),
+        });
+        notified = inbox.wait(count);
     });
     let bytes = server.resident_kib().saturating_sub(idle_kib) * 1024;
     vec![
@@ -87,7 +139,7 @@ pub(super) fn groups(program: &Program, size: Size) -> Vec<Figure> {
 pub(super) fn silences(program: &Program, size: Size) -> Vec<Figure> {
     let (count, alerts) = (size.of(10_000), size.of(50_000));
     let wait = size.seconds(if program.is_tocsin() { 3 } else { 10 });
-    let (webhook, sink) = Webhook::start();
+    let (inbox, sink) = Inbox::webhook();
     let route = format!("group_by: [zone], group_wait: {wait}s, group_interval: 1h");
     let server = program.start(&configuration(&sink, &route, ""));
     let mut connection = server.connect();
@@ -109,7 +161,7 @@ pub(super) fn silences(program: &Program, size: Size) -> Vec<Figure> {
         mix.labelled(number, &[("zone", &format!("zone-{}", number % 100))])
     });
     let flush = server.cost(|| {
-        webhook.wait(100);
+        inbox.wait(100);
     });
     vec![
         Figure::new("first flush, CPU s", flush),
@@ -131,7 +183,7 @@ pub(super) fn slow_silences(program: &Program, size: Size) -> Vec<Figure> {
         ("((a?){100}){10}x".to_owned(), 450),
         ("[abc]?".repeat(1000) + "x", 450),
     ];
-    let (webhook, sink) = Webhook::start();
+    let (inbox, sink) = Inbox::webhook();
     let route = "group_wait: 10h, routes: [{matchers: ['value!=\"\"'], group_by: [instance], group_wait: 0s}]";
     let server = program.start(&configuration(&sink, route, ""));
     let mut connection = server.connect();
@@ -153,7 +205,7 @@ pub(super) fn slow_silences(program: &Program, size: Size) -> Vec<Figure> {
         push(mix.labelled(number, &[("value", &value)]));
     }
     let deadline = Instant::now() + NOTIFICATION_TIMEOUT;
-    while webhook.received().len() < worst.len() {
+    while inbox.received().len() < worst.len() {
         assert!(Instant::now() < deadline, "the alerts were not notified:\n{}", server.log());
         push(mix.alert(worst.len()));
         thread::sleep(Duration::from_millis(5));
@@ -174,7 +226,7 @@ pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
     const FLUSHES: u64 = 3;
     let (rules, sources, targets) = (100, size.of(1_000), size.of(10_000));
     let interval = size.seconds(5);
-    let (webhook, sink) = Webhook::start();
+    let (inbox, sink) = Inbox::webhook();
     let mut more = String::from("inhibit_rules:\n");
     for rule in 0..rules {
         writeln!(
@@ -199,7 +251,7 @@ pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
             &[("unit", &format!("{role}-{rule}")), ("zone", &format!("zone-{zone}"))],
         )
     });
-    webhook.wait(1);
+    inbox.wait(1);
     thread::sleep(Duration::from_millis(interval * 1500));
     let before = server.cpu_seconds();
     thread::sleep(Duration::from_secs(interval * FLUSHES));
@@ -209,19 +261,24 @@ pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
 
 /// The time of the first notification of each alert, by the alert's number.
 #[derive(Clone, Default)]
-struct Webhook(Arc<Mutex<HashMap<usize, Instant>>>);
+struct Inbox(Arc<Mutex<HashMap<usize, Instant>>>);
 
-impl Webhook {
-    fn start() -> (Self, Sink) {
-        let webhook = Self::default();
-        let received = webhook.clone();
-        let sink = Sink::start(move |request| {
+impl Inbox {
+    fn webhook() -> (Self, Sink) {
+        let inbox = Self::default();
+        let sink = Sink::start(inbox.recorder());
+        (inbox, sink)
+    }
+
+    /// Returns the function that a sink calls with each notification.
+    fn recorder(&self) -> impl Fn(&[u8]) + Clone + Send + use<> {
+        let inbox = self.clone();
+        move |notification| {
             let now = Instant::now();
-            if let Some(number) = mix::number_in(&String::from_utf8_lossy(request)) {
-                received.received().entry(number).or_insert(now);
+            if let Some(number) = mix::number_in(&String::from_utf8_lossy(notification)) {
+                inbox.received().entry(number).or_insert(now);
             }
-        });
-        (webhook, sink)
+        }
     }
 
     fn received(&self) -> MutexGuard<'_, HashMap<usize, Instant>> {

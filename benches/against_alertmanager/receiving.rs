@@ -60,26 +60,6 @@ pub(super) fn fallback(program: &Program, size: Size) -> Vec<Figure> {
     receive(&server, size.of(100_000), 3)
 }
 
-/// Intake with 5 routes and with 5,000. The alerts match five of them.
-pub(super) fn routes(program: &Program, size: Size) -> Vec<Figure> {
-    let alerts = size.of(50_000);
-    let cost = |routes: usize| {
-        let list: Vec<_> =
-            (0..routes).map(|team| format!("{{matchers: ['unit=\"team-{team}\"']}}")).collect();
-        let server = program.start_quiet(&format!("routes: [{}]", list.join(", ")), "");
-        let mix = Mix::firing();
-        let alert = |number: usize| {
-            mix.labelled(number, &[("unit", &format!("team-{}", number % 5 * (routes / 5)))])
-        };
-        let push = || server.connect().post_alerts(alerts, alert);
-        server.cost(push) * 1e6 / alerts as f64
-    };
-    vec![
-        Figure::new("5 routes, CPU s per million", cost(5)),
-        Figure::new("many routes, CPU s per million", cost(size.of(5_000))),
-    ]
-}
-
 /// Pushes new alerts and resends them. A resend changes only `endsAt`.
 fn receive(server: &Server, alerts: usize, resends: usize) -> Vec<Figure> {
     let idle_kib = server.resident_kib();

@@ -303,6 +303,14 @@ impl Sink {
     pub(crate) fn responding(
         on_request: impl Fn(&[u8]) -> &'static str + Clone + Send + 'static,
     ) -> Self {
+        Self::serving(move |stream| serve_connection(stream, on_request.clone()))
+    }
+
+    /// Runs `serve` for each connection, in any protocol.
+    pub(crate) fn serving<F>(serve: impl Fn(tokio::net::TcpStream) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = std::io::Result<()>> + Send + 'static,
+    {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         listener.set_nonblocking(true).expect("a listener");
         let port = listener.local_addr().expect("a local address").port();
@@ -311,7 +319,7 @@ impl Sink {
             runtime.expect("a runtime").block_on(async move {
                 let listener = tokio::net::TcpListener::from_std(listener).expect("a listener");
                 while let Ok((stream, _peer)) = listener.accept().await {
-                    tokio::spawn(serve_connection(stream, on_request.clone()));
+                    tokio::spawn(serve(stream));
                 }
             });
         });
