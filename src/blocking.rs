@@ -2,7 +2,6 @@
 //! is busy computing while the others are parked, no request is read.
 
 use std::future::{Future, poll_fn};
-use std::pin::pin;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -18,10 +17,16 @@ pub fn run_blocking<T>(compute: impl FnOnce() -> T) -> T {
 }
 
 /// Polls `future` with `block_in_place` if its input of `bytes` is large.
-pub async fn run_blocking_if_large<F: Future>(bytes: usize, future: F) -> F::Output {
-    if bytes < BLOCKING_THRESHOLD_BYTES {
-        return future.await;
-    }
-    let mut future = pin!(future);
-    poll_fn(|context| run_blocking(|| future.as_mut().poll(context))).await
+pub fn run_blocking_if_large<F: Future>(
+    bytes: usize,
+    future: F,
+) -> impl Future<Output = F::Output> + Unpin {
+    let mut future = Box::pin(future);
+    poll_fn(move |context| {
+        if bytes < BLOCKING_THRESHOLD_BYTES {
+            future.as_mut().poll(context)
+        } else {
+            run_blocking(|| future.as_mut().poll(context))
+        }
+    })
 }

@@ -72,9 +72,16 @@ impl Journal {
         }
     }
 
-    /// Commits all queued records immediately, and waits for them like [`Journal::durable`].
+    /// Waits like [`Journal::durable`] for the records appended so far. Those that still wait for a
+    /// commit get one when the future is first polled, so a caller in no hurry causes no sync.
     pub fn all_durable(&self) -> impl Future<Output = Durability> + Send + use<> {
-        self.durable(Position(self.shared().commit_now()))
+        let shared = Arc::clone(&self.owner.shared);
+        let position = shared.last();
+        let durable = self.durable(Position(position));
+        async move {
+            shared.commit_now(position);
+            durable.await
+        }
     }
 
     /// Waits until a snapshot is needed: the log has grown, the disk has recovered from a failure,

@@ -97,13 +97,18 @@ impl Shared {
         position
     }
 
-    /// Commits the queued records immediately. Returns the position of the last record.
-    pub(super) fn commit_now(&self) -> u64 {
+    /// The position of the last record.
+    pub(super) fn last(&self) -> u64 {
+        self.lock().last
+    }
+
+    /// Commits the queued records immediately, if any of them is at or before `position`.
+    pub(super) fn commit_now(&self, position: u64) {
         let mut state = self.lock();
-        if !state.queue.is_empty() && !mem::replace(&mut state.urgent, true) {
+        let is_queued = state.queue.first().is_some_and(|first| first.position <= position);
+        if is_queued && !mem::replace(&mut state.urgent, true) {
             self.work.notify_one();
         }
-        state.last
     }
 
     pub(super) fn request_snapshot(&self, write: WriteSnapshot, close: bool) -> u64 {

@@ -111,11 +111,9 @@ impl Runner {
         let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
         let text_budget = Arc::clone(&self.text_budget);
         let attempt = async move {
-            recorded.await;
             let _permit = reserve_text(text_budget, bytes).await;
-            let notify =
-                || Box::pin(run_blocking_if_large(bytes, sender.notify(notification, &metrics)));
-            let (outcome, receipt) = sender.start_limiter.run(notify).await;
+            let notify = || run_blocking_if_large(bytes, sender.notify(notification, &metrics));
+            let (outcome, receipt) = sender.start_limiter.run(recorded, notify).await;
             (delivery, outcome, receipt)
         };
         self.handles.insert(delivery, (self.running.spawn(attempt), integration));
@@ -131,7 +129,7 @@ impl Runner {
             let _turn = turn.acquire().await.ok()?;
             let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
             let preview = integration.preview(notification.clone(), &metrics);
-            let receipt = Box::pin(run_blocking_if_large(bytes, preview)).await;
+            let receipt = run_blocking_if_large(bytes, preview).await;
             (!receipt.warnings.is_empty()).then_some((notification, receipt))
         });
     }

@@ -31,11 +31,22 @@ impl StartLimiter {
     /// Runs an attempt once few others are starting. In a storm, a fast service then gets
     /// everything over a few connections instead of thousands, which saves a third of the memory. A
     /// hung attempt holds its permit for only [`START_WINDOW`].
-    pub(super) async fn run<F: Future + Unpin>(&self, start: impl FnOnce() -> F) -> F::Output {
-        if let Ok(_permit) = self.unpaced.try_acquire() {
+    ///
+    /// `recorded` is awaited only when the attempt's turn has come, and no attempt overtakes those
+    /// that wait. By then, most attempts of a storm find their record on disk.
+    pub(super) async fn run<F: Future + Unpin>(
+        &self,
+        recorded: impl Future,
+        start: impl FnOnce() -> F,
+    ) -> F::Output {
+        if self.starting.available_permits() > 0
+            && let Ok(_permit) = self.unpaced.try_acquire()
+        {
+            recorded.await;
             return start().await;
         }
         let permit = self.starting.acquire().await;
+        recorded.await;
         let mut attempt = start();
         if let Ok(ended) = timeout(START_WINDOW, &mut attempt).await {
             return ended;
@@ -47,6 +58,7 @@ impl StartLimiter {
 
 #[cfg(test)]
 mod tests {
+    use std::future::ready;
     use std::sync::Arc;
 
     use tokio::task::JoinSet;
@@ -62,7 +74,9 @@ mod tests {
         for number in 0..=5000 {
             let start_limiter = Arc::clone(&start_limiter);
             let takes = Duration::from_secs(5000 - number);
-            attempts.spawn(async move { start_limiter.run(|| Box::pin(sleep(takes))).await });
+            attempts.spawn(
+                async move { start_limiter.run(ready(()), || Box::pin(sleep(takes))).await },
+            );
         }
         attempts.join_next().await;
         assert!(
@@ -70,5 +84,19 @@ mod tests {
             "{:?}",
             started.elapsed()
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_attempt_starts_before_it_is_recorded() {
+        let start_limiter = Arc::new(StartLimiter::new());
+        let recorded_at = tokio::time::Instant::now() + 10 * START_WINDOW;
+        let mut attempts = JoinSet::new();
+        for _ in 0..MAX_UNPACED + 2 * MAX_STARTING {
+            let start_limiter = Arc::clone(&start_limiter);
+            let recorded = tokio::time::sleep_until(recorded_at);
+            let start = || ready(tokio::time::Instant::now());
+            attempts.spawn(async move { start_limiter.run(recorded, start).await });
+        }
+        assert!(attempts.join_all().await.iter().all(|started| *started >= recorded_at));
     }
 }

@@ -109,6 +109,23 @@ async fn all_durable_commits_deferred_records() {
 }
 
 #[tokio::test]
+async fn all_durable_commits_only_when_polled_and_only_for_earlier_records() {
+    let never = Duration::from_hours(1);
+    let options = Options { commit_delay: never, commit_timeout: never, ..options() };
+    let (journal, ..) = open(SimulatedDisk::new(), options);
+    journal.append_later(b"first".to_vec());
+    let first = journal.all_durable();
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    append_synced(&journal, "second").await;
+    journal.append_later(b"third".to_vec());
+    assert_eq!(soon(first).await, Durability::Synced);
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    journal.append_later(b"fourth".to_vec());
+    assert_eq!(soon(journal.all_durable()).await, Durability::Synced);
+    assert_eq!((journal.stats().commits, journal.stats().synced), (2, 4));
+}
+
+#[tokio::test]
 async fn dropping_the_journal_writes_queued_records() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
