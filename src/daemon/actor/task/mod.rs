@@ -9,6 +9,7 @@ mod receivers;
 mod silences;
 mod time;
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -127,6 +128,8 @@ struct EngineTask {
 impl EngineTask {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         self.handle_startup();
+        // Moving a timer is cheaper than replacing it, which takes a lock and may wake a thread.
+        let mut timer = pin!(tokio::time::sleep_until(Instant::now()));
         loop {
             self.poll_heartbeats();
             self.run_actions();
@@ -138,7 +141,7 @@ impl EngineTask {
             {
                 let _gone = drained.send(());
             }
-            let wake = Instant::now() + self.time_to_next_timer();
+            timer.as_mut().reset(Instant::now() + self.time_to_next_timer());
             tokio::select! {
                 command = commands.recv() => match command {
                     Some(Command::Stop { reply }) => {
@@ -153,7 +156,7 @@ impl EngineTask {
                     }
                 },
                 Some(ended) = self.deps.runner.next(), if !self.deps.runner.is_empty() => {
-                    self.finish(ended);
+                    self.finish(ended).await;
                 }
                 Ok(()) = self.deps.prepared.changed() => {
                     let now = self.now();
@@ -169,7 +172,7 @@ impl EngineTask {
                 () = tokio::task::yield_now(), if self.deps.engine.is_behind() => {
                     self.deps.engine.compare_silences();
                 }
-                () = tokio::time::sleep_until(wake) => {
+                () = &mut timer => {
                     let now = self.now();
                     self.deps.engine.poll(now);
                 }
@@ -185,7 +188,11 @@ impl EngineTask {
 
     /// Handles a finished attempt, together with any others that have finished, so that a storm
     /// takes fewer turns of the loop.
-    fn finish(&mut self, first: AttemptResult) {
+    async fn finish(&mut self, first: AttemptResult) {
+        if self.deps.runner.len() >= MAX_FINISHED_PER_TURN {
+            // Tokio polls a woken task next, ahead of the other attempts that are ready to finish.
+            tokio::task::yield_now().await;
+        }
         let others = std::iter::from_fn(|| self.deps.runner.try_next()).take(MAX_FINISHED_PER_TURN);
         let all: Vec<_> = std::iter::once(first).chain(others).collect();
         let now = self.now();
