@@ -52,7 +52,11 @@ impl HttpPost {
     ///
     /// Fails if a certificate, key or credential of the entry is unusable.
     pub fn new(config: &AlertmanagerConfig, clock: fn() -> Timestamp) -> Result<Self, NetError> {
-        let options = ClientOptions { sigv4: config.sigv4.clone(), ..ClientOptions::default() };
+        let options = ClientOptions {
+            sigv4: config.sigv4.clone(),
+            guards_connections: true,
+            ..ClientOptions::default()
+        };
         Ok(Self {
             client: HttpClient::new(&config.http_client, options)?,
             clock,

@@ -79,11 +79,11 @@ impl Service {
         // Some services echo the message several times, with extra escaping.
         request.max_response_bytes += 4 * request.body.len();
         // Errors show only the host, because the rest of the URL may be secret.
-        let method = title_case(&request.method);
+        let method = request.method.clone();
         let host = authority(&request.url);
         self.client.send(request).await.map_err(|error| {
             let timed_out = matches!(error, SendError::Timeout(_));
-            let text = format!("{method} \"<redacted>\": {host}: {error}");
+            let text = format!("{} \"<redacted>\": {host}: {error}", title_case(&method));
             let unconfirmed = timed_out || matches!(error, SendError::Closed(_));
             let failure = if timed_out && uses_own_timeout {
                 Failure::retryable(format!(

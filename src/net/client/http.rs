@@ -1,6 +1,7 @@
 //! The HTTP client: authentication, redirects and timeouts.
 
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use super::oauth2::TokenSource;
 use super::redirect;
 use super::request::{DEFAULT_MAX_BODY_BYTES, Request, Response};
 use super::transmit::{read, read_available, transmit, transmit_leniently};
-use super::transport::Transport;
+use super::transport::{ConnectOptions, Transport};
 use crate::config::{Authentication, HttpClientConfig, SigV4Config};
 use crate::net::sigv4::Signer;
 use crate::net::{NetError, Redactor};
@@ -30,12 +31,14 @@ pub struct ClientOptions {
     pub sigv4: Option<SigV4Config>,
     /// Connects to this socket regardless of the URL's host. Proxies do not apply.
     pub unix_socket: Option<PathBuf>,
+    /// Enforces [`Request::may_connect`], which adds 18 allocations to every request.
+    pub guards_connections: bool,
 }
 
 impl Default for ClientOptions {
     fn default() -> Self {
         let user_agent = concat!("tocsin/", env!("CARGO_PKG_VERSION")).to_owned();
-        Self { user_agent, sigv4: None, unix_socket: None }
+        Self { user_agent, sigv4: None, unix_socket: None, guards_connections: false }
     }
 }
 
@@ -62,7 +65,7 @@ impl HttpClient {
     /// the TLS version or the proxy is invalid, and [`NetError::Aws`] if no AWS region or
     /// credentials are found.
     pub fn new(config: &HttpClientConfig, options: ClientOptions) -> Result<Self, NetError> {
-        let ClientOptions { user_agent, sigv4, unix_socket } = options;
+        let ClientOptions { user_agent, sigv4, unix_socket, guards_connections } = options;
         let user_agent = HeaderValue::from_str(&user_agent).map_err(|_error| NetError::Setup {
             position: config.position.clone(),
             message: format!("{user_agent:?} is not a valid User-Agent"),
@@ -70,8 +73,7 @@ impl HttpClient {
         let transport = Transport::new(
             &config.tls_config,
             config.proxy.as_ref(),
-            config.enable_http2,
-            unix_socket,
+            ConnectOptions { http2: config.enable_http2, unix_socket, guards_connections },
         )?;
         let tokens = match &config.authentication {
             Some(Authentication::Oauth2(oauth2)) => {
@@ -144,7 +146,7 @@ impl HttpClient {
                 Box::pin(self.0.redact_body(response)).await
             })
         };
-        tokio::time::timeout(timeout, exchange)
+        tokio::time::timeout(timeout, pin!(exchange))
             .await
             .map_err(|_elapsed| SendError::Timeout(timeout))?
     }
@@ -204,7 +206,7 @@ impl StreamedResponse {
 impl Inner {
     /// Sends the request and follows redirects. Returns the final response with its body unread.
     async fn follow_redirects(&self, mut request: Request) -> Result<reqwest::Response, SendError> {
-        let origin = request.url.clone();
+        let mut origin = None;
         // After one redirect to another host, no later hop gets credentials.
         let mut trusted = true;
         for _hop in 0..redirect::MAX_HOPS {
@@ -220,7 +222,8 @@ impl Inner {
                 None
             };
             let Some(target) = target else { return Ok(response) };
-            trusted = trusted && redirect::is_trusted(&target, &origin);
+            let origin = origin.get_or_insert_with(|| request.url.clone());
+            trusted = trusted && redirect::is_trusted(&target, origin);
             if !trusted {
                 redirect::strip_credentials(&mut request.headers);
             }
@@ -270,7 +273,8 @@ impl Inner {
                 transmit(&self.transport, method, url, headers, body.clone()).await
             }
         };
-        let response = connect_guard::run(request.may_connect, sent).await?;
+        debug_assert!(request.may_connect || self.transport.options.guards_connections);
+        let response = connect_guard::run(request.may_connect, pin!(sent)).await?;
         if response.status() == StatusCode::UNAUTHORIZED
             && let (Some(tokens), Some(token)) = (&self.tokens, &token)
         {

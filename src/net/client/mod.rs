@@ -44,6 +44,6 @@ pub(super) use self::tls::{TlsMaterial, client_config};
 pub(super) use self::tls_client::TlsClient;
 pub(super) use self::tls_error::describe_tls_error;
 pub(super) use self::transmit::{read, transmit};
-pub(super) use self::transport::Transport;
 pub(crate) use self::transport::authority;
+pub(super) use self::transport::{ConnectOptions, Transport};
 pub(super) use self::verify::is_known_ca;

@@ -14,7 +14,7 @@ use super::error::SendError;
 use super::jwt;
 use super::request::Response;
 use super::transmit::{read, transmit};
-use super::transport::Transport;
+use super::transport::{ConnectOptions, Transport};
 use crate::config::{Grant, OAuth2, Secret};
 use crate::net::token_cache::TokenCache;
 use crate::net::{NetError, Redactor, clock};
@@ -70,7 +70,8 @@ impl TokenSource {
                 message: format!("oauth2: endpoint_params cannot overwrite parameter {name:?}"),
             });
         }
-        let transport = Transport::new(&config.tls_config, config.proxy.as_ref(), true, None)?;
+        let options = ConnectOptions { http2: true, ..ConnectOptions::default() };
+        let transport = Transport::new(&config.tls_config, config.proxy.as_ref(), options)?;
         Ok(Self {
             config: config.clone(),
             transport,

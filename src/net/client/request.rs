@@ -33,7 +33,8 @@ pub struct Request {
     /// [`Response::truncated`].
     pub max_response_bytes: usize,
     /// Whether the request may open a connection; true by default. If false and none is open, it
-    /// fails with [`SendError::NoConnection`](super::SendError::NoConnection).
+    /// fails with [`SendError::NoConnection`](super::SendError::NoConnection). That needs
+    /// [`ClientOptions::guards_connections`](super::ClientOptions::guards_connections).
     pub may_connect: bool,
     /// Set for deliveries, which must not be repeated because of a malformed response. A broken or
     /// stalled body is then returned as [truncated](Response::truncated), and a server whose

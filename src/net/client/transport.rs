@@ -32,12 +32,20 @@ const MAX_HOST_CLIENTS: usize = 256;
 pub(in crate::net) struct Transport {
     tls: TlsConfig,
     proxy: Option<Arc<ProxyRule>>,
-    http2: bool,
-    unix_socket: Option<PathBuf>,
+    pub(super) options: ConnectOptions,
     has_files: bool,
     /// Never held across an await.
     current: Mutex<Current>,
     pub(super) malformed: MalformedServers,
+}
+
+/// How a [`Transport`] connects, apart from TLS and proxies.
+#[derive(Debug, Clone, Default)]
+pub(in crate::net) struct ConnectOptions {
+    pub(in crate::net) http2: bool,
+    pub(in crate::net) unix_socket: Option<PathBuf>,
+    /// Whether the connector has a [`ConnectGuard`].
+    pub(in crate::net) guards_connections: bool,
 }
 
 #[derive(Debug)]
@@ -66,8 +74,7 @@ impl Transport {
     pub(in crate::net) fn new(
         tls: &TlsConfig,
         proxy: Option<&Proxy>,
-        http2: bool,
-        unix_socket: Option<PathBuf>,
+        options: ConnectOptions,
     ) -> Result<Self, NetError> {
         let setup = |message| NetError::Setup { position: tls.position.clone(), message };
         let env = |name: &str| std::env::var(name).ok();
@@ -77,14 +84,12 @@ impl Transport {
             .map_err(setup)?
             .map(Arc::new);
         let material = TlsMaterial::read(tls).map_err(|unreadable| unreadable.at(&tls.position))?;
-        let current = Current::new(tls, material, http2, proxy.as_ref(), unix_socket.as_ref())
-            .map_err(setup)?;
+        let current = Current::new(tls, material, proxy.as_ref(), &options).map_err(setup)?;
         let has_files = tls::has_files(tls);
         Ok(Self {
             tls: tls.clone(),
             proxy,
-            http2,
-            unix_socket,
+            options,
             has_files,
             current: Mutex::new(current),
             malformed: MalformedServers::default(),
@@ -103,7 +108,7 @@ impl Transport {
                 let renamed = with_host(url, &name).ok_or_else(|| {
                     SendError::Request("server_name is not a valid host name".to_owned())
                 })?;
-                let client = current.for_host(&host, self.http2)?;
+                let client = current.for_host(&host, &self.options)?;
                 let host = HeaderValue::from_str(&authority(url))
                     .map_err(|error| SendError::Request(error.to_string()))?;
                 Ok(Route { client, url: renamed, host: Some(host) })
@@ -115,16 +120,16 @@ impl Transport {
     pub(super) fn http1_builder(&self, url: &Url) -> reqwest::ClientBuilder {
         let mut rustls = self.current.lock().unwrap_or_else(PoisonError::into_inner).rustls.clone();
         rustls.alpn_protocols = vec![b"http/1.1".to_vec()];
-        let builder = builder(rustls, false);
+        let builder = builder(rustls, &ConnectOptions { http2: false, ..self.options.clone() });
         match self.sni_override(url) {
             Some((host, _)) => pinned_to(builder, &host),
-            None => routed(builder, self.proxy.as_ref(), self.unix_socket.as_ref()),
+            None => routed(builder, self.proxy.as_ref(), self.options.unix_socket.as_ref()),
         }
     }
 
     /// The proxy for `url`, and the setting that selects it.
     pub(super) fn proxy_for(&self, url: &Url) -> Option<(Url, &'static str)> {
-        let rule = self.proxy.as_ref().filter(|_| self.unix_socket.is_none())?;
+        let rule = self.proxy.as_ref().filter(|_| self.options.unix_socket.is_none())?;
         Some((rule.select(url)?, rule.setting))
     }
 
@@ -137,7 +142,7 @@ impl Transport {
     fn sni_override(&self, url: &Url) -> Option<(String, String)> {
         let name = self.tls.server_name.as_deref()?;
         let host = url.host_str()?;
-        let direct = self.unix_socket.is_none()
+        let direct = self.options.unix_socket.is_none()
             && self.proxy.as_ref().is_none_or(|proxy| proxy.select(url).is_none());
         let domain = matches!(Host::parse(name), Ok(Host::Domain(_)));
         (url.scheme() == "https" && direct && domain && host != name)
@@ -155,14 +160,8 @@ impl Transport {
         if current.material == material {
             return Ok(());
         }
-        *current = Current::new(
-            &self.tls,
-            material,
-            self.http2,
-            self.proxy.as_ref(),
-            self.unix_socket.as_ref(),
-        )
-        .map_err(SendError::Tls)?;
+        *current = Current::new(&self.tls, material, self.proxy.as_ref(), &self.options)
+            .map_err(SendError::Tls)?;
         drop(current);
         tracing::info!(
             component = "http_client",
@@ -176,24 +175,27 @@ impl Current {
     fn new(
         tls: &TlsConfig,
         material: TlsMaterial,
-        http2: bool,
         proxy: Option<&Arc<ProxyRule>>,
-        unix_socket: Option<&PathBuf>,
+        options: &ConnectOptions,
     ) -> Result<Self, String> {
-        let rustls = tls::client_config(tls, &material, http2)?;
-        let builder = routed(builder(rustls.clone(), http2), proxy, unix_socket);
+        let rustls = tls::client_config(tls, &material, options.http2)?;
+        let builder = routed(builder(rustls.clone(), options), proxy, options.unix_socket.as_ref());
         let client = builder.build().map_err(|error| describe(&error))?;
         Ok(Self { material, rustls, client, by_host: HashMap::new() })
     }
 
-    fn for_host(&mut self, host: &str, http2: bool) -> Result<reqwest::Client, SendError> {
+    fn for_host(
+        &mut self,
+        host: &str,
+        options: &ConnectOptions,
+    ) -> Result<reqwest::Client, SendError> {
         if let Some(client) = self.by_host.get(host) {
             return Ok(client.clone());
         }
         if self.by_host.len() >= MAX_HOST_CLIENTS {
             self.by_host.clear();
         }
-        let client = pinned_to(builder(self.rustls.clone(), http2), host)
+        let client = pinned_to(builder(self.rustls.clone(), options), host)
             .build()
             .map_err(|error| SendError::Request(describe(&error)))?;
         self.by_host.insert(host.to_owned(), client.clone());
@@ -201,8 +203,8 @@ impl Current {
     }
 }
 
-fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder {
-    let builder = reqwest::Client::builder()
+fn builder(rustls: rustls::ClientConfig, options: &ConnectOptions) -> reqwest::ClientBuilder {
+    let mut builder = reqwest::Client::builder()
         // Ignore proxy environment variables. Configured proxies are added afterwards.
         .no_proxy()
         .redirect(reqwest::redirect::Policy::none())
@@ -217,9 +219,11 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true)
         .http1_max_headers(lenient::MAX_HEADERS)
-        .dns_resolver(Arc::new(Resolver::default()))
-        .connector_layer(ConnectGuard);
-    if http2 {
+        .dns_resolver(Arc::new(Resolver::default()));
+    if options.guards_connections {
+        builder = builder.connector_layer(ConnectGuard);
+    }
+    if options.http2 {
         builder.http2_keep_alive_interval(PING_INTERVAL).http2_keep_alive_timeout(PING_TIMEOUT)
     } else {
         builder.http1_only()

@@ -10,7 +10,7 @@ use super::chain::{self, CredentialSource};
 use super::env::Env;
 use super::{Credentials, sign, sts};
 use crate::config::{Position, Proxy, ProxyAddress, SigV4Config, TlsConfig};
-use crate::net::client::Transport;
+use crate::net::client::{ConnectOptions, Transport};
 use crate::net::token_cache::TokenCache;
 use crate::net::{NetError, SendError, clock};
 
@@ -85,7 +85,7 @@ impl Signer {
         let service = config.service_name.clone();
         let endpoint = endpoint(&service, &region, false, env).map_err(setup)?;
         // The metadata service is link-local, so it is never reached through a proxy.
-        let transport = || Transport::new(&TlsConfig::default(), None, false, None);
+        let transport = || Transport::new(&TlsConfig::default(), None, ConnectOptions::default());
         let metadata =
             matches!(source, CredentialSource::Metadata(_)).then(transport).transpose()?;
         let metadata = metadata.map(|transport| (transport, TokenCache::new()));
@@ -165,8 +165,12 @@ impl Sts {
         // AWS tools honor the proxy environment variables for STS, so users expect the same here.
         let proxy = Proxy { address: ProxyAddress::Environment, connect_header: BTreeMap::new() };
         let tls = TlsConfig { position: Position::clone(&config.position), ..TlsConfig::default() };
-        let transport =
-            Transport::new(&tls, Some(&proxy), true, None).map_err(|error| error.to_string())?;
+        let transport = Transport::new(
+            &tls,
+            Some(&proxy),
+            ConnectOptions { http2: true, ..ConnectOptions::default() },
+        )
+        .map_err(|error| error.to_string())?;
         Ok(Self { endpoint, transport, identity: TokenCache::new(), role: TokenCache::new() })
     }
 

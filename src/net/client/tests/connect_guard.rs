@@ -1,6 +1,6 @@
 //! Reuse-only requests fail unless a connection is open, on every transport.
 
-use super::{TIMEOUT, client};
+use super::TIMEOUT;
 use crate::config::{HttpClientConfig, Source, TlsConfig};
 use crate::net::testing::{Authority, Server, ok, server_tls};
 use crate::net::web::TlsServer;
@@ -8,6 +8,14 @@ use crate::net::{ClientOptions, HttpClient, Request, Response, SendError};
 use bytes::Bytes;
 use http::Method;
 use url::Url;
+
+fn options() -> ClientOptions {
+    ClientOptions { guards_connections: true, ..ClientOptions::default() }
+}
+
+fn client(config: &HttpClientConfig) -> HttpClient {
+    HttpClient::new(config, options()).unwrap()
+}
 
 async fn post(client: &HttpClient, url: &Url) -> Result<Response, SendError> {
     let mut request = Request::new(Method::POST, url.clone(), TIMEOUT);
@@ -57,8 +65,7 @@ async fn over_a_unix_socket() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("socket");
     let server = Server::start_unix(&path, |_| ok("")).await;
-    let client =
-        HttpClient::plain(ClientOptions { unix_socket: Some(path), ..ClientOptions::default() });
+    let client = HttpClient::plain(ClientOptions { unix_socket: Some(path), ..options() });
     assert_reuses_connection(&server, &client.unwrap(), &Url::parse("http://localhost/").unwrap())
         .await;
 }
