@@ -262,12 +262,13 @@ fn closed(command: &'static str) -> SmtpError {
 /// Doubles leading dots and appends the line that ends DATA (RFC 5321 4.5.2).
 fn dot_stuff(message: &[u8]) -> Vec<u8> {
     let mut data = Vec::with_capacity(message.len() + 64);
-    for line in message.split_inclusive(|byte| *byte == b'\n') {
-        if line.starts_with(b".") {
-            data.push(b'.');
-        }
-        data.extend_from_slice(line);
+    let mut copied = 0;
+    for dot in memchr::memchr_iter(b'.', message).filter(|at| *at == 0 || message[at - 1] == b'\n')
+    {
+        data.extend_from_slice(&message[copied..=dot]);
+        copied = dot;
     }
+    data.extend_from_slice(&message[copied..]);
     if !data.ends_with(b"\r\n") {
         data.extend_from_slice(b"\r\n");
     }

@@ -50,8 +50,9 @@ fn encoded_words(text: &str, is_literal: fn(char) -> bool) -> String {
 /// Encodes text as quoted-printable. All line endings become CRLF.
 pub(super) fn quoted_printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + text.len() / 8);
-    let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    for (number, line) in text.split('\n').enumerate() {
+    let last = text.rsplit('\n').next().unwrap_or_default();
+    let lines = text[..text.len() - last.len()].lines().chain([last]);
+    for (number, line) in lines.flat_map(|line| line.split('\r')).enumerate() {
         if number > 0 {
             out.push_str("\r\n");
         }
@@ -61,27 +62,22 @@ pub(super) fn quoted_printable(text: &str) -> String {
 }
 
 fn push_line(out: &mut String, line: &str) {
-    let mut length = 0;
-    let last = line.len().saturating_sub(1);
-    for (index, byte) in line.bytes().enumerate() {
-        let blank = matches!(byte, b' ' | b'\t');
-        let literal = blank || (byte.is_ascii_graphic() && byte != b'=');
-        // Trailing whitespace must be escaped to survive transport. It first counts as one byte, so
-        // that lines wrap where Go wraps them.
-        let size = if literal { 1 } else { 3 };
-        if length + size > MAX_LINE_BYTES - 1 {
-            out.push_str("=\r\n");
-            length = 0;
-        }
-        if literal && blank && index == last {
-            if length + 3 > MAX_LINE_BYTES - 1 {
-                out.push_str("=\r\n");
-            }
+    let is_literal = |byte: &&u8| matches!(byte, b'\t' | b' '..=b'<' | b'>'..=b'~');
+    // Trailing whitespace must be escaped to survive transport.
+    let unblanked = line.strip_suffix([' ', '\t']).unwrap_or(line).as_bytes();
+    let (mut at, mut free) = (0, MAX_LINE_BYTES - "=".len());
+    while let Some(&byte) = line.as_bytes().get(at) {
+        let literals = unblanked[at..].iter().take(free).take_while(is_literal).count();
+        if literals > 0 {
+            out.push_str(&line[at..at + literals]);
+            (at, free) = (at + literals, free - literals);
+        } else if free >= "=XX".len() {
             push_hex(out, byte);
-            return;
+            (at, free) = (at + 1, free - "=XX".len());
+        } else {
+            out.push_str("=\r\n");
+            free = MAX_LINE_BYTES - "=".len();
         }
-        length += size;
-        if literal { out.push(char::from(byte)) } else { push_hex(out, byte) }
     }
 }
 
@@ -117,6 +113,11 @@ mod tests {
              long line so that the quoted printable encoder must break it somewhere"
         );
         assert_eq!(quoted_printable("a=b \nc\t\r\nd\re\n"), "a=3Db=20\r\nc=09\r\nd\r\ne\r\n");
+        assert_eq!(quoted_printable("a\r\r\nb\r"), "a\r\n\r\nb\r\n");
+        for (length, end) in [(72, "=20"), (73, "=\r\n=20"), (75, "=\r\n=20")] {
+            let line = "x".repeat(length);
+            assert_eq!(quoted_printable(&format!("{line} ")), line + end);
+        }
         let wide = quoted_printable(&"汉".repeat(100));
         assert!(wide.lines().all(|line| line.len() <= 76));
         assert_eq!(wide.replace("=\r\n", ""), "=E6=B1=89".repeat(100));
