@@ -15,13 +15,17 @@ use super::{Alert, LabelSet, Timestamp};
 pub struct AlertId(pub u64);
 
 impl AlertId {
-    /// Binary search in a list sorted by ID. IDs differ by at least one, which narrows the range to
-    /// a few slots for new or consecutive alerts. That saves 4% of intake time.
+    /// Searches a list sorted by ID. It first looks where the ID would be if the IDs were evenly
+    /// spread. They differ by at least one, so the difference limits the binary search that follows.
+    /// In a large group, that avoids most cache misses.
     pub fn search_in<T>(self, list: &[T], id: impl Fn(&T) -> Self) -> Result<usize, usize> {
         let (Some(first), Some(last)) = (list.first(), list.last()) else { return Err(0) };
-        let end = list.len() as u64 - 1;
-        let from = end.saturating_sub(id(last).0.saturating_sub(self.0)) as usize;
-        let to = end.min(self.0.saturating_sub(id(first).0)) as usize;
+        let (first, last, end) = (id(first).0, id(last).0, list.len() as u64 - 1);
+        let offset = self.0.min(last).saturating_sub(first);
+        let guess = offset.saturating_mul(end).checked_div(last - first).unwrap_or(0);
+        let guessed = id(&list[guess as usize]).0;
+        let from = guess.saturating_sub(guessed.saturating_sub(self.0)) as usize;
+        let to = end.min(guess.saturating_add(self.0.saturating_sub(guessed))) as usize;
         let found = list[from..=to].binary_search_by_key(&self, id);
         found.map(|index| from + index).map_err(|index| from + index)
     }
@@ -287,6 +291,18 @@ impl Balance {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn search_agrees_with_a_binary_search() {
+        let candidates = [0, 1, 2, 3, 7, 8, 20, 21, 22, u64::MAX - 2, u64::MAX];
+        for chosen in 0..1_u32 << candidates.len() {
+            let ids = candidates.iter().enumerate().filter(|(bit, _)| (chosen >> bit) & 1 == 1);
+            let list: Vec<_> = ids.map(|(_, id)| AlertId(*id)).collect();
+            for id in (0..24).chain(u64::MAX - 3..=u64::MAX).map(AlertId) {
+                assert_eq!(id.search_in(&list, |id| *id), list.binary_search(&id), "{list:?}");
+            }
+        }
+    }
 
     #[test]
     fn outcome_indexes_round_trip() {
