@@ -138,7 +138,8 @@ fn split_number(text: &str, digits: usize, radix: u32) -> Option<(u32, &str)> {
 /// A label set as Prometheus prints it: `{a="x", b="y"}`.
 #[must_use]
 pub fn format_label_set(labels: &LabelSet) -> String {
-    let mut text = String::from("{");
+    let mut text = String::with_capacity(2 * labels.as_packed().len() + 2);
+    text.push('{');
     for (index, (name, value)) in labels.iter().enumerate() {
         if index > 0 {
             text.push_str(", ");

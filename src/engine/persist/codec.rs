@@ -77,8 +77,10 @@ impl Writer {
     }
 
     pub(crate) fn value(&mut self, value: &impl Serialize) {
-        // These types contain nothing that MessagePack fails to encode.
-        let bytes = rmp_serde::to_vec(value).unwrap_or_default();
+        // Enough for the record of a notification, which would otherwise be reallocated six times.
+        let mut bytes = Vec::with_capacity(512);
+        let written = rmp_serde::encode::write(&mut bytes, value);
+        debug_assert!(written.is_ok(), "MessagePack can encode all of these types: {written:?}");
         self.number(bytes.len() as u64);
         self.bytes.extend_from_slice(&bytes);
     }
