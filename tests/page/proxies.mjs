@@ -138,7 +138,7 @@ async function startSite(t, proxy, scheme, prefix) {
   };
   const startTocsin = (...more) => {
     const flags = fromGuide('bash', site).replace('https://alerts.example.com', url).match(/--\S+/g);
-    const command = [BINARY, ...flags, '--storage.path=data', '--cluster.listen-address=', ...more];
+    const command = [BINARY, ...flags, '--storage.path=data', ...more];
     return start(t, folder, command, async () => (await direct('/-/ready')).ok);
   };
   await start(t, folder, PROXIES[proxy](site), () => send(undefined, '/'));
