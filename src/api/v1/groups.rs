@@ -346,7 +346,7 @@ fn row_json<'a>(
 ) -> RowJson<'a> {
     let key = row_key(&labels);
     let open = (options.open.as_ref() == Some(&key)).then(|| page(table, indexes, options.offset));
-    let listed = &indexes[open.clone().unwrap_or(0..indexes.len().min(MAX_ALERTS_PER_ROW))];
+    let listed = &indexes[open.clone().unwrap_or_else(|| 0..indexes.len().min(MAX_ALERTS_PER_ROW))];
     let first = indexes.first().copied().unwrap_or_default();
     let since = indexes
         .iter()
