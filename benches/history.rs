@@ -17,7 +17,9 @@ use std::thread;
 use std::time::Duration;
 
 use support::Server;
-use tocsin::engine::{GroupOrigin, NotifyRequest, Report, RequestStatus};
+use tocsin::engine::{
+    DecisionReason, FiringDecision, GroupOrigin, NotifyRequest, Report, RequestStatus,
+};
 use tocsin::history::{ExportWriter, History, HistoryEvent, Rules, Settings, recorded_until};
 use tocsin::model::{
     Alert, Change, DeliveryId, Destination, Fingerprint, IntegrationId, LabelSet,
@@ -197,7 +199,7 @@ fn labels(number: u64, instances: u64) -> LabelSet {
 }
 
 /// The events of one alert, from firing to the notification of its resolve.
-fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 6] {
+fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 7] {
     let labels = labels(number, instances);
     let [name, instance] =
         ["alertname", "instance"].map(|name| labels.get(name).unwrap_or_default());
@@ -234,10 +236,11 @@ fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 6] {
     let receiver: Arc<str> = format!("team-{}", number % 10).into();
     let notified = |delivery, seconds, alert: &Arc<Alert>| Report::Notify {
         request: Box::new(NotifyRequest {
+            is_after_acknowledgement: false,
             delivery: DeliveryId(delivery),
             group: GroupOrigin {
                 key: "{}:{}".into(),
-                labels: LabelSet::default(),
+                labels: LabelSet::from_iter([("alertname", name)]),
                 receiver: Arc::clone(&receiver),
                 route: None,
             },
@@ -256,8 +259,17 @@ fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 6] {
         }),
         answer: RequestStatus::Accepted,
     };
+    let waiting = FiringDecision {
+        at,
+        alert: hash_labels(&labels),
+        receiver: Arc::clone(&receiver),
+        integration: None,
+        reason: DecisionReason::GroupWait,
+        until: Some(at + Duration::from_secs(30)),
+    };
     [
         event(0, changed(&firing, Change::Firing)),
+        event(0, Report::Decided(vec![waiting])),
         event(1, forwarded(&firing, Change::Firing)),
         event(31, notified(number * 2, 30, &firing)),
         event(540, changed(&resolved, Change::Resolved)),

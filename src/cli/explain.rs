@@ -13,10 +13,11 @@ use serde_json::Value;
 use super::connection::Connection;
 use super::selector::selector;
 use super::time::{format_local, parse_time, zone};
-use crate::model::{printable, printable_line};
+use crate::model::{printable, printable_line, truncate_for_display};
 
 /// How many other matching alerts are listed without `--verbose`.
 const MAX_MATCHES: usize = 20;
+const MAX_FIRINGS: usize = 10;
 
 /// Explain whether an alert was notified, and why.
 ///
@@ -84,7 +85,12 @@ fn render(response: &Value, at: Option<Timestamp>, lists_all: bool) -> String {
     let summary = verdict["text"].as_str().unwrap_or_else(|| text(&response["error"]));
     let mut sections = vec![vec![format!("{}   {summary}", label.to_uppercase())]];
     if response["alert"].is_object() {
-        sections.extend([facts(response, at), timeline(response), matches(response, lists_all)]);
+        sections.extend([
+            facts(response, at),
+            timeline(response),
+            earlier(response),
+            matches(response, lists_all),
+        ]);
     }
     let sections = sections.iter().filter(|lines| !lines.is_empty());
     let sections =
@@ -96,6 +102,9 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     let (alert, verdict) = (&response["alert"], &response["verdict"]);
     let state = if verdict["timedOut"] == true { "timed out" } else { text(&alert["state"]) };
     let mut facts = vec![("alert", format!("{} {state}", labels(&alert["labels"])))];
+    let annotations = ["description", "summary"].map(|name| text(&alert["annotations"][name]));
+    let about = annotations.into_iter().find(|text| !text.is_empty());
+    facts.extend(about.map(|text| ("about", truncate_for_display(text).into_owned())));
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
     if list(&verdict["rules"]).count() > 1 {
         facts.extend(list(&verdict["rules"]).map(|rule| {
@@ -138,6 +147,25 @@ fn timeline(response: &Value) -> Vec<String> {
     events.chain([format!("  (times in {})", zone())]).collect()
 }
 
+/// Lists the earlier firings whose pages are known.
+fn earlier(response: &Value) -> Vec<String> {
+    let known = || list(&response["firings"]).filter(|firing| firing["pages"].is_u64());
+    let lines = known().take(MAX_FIRINGS).map(|firing| {
+        let receivers = list(&firing["receivers"]).map(text).collect::<Vec<_>>().join(", ");
+        let first = format_local(text(&firing["firstPageAt"]));
+        let pages = match firing["pages"].as_u64().unwrap_or_default() {
+            0 => "no page recorded".to_owned(),
+            1 => format!("paged {receivers} at {first}"),
+            count => format!("paged {receivers} {count} times, first at {first}"),
+        };
+        let [from, to] = ["from", "to"].map(|key| format_local(text(&firing[key])));
+        format!("  {from} to {to}  {pages}")
+    });
+    let (title, count) = ("Earlier firings. Explain one with --at:".to_owned(), known().count());
+    let more = count.checked_sub(MAX_FIRINGS + 1).map(|more| format!("  and {} more", more + 1));
+    (count > 0).then_some(title).into_iter().chain(lines).chain(more).collect()
+}
+
 fn matches(response: &Value, lists_all: bool) -> Vec<String> {
     let count = response["others"].as_u64().unwrap_or_default() as usize;
     let mut lines = vec![match count {
@@ -148,9 +176,11 @@ fn matches(response: &Value, lists_all: bool) -> Vec<String> {
     let limit = if lists_all { usize::MAX } else { MAX_MATCHES };
     lines.extend(list(&response["matches"]).take(limit).map(|other| {
         let state = if other["firing"] == true { "firing" } else { "resolved" };
+        let verdict = other["verdict"]["label"].as_str().map(|label| format!("{label:<12}  "));
         format!(
-            "  {}  {state:<8}  {}",
+            "  {}  {state:<8}  {}{}",
             format_local(text(&other["startsAt"])),
+            verdict.unwrap_or_default(),
             labels(&other["labels"])
         )
     }));

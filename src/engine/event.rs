@@ -48,6 +48,12 @@ pub enum Event {
         /// Whether the request was accepted by something that notifies.
         accepted: bool,
     },
+    /// Requests to an Alertmanager have started to fail with this error, or succeed. It is only
+    /// reported.
+    Outage {
+        url: Arc<str>,
+        error: Option<String>,
+    },
     /// An Alertmanager rejected an alert permanently. [`Self::Outcomes`] reports the outcome
     /// separately.
     Rejected {

@@ -84,6 +84,10 @@ impl Engine {
                 let record = changed.then(|| record::attempted(now, &destination, accepted));
                 Handled { record, ..Handled::default() }
             }
+            Event::Outage { url, error } => {
+                self.delivery.outbox.reports.note(now, || Report::Outage { url, error });
+                Handled::default()
+            }
             Event::Rejected { destination, id, reason } => {
                 let is_known = self.reject(now, &destination, id, &reason);
                 let record = is_known.then(|| record::rejected(now, &destination, id, &reason));

@@ -14,6 +14,7 @@ mod action;
 mod cluster;
 mod confirm;
 mod counts;
+mod decision;
 mod dispatch;
 
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
@@ -41,6 +42,7 @@ pub use confirm::confirmer::{
 };
 pub use confirm::source::{ListedAlert, Reading};
 pub use counts::{FailureStreak, IntegrationCounts, PipelineCounts};
+pub use decision::{DecisionReason, FiringDecision};
 pub use dispatch::batch::sort_alerts;
 pub use dispatch::fallback::status::DeliveryRole;
 pub use dispatch::local_delivery::{AlertStatus, LocalDelivery};

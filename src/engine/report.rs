@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh64::xxh64;
 
+use super::decision::FiringDecision;
 use crate::model::{
     Alert, Change, Confirmation, DeliveryId, Destination, Fingerprint, IntegrationId, LabelSet,
     NotificationReason, Outcome, Silence, Suppression, Timestamp, UpstreamNotification,
@@ -87,6 +88,13 @@ pub enum Report {
         alert: Arc<Alert>,
         reason: Arc<str>,
     },
+    /// Requests to an Alertmanager have started to fail with this error, or have stopped failing.
+    Outage {
+        url: Arc<str>,
+        error: Option<String>,
+    },
+    /// The decisions since the previous such report, oldest first.
+    Decided(Vec<FiringDecision>),
     /// A group's flush begins.
     Flushing {
         group: Arc<str>,
@@ -179,6 +187,8 @@ pub struct NotifyRequest {
     pub group: GroupOrigin,
     pub integration: IntegrationId,
     pub reason: NotificationReason,
+    /// Whether it is sent because an acknowledgement has ended, although `reason` calls its alerts new.
+    pub is_after_acknowledgement: bool,
     /// Whether tocsin is standing in for the Alertmanagers (`--delivery.local=fallback`).
     pub fallback: bool,
     /// The number of this attempt, from 1.
@@ -228,6 +238,8 @@ pub(crate) struct Reports {
     /// Reports up to this time are discarded.
     pub(super) after: Timestamp,
     waiting: Vec<(Timestamp, Report)>,
+    /// Nearly every alert causes one, so they share a report.
+    decisions: Vec<FiringDecision>,
 }
 
 impl Reports {
@@ -255,11 +267,21 @@ impl Reports {
         }
     }
 
+    pub(super) fn decide(&mut self, now: Timestamp, decision: FiringDecision) {
+        if self.is_enabled() && now > self.after {
+            self.decisions.push(decision);
+        }
+    }
+
     pub(super) fn count(&self) -> usize {
         self.waiting.len()
     }
 
     pub(super) fn take(&mut self) -> Vec<(Timestamp, Report)> {
+        if let Some(last) = self.decisions.last() {
+            let at = self.waiting.last().map_or(last.at, |(at, _)| last.at.max(*at));
+            self.waiting.push((at, Report::Decided(std::mem::take(&mut self.decisions))));
+        }
         // The next batch is probably as large, so avoid regrowing the vector.
         let next = Vec::with_capacity(self.waiting.len());
         std::mem::replace(&mut self.waiting, next)

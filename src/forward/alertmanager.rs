@@ -112,6 +112,8 @@ pub(super) struct Alertmanager {
     /// Whether the last request was a probe.
     was_probed: bool,
     outage_logged_at: Option<Instant>,
+    /// Whether the store was last told of an outage or of its end.
+    reported_failing: Option<bool>,
     pub(super) last_response: Option<LastResponse>,
     /// Set if the target identified itself as a tocsin.
     pub(super) tocsin: Option<PeerInfo>,
@@ -145,6 +147,7 @@ impl Alertmanager {
             accepted_at: None,
             was_probed: false,
             outage_logged_at: None,
+            reported_failing: None,
             last_response: None,
             tocsin: None,
         }
@@ -163,6 +166,15 @@ impl Alertmanager {
 
     pub(super) fn is_failing(&self) -> bool {
         self.failures > 0
+    }
+
+    /// After a request, returns the error if an outage has started, or `Some(None)` if none is
+    /// running. Returns `None` if nothing has changed since the last call.
+    pub(super) fn outage_change(&mut self) -> Option<Option<String>> {
+        let is_failing = self.is_failing();
+        let last = self.last_response.as_ref().filter(|_| is_failing);
+        (self.reported_failing.replace(is_failing) != Some(is_failing))
+            .then(|| last.map(|response| response.error.clone()))
     }
 
     /// The end of the backoff, if one is running at `now`.

@@ -57,6 +57,8 @@ pub trait Store: Send + Sync {
     /// Reports the end of a request, after its outcomes. `accepted` is true if it succeeded and the
     /// destination notifies receivers. Called only while probes are on.
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()>;
+    /// Reports the result of the first request to an Alertmanager, and each start and end of an outage.
+    fn outage(&self, url: Arc<str>, error: Option<String>) -> BoxFuture<()>;
     /// Reports that `destination` rejected an alert permanently.
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()>;
 }

@@ -55,6 +55,7 @@ impl HistoryEvent {
                 Report::Muted { alerts, .. } => {
                     alerts.iter().map(|muted| listed(&muted.alert)).sum()
                 }
+                Report::Decided(decisions) => size_of_val(&decisions[..]),
                 Report::NotifiedByPeer(notification) => {
                     notification.alerts.iter().map(listed).sum()
                 }

@@ -25,15 +25,20 @@ pub use query::activity::{Activity, ActivityRecord};
 pub use query::alert_history::AlertHistory;
 pub use query::configs::ConfigHistory;
 pub use query::dropped::Dropped;
+pub use query::earlier::Page;
 pub use query::names::AlertName;
 pub use query::notification::NotificationDetail;
+pub use query::outages::Outage;
 pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};
 pub use query::shadow::{ShadowPeriod, ShadowRecord};
 pub use query::transfer::ExportWriter;
 pub use query::upstream::UpstreamHistory;
 pub use rebuild::replay_journal;
-pub use records::{ForwardRecord, NotificationOutcome, NotificationRecord, describe_attempts};
+pub use records::{
+    DecisionRecord, ForwardRecord, NotificationOutcome, NotificationRecord, UpstreamRecord,
+    describe_attempts,
+};
 pub use rules::{Rule, Rules};
 pub use types::{Firing, Gap, Settings};
 pub use write::muted::mute_reason;

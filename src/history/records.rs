@@ -7,7 +7,9 @@ use std::time::Duration;
 use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
 use serde::Serialize;
 
+use super::format::notified::receiver_hash;
 use super::rules::Rule;
+use crate::engine::DecisionReason;
 use crate::model::{IntegrationId, LabelSet, Outcome, Timestamp, format_duration};
 
 /// The reason of a notification that was in flight when tocsin was killed. It is stored and
@@ -186,6 +188,8 @@ pub struct NotificationRecord {
     pub group_labels: Option<LabelSet>,
     /// True if the notification was delivered without this alert.
     pub omitted: bool,
+    /// Why the group was notified. Empty for a peer's notification.
+    pub why: String,
     /// The last response or error, or what muted the alert.
     pub reason: String,
     pub attempts: u32,
@@ -245,6 +249,26 @@ impl NotificationRecord {
     }
 }
 
+/// Why an alert's page waited, or was sent again.
+#[derive(Debug, Clone, Copy)]
+pub struct DecisionRecord {
+    pub at: Timestamp,
+    /// The hash of the receiver's name.
+    pub(super) receiver: u32,
+    /// The integration's position in the receiver. `None` stands for all.
+    pub integration: Option<u8>,
+    pub reason: DecisionReason,
+    /// When a timer ends, rounded up by at most a second.
+    pub until: Option<Timestamp>,
+}
+
+impl DecisionRecord {
+    #[must_use]
+    pub fn is_for(&self, receiver: &str) -> bool {
+        self.receiver == receiver_hash(receiver)
+    }
+}
+
 /// The outcome of one change of an alert at one Alertmanager.
 #[derive(Debug, Clone)]
 pub struct ForwardRecord {
@@ -272,14 +296,14 @@ pub struct UpstreamRecord {
     pub firing: bool,
 }
 
-/// Describes a delivery that needed retries or came `late` after its flush, as in `7 attempts, 14s
-/// late; last error: 503`. Returns `None` for a prompt one.
+/// Describes a delivery that needed retries or came `late` after its flush, as in `7 attempts, took
+/// 14s; last error: 503`. Returns `None` for a prompt one. Earlier flushes are not counted.
 #[must_use]
 pub fn describe_attempts(attempts: u32, late: Duration, last_error: &str) -> Option<String> {
     let late = Duration::from_secs(late.as_secs());
     let parts = [
         (attempts > 1).then(|| format!("{attempts} attempts")),
-        (!late.is_zero()).then(|| format!("{} late", format_duration(late))),
+        (!late.is_zero()).then(|| format!("took {}", format_duration(late))),
     ];
     let text = parts.into_iter().flatten().collect::<Vec<_>>().join(", ");
     match (text.is_empty(), last_error) {

@@ -79,6 +79,7 @@ fn group() -> GroupOrigin {
 fn notified(delivery: u64, seconds: u64, name: &str, answer: RequestStatus) -> HistoryEvent {
     let receipt = Receipt::new("200 OK".to_owned(), Duration::from_millis(7));
     let request = NotifyRequest {
+        is_after_acknowledgement: false,
         delivery: DeliveryId(delivery),
         group: group(),
         integration: IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 },

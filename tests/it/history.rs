@@ -3,6 +3,7 @@
 
 mod delivery;
 mod names;
+mod period;
 
 use std::process::Stdio;
 
@@ -68,7 +69,7 @@ const SITUATIONS: [(&str, &str, &str, &str); 27] = [
     ("Muted", "muted", "is muted by always", "alertname=Muted"),
     ("Inactive", "muted", "is muted outside of never", "alertname=Inactive"),
     ("Waiting", "pending", "Waiting for group_wait (1h)", "alertname=~Waiting"),
-    ("Short", "resolved", "(group_wait 1h, group_interval 1s).", "alertname=~Waiting"),
+    ("Short", "resolved", "team was waiting for group_wait (1h).", "alertname=~Waiting"),
     ("Unheard", "nobody", "The receiver nobody had no integrations", "alertname=~Nobody"),
     ("Partly", "notified", "team was notified after", "alertname=Partly"),
     ("Failing", "failed", "failing/webhook[0] failed", "alertname=~Failing"),
@@ -620,11 +621,12 @@ async fn forwarded_alerts_are_explained() {
 async fn explain_includes_the_state_at_the_alertmanager() {
     let alertmanager = MockServer::start(|recorded| {
         let is_list_request = recorded.method == reqwest::Method::GET && recorded.uri.path() == "/api/v2/alerts";
-        if recorded.uri.path() == "/api/v2/silence/3f2c" {
-            return ok(json!({
+        if recorded.uri.path() == "/api/v2/silences" {
+            return ok(json!([{
                 "id": "3f2c", "status": { "state": "active" }, "updatedAt": ago(9), "comment": "", "createdBy": "bob",
-                "startsAt": ago(3600), "endsAt": ago(-3600), "matchers": [],
-            })
+                "startsAt": ago(3600), "endsAt": ago(-3600),
+                "matchers": [{ "name": "alertname", "value": "Quiet", "isRegex": false }],
+            }])
             .to_string());
         }
         let by = if recorded.uri.query().is_some_and(|query| query.contains("Quiet")) { json!(["3f2c"]) } else { json!([]) };

@@ -172,7 +172,7 @@ function delivery({ at, deliveredAt, attempts }) {
   const parts = [
     deliveredAt && `delivered ${clock(deliveredAt)}`,
     attempts > 1 && plural(attempts, 'attempt'),
-    delay >= LATE && `${duration(delay)} late`,
+    delay >= LATE && `took ${duration(delay)}`,
   ];
   return parts.filter(Boolean).join(', ');
 }

@@ -10,6 +10,7 @@ use super::params::{filter, has_peers, time};
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
+use crate::blocking::run_blocking;
 use crate::daemon::{Handle, clock};
 use crate::explain::{Question, RelabelDrop, Sources, Zone, gather, render};
 use crate::model::{MatcherMode, Timestamp};
@@ -58,8 +59,16 @@ pub(crate) async fn get(
         Err(rejection) => return *rejection,
     };
     evidence.add_confirmations(daemon.confirmations(evidence.labels()));
-    let statuses =
-        daemon.upstream_statuses(&evidence.alertmanagers_to_ask(), evidence.labels()).await;
+    for other in &mut evidence.other_evidence {
+        other.add_confirmations(daemon.confirmations(other.labels()));
+    }
+    let asked = evidence.alertmanagers_to_ask();
+    let acceptors: Vec<Arc<str>> = evidence.accepted_by().into_iter().map(Arc::from).collect();
+    let (statuses, silences) = tokio::join!(
+        daemon.upstream_statuses(&asked, evidence.labels()),
+        daemon.alertmanager_silences(&acceptors)
+    );
+    run_blocking(|| evidence.add_upstream_silences(silences));
     evidence.add_upstream_statuses(statuses, &live);
     json_with_etag(headers, render(&evidence, &zone).to_string())
 }

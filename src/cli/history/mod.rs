@@ -287,7 +287,7 @@ mod tests {
         });
         let row = row(&event);
         assert!(row[1].ends_with(":14") && row[2] == "team/slack[0]", "{row:?}");
-        assert_eq!(row[5], "200 OK; 7 attempts, 14s late; last error: 503; warning: title cut");
+        assert_eq!(row[5], "200 OK; 7 attempts, took 14s; last error: 503; warning: title cut");
     }
 
     #[test]

@@ -82,6 +82,11 @@ impl Store for ForwardStore {
         Box::pin(async move { engine.send_event(Event::Attempted { destination, accepted }).await })
     }
 
+    fn outage(&self, url: Arc<str>, error: Option<String>) -> BoxFuture<()> {
+        let engine = self.engine.clone();
+        Box::pin(async move { engine.send_event(Event::Outage { url, error }).await })
+    }
+
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
         let engine = self.engine.clone();
         Box::pin(

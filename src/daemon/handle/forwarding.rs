@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::Handle;
 use crate::daemon::upstream::UpstreamStatus;
 use crate::engine::DeliveryRole;
-use crate::model::LabelSet;
+use crate::model::{LabelSet, Silence};
 
 impl Handle {
     /// The chain of tocsin IDs, starting with this one, that leads to something that notifies.
@@ -40,6 +40,11 @@ impl Handle {
         labels: &LabelSet,
     ) -> Vec<UpstreamStatus> {
         self.upstream.statuses(urls, labels).await
+    }
+
+    /// The silences of the Alertmanagers with these push URLs.
+    pub async fn alertmanager_silences(&self, urls: &[Arc<str>]) -> Vec<(Arc<str>, Vec<Silence>)> {
+        self.upstream.all_silences(urls).await
     }
 
     /// Returns true if Alertmanagers are configured but none is discovered.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 
 use super::Upstream;
 use super::client::Client;
@@ -18,8 +18,8 @@ pub struct UpstreamStatus {
     /// The Alertmanager's push URL.
     pub url: Arc<str>,
     pub status: AlertStatus,
-    /// The first silence that mutes the alert.
-    pub silence: Option<Silence>,
+    /// The receivers that it routes the alert to.
+    pub receivers: Vec<String>,
 }
 
 impl Upstream {
@@ -30,25 +30,34 @@ impl Upstream {
         urls: &[Arc<str>],
         labels: &LabelSet,
     ) -> Vec<UpstreamStatus> {
-        let active = self.engine.active().borrow().clone();
-        let deadline = Instant::now() + STATUS_TIMEOUT;
-        let requests: JoinSet<_> = (active
-            .iter()
-            .filter(|destination| urls.contains(&destination.url)))
-        .filter_map(|destination| Some(status(self.client(destination)?, labels.clone(), deadline)))
-        .collect();
+        let clients = self.clients_for(urls).into_iter();
+        let requests: JoinSet<_> = clients.map(|client| status(client, labels.clone())).collect();
         let mut statuses: Vec<UpstreamStatus> =
             requests.join_all().await.into_iter().flatten().collect();
         statuses.sort_by(|left, right| left.url.cmp(&right.url));
         statuses
     }
+
+    /// Like [`Self::statuses`], for each Alertmanager's silences, including expired ones.
+    pub(crate) async fn all_silences(&self, urls: &[Arc<str>]) -> Vec<(Arc<str>, Vec<Silence>)> {
+        let requests: JoinSet<_> = self.clients_for(urls).into_iter().map(silences).collect();
+        requests.join_all().await.into_iter().flatten().collect()
+    }
+
+    fn clients_for(&self, urls: &[Arc<str>]) -> Vec<Client> {
+        let active = self.engine.active().borrow().clone();
+        let wanted = active.iter().filter(|destination| urls.contains(&destination.url));
+        wanted.filter_map(|destination| self.client(destination)).collect()
+    }
 }
 
-async fn status(client: Client, labels: LabelSet, deadline: Instant) -> Option<UpstreamStatus> {
-    let status = timeout_at(deadline, client.alert(&labels)).await.ok()?.ok()??.status;
-    let silence = match status.silenced_by.as_ref().and_then(|ids| ids.first()) {
-        Some(id) => timeout_at(deadline, client.silence(id)).await.ok().and_then(Result::ok),
-        None => None,
-    };
-    Some(UpstreamStatus { url: client.url, status, silence: silence.map(Silence::from) })
+async fn silences(client: Client) -> Option<(Arc<str>, Vec<Silence>)> {
+    let listing = timeout(STATUS_TIMEOUT, client.silences()).await.ok()?.ok()?;
+    Some((client.url, listing.silences.into_iter().map(Silence::from).collect()))
+}
+
+async fn status(client: Client, labels: LabelSet) -> Option<UpstreamStatus> {
+    let alert = timeout(STATUS_TIMEOUT, client.alert(&labels)).await.ok()?.ok()??;
+    let receivers = alert.receivers.into_iter().map(|receiver| receiver.name).collect();
+    Some(UpstreamStatus { url: client.url, status: alert.status, receivers })
 }

@@ -104,10 +104,6 @@ impl Client {
         })
     }
 
-    pub(super) async fn silence(&self, id: &str) -> Result<GettableSilence, String> {
-        Ok(self.get(self.endpoint(&["silence", id])?).await?.0)
-    }
-
     /// When the Alertmanager's process started, by its own clock.
     pub(super) async fn started_at(&self) -> Result<Timestamp, String> {
         #[derive(Deserialize)]

@@ -32,6 +32,9 @@ impl LocalDelivery {
         self.counts.dispatcher_writes += 1;
         if let Some(slot) = self.dispatcher.only_group(store_slot, id) {
             self.insert(slot, now, id, alert, change);
+            if change == Some(Change::Firing) {
+                self.report_wait(slot, id, now);
+            }
         } else {
             let routes = plan.routes.matching(&alert.labels);
             let mut last = None;
@@ -118,6 +121,8 @@ impl LocalDelivery {
         }
         let slot = found.or_else(|| self.dispatcher.create(plan, route_index, labels))?;
         let groups = self.dispatcher.len();
+        let is_new =
+            change == Some(Change::Firing) || self.dispatcher.group(slot)?.member(id).is_none();
         self.insert(slot, now, id, alert, change);
         let group = self.dispatcher.group(slot)?;
         if !group.admitted {
@@ -130,6 +135,9 @@ impl LocalDelivery {
         } else if found.is_none() {
             let at = first_flush(group, self.filled_at, now);
             self.dispatcher.schedule(slot, Some(at));
+        }
+        if is_new {
+            self.report_wait(slot, id, now);
         }
         Some(slot)
     }
@@ -209,6 +217,7 @@ impl LocalDelivery {
             if let Some(group) = self.dispatcher.group(slot) {
                 let at = first_flush(group, self.filled_at, now);
                 self.dispatcher.schedule(slot, Some(at));
+                self.report_waits(slot, now);
             }
         }
     }

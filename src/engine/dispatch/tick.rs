@@ -23,6 +23,7 @@ impl LocalDelivery {
     /// Starts a flush. As in Alertmanager, the next tick is scheduled at once.
     pub(in crate::engine) fn tick(&mut self, slot: GroupSlot, at: Timestamp) {
         if self.hold(slot, at) {
+            self.report_waits(slot, at);
             return;
         }
         let batch = self.collect(slot, at);
@@ -185,6 +186,7 @@ impl LocalDelivery {
             // Make up for a tick that was missed during this flush, or replace an outdated batch.
             self.dispatcher.schedule(slot, Some(now));
         }
+        self.report_waits(slot, now);
         self.dispatcher.drop_unrouted(slot, flush.batch.alerts.iter().map(|alert| alert.id));
         self.sweep_group(slot, now);
     }

@@ -251,7 +251,7 @@ impl Engine {
                 self.ledger.destinations().iter().map(accepted),
                 now,
             ) {
-                newly_stranded.push(Arc::clone(&stored.alert));
+                newly_stranded.push((stored.id, Arc::clone(&stored.alert)));
             }
         }
         self.revision += u64::from(coverage.stranded().len() != before);

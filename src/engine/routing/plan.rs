@@ -117,6 +117,12 @@ impl Plan {
         })
     }
 
+    /// Returns true if the alert matches `--delivery.fallback-on`.
+    #[must_use]
+    pub fn is_fallback_trigger(&self, labels: &LabelSet) -> bool {
+        self.fallback.as_ref().is_some_and(|policy| policy.is_trigger(labels))
+    }
+
     pub(in crate::engine) fn has_integration(&self, integration: &IntegrationId) -> bool {
         self.receiver(&integration.receiver)
             .is_some_and(|receiver| receiver.bit_of(integration).is_some())

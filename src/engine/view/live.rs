@@ -100,6 +100,7 @@ impl Engine {
                     .alert
                     .is_resolved_at(now)
                     .then(|| grace.end_of(&stored.alert)),
+                is_restored: grace.is_restored(&stored.alert, now),
                 is_in_grace: stored.valid_until() <= now && stored.alert.ends_at > now,
                 is_covered: self.delivery.is_covered(stored.id),
                 began_at: Timestamp::ZERO,

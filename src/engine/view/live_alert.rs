@@ -14,6 +14,8 @@ pub struct LiveAlert {
     pub starts_at: Timestamp,
     /// For a restored alert whose `endsAt` has passed: when it resolves unless it is pushed again.
     pub restored_until: Option<Timestamp>,
+    /// Whether the alert has not been pushed since tocsin started.
+    pub is_restored: bool,
     /// Whether the alert is firing only through `--alerts.timeout-grace`.
     pub is_in_grace: bool,
     /// Whether tocsin is a fallback and leaves this alert to the Alertmanagers.

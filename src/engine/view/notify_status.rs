@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::live_alert::LiveAlert;
+use crate::engine::decision::DecisionReason;
 use crate::engine::dispatch::firing::Firing;
 use crate::engine::dispatch::flush::{IntegrationRun, Phase, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
@@ -23,8 +24,8 @@ pub struct LiveGroup {
     pub options: Arc<RouteOptions>,
     /// The firing alerts, sorted by id.
     pub members: Vec<LiveMember>,
-    /// False while the group waits for `group_wait`. Later flushes follow `group_interval`.
-    pub has_flushed: bool,
+    /// What its next flush is waiting for.
+    pub wait: DecisionReason,
     receiver: Arc<PlannedReceiver>,
     /// In the order of the receiver's integrations.
     integrations: Vec<LiveIntegration>,
@@ -141,7 +142,7 @@ impl LocalDelivery {
                 .map(|(bit, (id, _))| self.live_integration(group, bit, id, now))
                 .collect(),
             receiver: Arc::clone(&group.receiver),
-            has_flushed: group.has_flushed,
+            wait: self.next_flush_wait(group).0,
             next_flush: group.next_flush,
             is_quiet,
             reminders: reminders.unwrap_or_default(),

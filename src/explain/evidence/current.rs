@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use smol_str::SmolStr;
 
 use crate::engine::{
-    ForwardStatus, LiveAlert, LiveGroup, MuteReason, NextEscalation, NotifyStatus, StatusView,
-    muted_in_all,
+    DecisionReason, ForwardStatus, LiveAlert, MuteReason, NextEscalation, NotifyStatus,
+    RouteOptions, StatusView, muted_in_all,
 };
 use crate::explain::mute::GroupMute;
 use crate::history::{Rule, Rules};
@@ -24,14 +23,14 @@ pub(crate) struct CurrentState {
     pub(crate) mute: Option<Mute>,
     /// True if tocsin is a fallback and leaves the alert to the Alertmanagers.
     pub(crate) is_covered: bool,
-    /// The name of a firing alert that matches `--delivery.fallback-on`.
-    pub(crate) fallback_trigger: Option<String>,
     pub(crate) acknowledgement: Option<Arc<Silence>>,
     /// For a muted group, only the integrations that were notified before.
     pub(crate) statuses: Vec<IntegrationStatus>,
     pub(crate) escalations: Vec<NextEscalation>,
     /// For a restored alert whose `endsAt` has passed: when it resolves unless it is resent.
     pub(crate) restored_until: Option<Timestamp>,
+    /// True if the alert has not been pushed since tocsin started.
+    pub(crate) is_restored: bool,
     /// True if the alert is firing only through `--alerts.timeout-grace`.
     pub(crate) is_in_grace: bool,
     /// The push URLs of the Alertmanagers that accepted the alert.
@@ -54,14 +53,9 @@ pub(crate) struct IntegrationStatus {
     /// For example, `webhook[0]`.
     pub(crate) integration: String,
     pub(crate) status: NotifyStatus,
-    /// The timer that triggers the group's next flush.
-    pub(crate) timer: Timer,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Timer {
-    GroupWait(Duration),
-    GroupInterval(Duration),
+    /// What the group's next flush is waiting for.
+    pub(crate) wait: DecisionReason,
+    pub(crate) options: Arc<RouteOptions>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -141,7 +135,8 @@ impl CurrentState {
                     receiver: Arc::clone(&id.receiver),
                     integration: format!("{}[{}]", id.kind, id.index),
                     status: if mute.is_some() { while_muted(&status)? } else { status },
-                    timer: timer(group),
+                    wait: group.wait,
+                    options: Arc::clone(&group.options),
                 })
             }));
             group_mutes.push(mute);
@@ -158,9 +153,6 @@ impl CurrentState {
             mute: Mute::of_alert(live, rules, alert)
                 .or_else(|| muted_in_all(group_mutes).as_ref().map(Mute::of_group)),
             is_covered: alert.is_covered,
-            fallback_trigger: live
-                .fallback_trigger()
-                .map(|alert| truncate_for_display(alert.name()).into_owned()),
             acknowledgement: live
                 .acknowledgements(alert)
                 .into_iter()
@@ -169,6 +161,7 @@ impl CurrentState {
             statuses,
             escalations: escalations.cloned().collect(),
             restored_until: alert.restored_until,
+            is_restored: alert.is_restored,
             is_in_grace: alert.is_in_grace,
             accepted_by: urls(ForwardStatus::Accepted),
             pending_at: urls(ForwardStatus::Pending),
@@ -224,14 +217,6 @@ fn unusable_silences(live: &StatusView, alert: &LiveAlert) -> Vec<(Arc<Silence>,
         Some((Arc::clone(silence), is_candidate.then(|| silence.warning(live.at))??))
     });
     silences.take(MAX_UNUSABLE_SILENCES).collect()
-}
-
-fn timer(group: &LiveGroup) -> Timer {
-    if group.has_flushed {
-        Timer::GroupInterval(group.options.group_interval)
-    } else {
-        Timer::GroupWait(group.options.group_wait)
-    }
 }
 
 /// A muted group sends nothing, so only its past notifications remain.

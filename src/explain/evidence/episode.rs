@@ -1,8 +1,11 @@
 //! Keeps the firings of one alert apart, so that a verdict never rests on an earlier one.
 
 use super::current::CurrentState;
+use super::types::Evidence;
 use crate::engine::{NotifyStatus, StatusView};
-use crate::history::{AlertHistory, Firing, NotificationRecord, UpstreamHistory};
+use crate::history::{
+    AlertHistory, Firing, NotificationRecord, Page, UpstreamHistory, UpstreamRecord,
+};
 use crate::model::LabelSet;
 
 /// Adds what the engine knows and the history does not: a timeout before the next sweep, or changes
@@ -30,6 +33,8 @@ pub(super) fn reconcile(
         past.firings.insert(0, Firing { starts_at, accepted_at: starts_at, ..Firing::default() });
         past.notifications.clear();
         past.forwards.clear();
+        past.decisions.clear();
+        past.earlier.since = starts_at;
         past.upstream = UpstreamHistory::default();
     }
     // The engine attributes a peer's early notification to this firing. If the previous firing had
@@ -76,4 +81,41 @@ pub(super) fn take_earlier(past: &mut AlertHistory) -> Vec<NotificationRecord> {
     let (kept, earlier) = past.notifications.iter().cloned().partition(counts);
     past.notifications = kept;
     earlier
+}
+
+impl Evidence {
+    /// Returns the recorded pages of the latest firing, by tocsin, a peer or an Alertmanager.
+    pub(crate) fn pages(&self) -> Vec<Page> {
+        let all = self.past.notifications.iter().chain(&self.earlier);
+        let own = all.filter(|record| record.firing && record.was_delivered()).map(|record| Page {
+            at: record.flushed_at,
+            receiver: record.receiver.clone(),
+            integration: record.integration.clone(),
+        });
+        let upstream = self.past.upstream.notifications.iter().filter(|record| record.firing);
+        let upstream = upstream.map(|UpstreamRecord { at, integration: id, .. }| Page {
+            at: *at,
+            receiver: id.receiver.to_string(),
+            integration: format!("{}[{}]", id.kind, id.index),
+        });
+        own.chain(upstream).filter(|page| self.is_asked_about(page)).collect()
+    }
+
+    /// Returns the pages of the earlier firing at this index, newest first. `None` if they were not
+    /// read, or belong to the latest firing, which resumes it.
+    pub(crate) fn earlier_pages(&self, index: usize) -> Option<Vec<Page>> {
+        let [next, firing] = self.past.firings.get(index.checked_sub(1)?..=index)? else {
+            return None;
+        };
+        let pages = self.past.earlier.pages.iter().filter(|page| {
+            (firing.accepted_at..next.accepted_at).contains(&page.at) && self.is_asked_about(page)
+        });
+        (self.past.earlier.since..self.began)
+            .contains(&firing.began())
+            .then(|| pages.cloned().collect())
+    }
+
+    fn is_asked_about(&self, page: &Page) -> bool {
+        self.receiver.as_ref().is_none_or(|name| *name == page.receiver)
+    }
 }

@@ -1,6 +1,6 @@
 //! Reads the evidence from the engine's status view and the history.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,16 +8,28 @@ use super::confirmation::Confirmations;
 use super::current::CurrentState;
 use super::episode::{reconcile, take_earlier};
 use super::lookup::{absence, find, last_dropped};
+use super::near_misses;
 use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
 use super::routing::Routing;
 use super::types::{Alertmanagers, Configurations, Evidence, Missing};
+use crate::engine::DecisionReason;
 use crate::history::{
     AlertContent, AlertHistory, ConfigHistory, Firing, Gap, History, HistoryError,
 };
-use crate::model::{LabelSet, Matchers, Silence, Timestamp};
+use crate::model::{
+    ConfirmationState, Fingerprint, LabelSet, Matchers, Silence, Timestamp, UpstreamMute,
+    truncate_for_display,
+};
 
 /// Clients may round `startsAt` down to whole seconds.
 const START_TOLERANCE: Duration = Duration::from_secs(1);
+/// A shorter outage is a retry, and explains nothing.
+const MIN_OUTAGE: Duration = Duration::from_secs(2);
+/// How long a dropped match is worth a note, even if it came before the firing.
+const DROP_LOOKBACK: Duration = Duration::from_hours(24);
+/// How many of the other matching alerts get a verdict.
+const MAX_VERDICTS: usize = 20;
+const MAX_VERBOSE_VERDICTS: usize = 100;
 
 /// Finds the alert that `question` is about, and collects the evidence. Blocks on I/O.
 pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evidence, ExplainError> {
@@ -28,30 +40,108 @@ pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evide
     let Some((labels, others)) = find(sources, question)? else {
         return Err(absence(sources, question, &gaps)?.into());
     };
-    let Some(mut evidence) = of_alert(sources, question, &labels, &gaps)? else {
+    let judged = if question.verbose { MAX_VERBOSE_VERDICTS } else { MAX_VERDICTS };
+    let all = others.iter().take(judged).map(|other| &other.labels);
+    let all: Vec<&LabelSet> = std::iter::once(&labels).chain(all).collect();
+    let mut histories =
+        read(sources, |history| history.alert_histories(&all, question.at))?.into_iter();
+    let mut found = all.iter().map(|labels| {
+        let past = histories.next().unwrap_or_default();
+        let evidence = of_alert(sources, question, labels, past, &gaps)?;
+        evidence.map(|evidence| narrow(evidence, sources, question)).transpose()
+    });
+    let Some(mut evidence) = found.next().transpose()?.flatten() else {
         return Err(absence(sources, question, &gaps)?.into());
     };
+    evidence.other_evidence = found.filter_map(Result::transpose).collect::<Result<_, _>>()?;
     evidence.others = others;
-    let mut errors = std::mem::take(&mut evidence.alertmanagers.errors);
-    errors.retain(|url, _| !evidence.is_dropped_for(url));
-    evidence.alertmanagers.errors = errors;
-    if let Some(receiver) = question.receiver {
-        restrict_to(&mut evidence, sources, receiver)?;
-    }
+    let silences = sources.live.delivery.iter().flat_map(|view| view.silences().iter());
+    let period = (evidence.began, evidence.ended().unwrap_or(evidence.at));
+    near_misses::add(&mut evidence.near_misses, silences.map(|(one, _)| one), &labels, period);
+    evidence.fallback_trigger = fallback_trigger(sources, &evidence)?;
+    evidence.alertmanagers.inhibitors = past_inhibitors(sources, &evidence)?;
     if question.verbose {
         let firing = possible_inhibitors(sources, &evidence)?;
         let is_recorded = evidence.config.is_recorded;
         let unmatched = is_recorded.then(|| evidence.config.routing.unmatched(&labels, &firing));
         evidence.unmatched = Some(unmatched.unwrap_or_default());
     }
-    match (last_dropped(sources, question, evidence.began)?, evidence.ended()) {
+    let dropped = last_dropped(sources, question, evidence.began.min(evidence.at - DROP_LOOKBACK))?;
+    match (dropped.first(), evidence.ended()) {
         // The drop is the newer event, so it is the answer.
-        (Some(dropped), Some(end)) if (end..=evidence.at).contains(&dropped.at) => {
-            let has_alertmanagers = sources.rules.forwards();
+        (Some(last), Some(end)) if (end..=evidence.at).contains(&last.at) => {
+            let (dropped, has_alertmanagers) = (last.clone(), sources.rules.forwards());
             Err(Absence::Dropped { dropped, fired_until: Some(end), has_alertmanagers }.into())
         }
-        (dropped, _) => Ok(Evidence { dropped, ..evidence }),
+        _ => Ok(Evidence { dropped, ..evidence }),
     }
+}
+
+/// Removes the evidence about Alertmanagers that do not get the alert, and about other receivers.
+fn narrow(
+    mut evidence: Evidence,
+    sources: &Sources,
+    question: &Question<'_>,
+) -> Result<Evidence, ExplainError> {
+    let mut errors = std::mem::take(&mut evidence.alertmanagers.errors);
+    errors.retain(|url, _| !evidence.is_dropped_for(url));
+    evidence.alertmanagers.errors = errors;
+    let end = evidence.ended().unwrap_or(evidence.at);
+    let mut outages = read(sources, |history| history.outages(evidence.began, end))?;
+    outages.retain_mut(|outage| {
+        outage.until = outage.until.filter(|until| *until <= evidence.at);
+        // An Alertmanager that has left service discovery never recovers.
+        let is_gone = outage.until.is_none()
+            && outage.since < evidence.began
+            && sources.live.alertmanagers.iter().all(|url| **url != *outage.url);
+        let is_brief = outage.until.is_some_and(|until| until.since(outage.since) < MIN_OUTAGE);
+        !is_gone && !is_brief && !evidence.is_dropped_for(&outage.url)
+    });
+    evidence.alertmanagers.outages = outages;
+    if let Some(receiver) = question.receiver {
+        restrict_to(&mut evidence, sources, receiver)?;
+    }
+    Ok(evidence)
+}
+
+/// Returns the name of the `--delivery.fallback-on` alert that strands this one, or made it page.
+fn fallback_trigger(
+    sources: &Sources,
+    evidence: &Evidence,
+) -> Result<Option<String>, HistoryError> {
+    let name = |name: &str| truncate_for_display(name).into_owned();
+    if let Some(trigger) = evidence.is_stranded().then(|| sources.live.fallback_trigger()).flatten()
+    {
+        return Ok(Some(name(trigger.name())));
+    }
+    let mut decisions = evidence.past.decisions.iter();
+    let forced = decisions.find(|decision| decision.reason == DecisionReason::FallbackOn);
+    let Some((forced, plan)) = forced.zip(evidence.config.routing.rules.plan()) else {
+        return Ok(None);
+    };
+    let firing = read(sources, |history| history.firing_at(&Matchers::default(), forced.at))?;
+    let trigger = firing.iter().find(|labels| plan.is_fallback_trigger(labels));
+    Ok(trigger.and_then(|labels| labels.get("alertname")).map(name))
+}
+
+/// Returns the names of the alerts that inhibited this one at an Alertmanager, by fingerprint.
+fn past_inhibitors(
+    sources: &Sources,
+    evidence: &Evidence,
+) -> Result<HashMap<String, String>, HistoryError> {
+    let states = evidence.past.upstream.states.iter();
+    let wanted = states.filter_map(|(_, one)| match &one.state {
+        ConfirmationState::Muted(UpstreamMute::Inhibition(source)) => source.parse().ok(),
+        _ => None,
+    });
+    let (wanted, mut names): (HashSet<Fingerprint>, _) = (wanted.collect(), HashMap::new());
+    if let Some(history) = sources.history.as_ref().filter(|_| !wanted.is_empty()) {
+        history.visit_since(evidence.began, |fingerprint, labels| {
+            let name = labels.get("alertname").filter(|_| wanted.contains(&fingerprint));
+            names.extend(name.map(|name| (fingerprint.to_string(), name.to_owned())));
+        })?;
+    }
+    Ok(names)
 }
 
 /// Runs a query. Without a history, the result is empty.
@@ -67,11 +157,11 @@ fn of_alert(
     sources: &Sources,
     question: &Question<'_>,
     labels: &LabelSet,
+    mut past: AlertHistory,
     gaps: &[Gap],
 ) -> Result<Option<Evidence>, HistoryError> {
     let live = &sources.live;
     let at = question.at.unwrap_or(sources.now);
-    let mut past = read(sources, |history| history.alert_history(labels, question.at))?;
     let mut current = None;
     if question.at.is_none() {
         let alert = live.alerts.iter().find(|live| live.alert.labels == *labels);
@@ -110,19 +200,16 @@ fn of_alert(
         confirmations: Confirmations::recorded(&past),
         is_resolve_held: question.at.is_none()
             && live.held.iter().any(|held| held.labels == *labels),
-        retrying: match current {
-            None if past.notifications.is_empty() => {
-                read(sources, |history| history.retrying(end))?
-            }
-            _ => Vec::new(),
-        },
+        fallback_trigger: None,
+        near_misses: Vec::new(),
+        other_evidence: Vec::new(),
         content,
         current,
         past,
         receiver: None,
         to_others: Vec::new(),
         others: Vec::new(),
-        dropped: None,
+        dropped: Vec::new(),
         unmatched: None,
     }))
 }
@@ -145,6 +232,8 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
         are_missing: sources.lacks_alertmanagers,
         dropped_by: sources.targets_dropped_by.clone(),
         errors: errors.unwrap_or_default(),
+        outages: Vec::new(),
+        silences: Vec::new(),
         statuses: Vec::new(),
         inhibitors: HashMap::new(),
     }

@@ -1,15 +1,18 @@
 //! Finds the alert that a question is about.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use super::near_misses::is_similar;
 use super::question::{Absence, ExplainError, Question, Sources};
 use crate::history::{Dropped, Gap, History, HistoryError};
-use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp};
+use crate::model::{Fingerprint, LabelSet, Matcher, Matchers, Timestamp, truncate_for_display};
 
 /// How long before the time in question an unreadable push may have carried the alert.
 const REJECTION_LOOKBACK: Duration = Duration::from_hours(1);
+const SIMILAR_LOOKBACK: Duration = Duration::from_hours(7 * 24);
+const MAX_SIMILAR: usize = 3;
 
 /// An alert that matches the question.
 #[derive(Debug)]
@@ -94,26 +97,28 @@ fn by_matchers(
     Ok(matches)
 }
 
-/// Returns the last matching alert that was dropped or rejected at or after `since`.
+/// Returns the last matching alerts that were dropped or rejected at or after `since`, newest first.
 pub(super) fn last_dropped(
     sources: &Sources,
     question: &Question<'_>,
     since: Timestamp,
-) -> Result<Option<Dropped>, HistoryError> {
+) -> Result<Vec<Dropped>, HistoryError> {
     if question.fingerprint.is_some() {
-        return Ok(None);
+        return Ok(Vec::new());
     }
     let matchers = &question.matchers;
     let recorded = sources.history.as_ref().map(|history| history.dropped(matchers, since));
-    let dropped = recorded.transpose()?.flatten().or_else(|| {
-        let drops = sources.drops.iter().filter(|drop| drop.is_for(matchers));
-        let last = drops.max_by_key(|drop| &drop.at)?;
-        let at = Timestamp::parse(&last.at).ok().filter(|at| *at >= since)?;
+    let mut dropped = recorded.transpose()?.unwrap_or_default();
+    let drops = sources.drops.iter().filter(|drop| dropped.is_empty() && drop.is_for(matchers));
+    if let Some(last) = drops.max_by_key(|drop| &drop.at)
+        && let Some(at) = Timestamp::parse(&last.at).ok().filter(|at| *at >= since)
+    {
         let (labels, by) = (last.labels.clone(), last.by.clone());
-        Some(Dropped { labels, by, status: None, at, times: last.count })
-    });
+        dropped.push(Dropped { labels, by, status: None, at, times: last.count });
+    }
     // Only the last time is stored, so a repeated drop may have begun before `at`.
-    Ok(dropped.filter(|dropped| dropped.times > 1 || question.at.is_none_or(|at| dropped.at <= at)))
+    dropped.retain(|dropped| dropped.times > 1 || question.at.is_none_or(|at| dropped.at <= at));
+    Ok(dropped)
 }
 
 /// Describes why no stored alert matches.
@@ -122,13 +127,13 @@ pub(super) fn absence(
     question: &Question<'_>,
     gaps: &[Gap],
 ) -> Result<Absence, ExplainError> {
-    if let Some(dropped) = last_dropped(sources, question, Timestamp::ZERO)? {
+    if let Some(dropped) = last_dropped(sources, question, Timestamp::ZERO)?.into_iter().next() {
         let has_alertmanagers = sources.rules.forwards();
         return Ok(Absence::Dropped { dropped, fired_until: None, has_alertmanagers });
     }
     let selector = question.fingerprint.map_or_else(|| question.matchers.to_string(), String::from);
     if let Some(labels) = same_name(sources, &question.matchers).filter(|_| question.at.is_none()) {
-        return Ok(Absence::OtherLabels { selector, labels: labels.clone() });
+        return Ok(Absence::OtherLabels { selector, labels: labels.clone(), is_firing: true });
     }
     let Some(history) = &sources.history else { return Ok(Absence::HistoryDisabled { selector }) };
     let at = question.at.unwrap_or(sources.now);
@@ -139,8 +144,46 @@ pub(super) fn absence(
     {
         return Ok(Absence::TooEarly { asked: at, labels, arrived });
     }
+    if gap.is_none()
+        && let Some(labels) = nearest_labels(history, question)?
+    {
+        return Ok(Absence::OtherLabels { selector, labels, is_firing: false });
+    }
     let rejected = history.unreadable_push(at - REJECTION_LOOKBACK)?;
-    Ok(Absence::NotRecorded { selector, asked: question.at, gap, rejected })
+    let pushes = sources.live.alerts.iter().map(|live| live.alert.updated_at);
+    let last_push = pushes.chain(history.last_change()?).max().filter(|_| question.at.is_none());
+    Ok(Absence::NotRecorded {
+        selector,
+        asked: question.at,
+        gap,
+        rejected,
+        similar: similar_names(history, &question.matchers, at)?,
+        last_push: last_push.map(|last| at.since(last)),
+        has_peers: sources.has_peers,
+    })
+}
+
+/// Returns the names of recent alerts that resemble the requested name, the closest in length first.
+fn similar_names(
+    history: &History,
+    matchers: &Matchers,
+    at: Timestamp,
+) -> Result<Vec<String>, HistoryError> {
+    let Some(wanted) = name_matcher(matchers) else {
+        return Ok(Vec::new());
+    };
+    let mut names = BTreeSet::new();
+    history.visit_since(at - SIMILAR_LOOKBACK, |_, labels| {
+        if let Some(name) = labels.get("alertname").filter(|name| !names.contains(*name)) {
+            names.insert(name.to_owned());
+        }
+    })?;
+    let mut names: Vec<String> = names
+        .into_iter()
+        .filter(|name| !wanted.matches_value(name) && is_similar(wanted.value(), name))
+        .collect();
+    names.sort_by_key(|name| name.len().abs_diff(wanted.value().len()));
+    Ok(names.iter().take(MAX_SIMILAR).map(|name| truncate_for_display(name).into_owned()).collect())
 }
 
 /// Returns a matching alert that first arrived after `at`, with the time of its arrival.
@@ -162,8 +205,32 @@ fn first_after(
     Ok(next.map(|firing| (labels, firing.accepted_at)))
 }
 
-/// Returns a firing alert with the requested name.
+/// Returns the firing alert with the requested name whose labels come closest.
 fn same_name<'a>(sources: &'a Sources, matchers: &Matchers) -> Option<&'a LabelSet> {
-    let name = matchers.iter().find(|matcher| matcher.name() == "alertname")?;
-    sources.live.alerts.iter().map(|live| &live.alert.labels).find(|labels| name.matches(labels))
+    let name = name_matcher(matchers)?;
+    let firing = sources.live.alerts.iter().map(|live| &live.alert.labels);
+    firing.filter(|labels| name.matches(labels)).max_by_key(|labels| closeness(matchers, labels))
+}
+
+/// Like [`same_name`], for the recorded alerts.
+fn nearest_labels(
+    history: &History,
+    question: &Question<'_>,
+) -> Result<Option<LabelSet>, HistoryError> {
+    let matchers = &question.matchers;
+    let Some(name) = name_matcher(matchers).filter(|_| matchers.len() > 1) else { return Ok(None) };
+    let named = history.alerts(&Matchers::from(vec![name.clone()]), question.at)?.into_iter();
+    let nearest = named.max_by_key(|(starts_at, labels)| (closeness(matchers, labels), *starts_at));
+    Ok(nearest.map(|(_, labels)| labels))
+}
+
+fn name_matcher(matchers: &Matchers) -> Option<&Matcher> {
+    matchers.iter().find(|matcher| matcher.name() == "alertname")
+}
+
+/// Counts the matchers whose value is that of some label, or a part of it.
+fn closeness(matchers: &Matchers, labels: &LabelSet) -> usize {
+    let is_close =
+        |matcher: &&Matcher| labels.iter().any(|(_, value)| value.contains(matcher.value()));
+    matchers.iter().filter(is_close).count()
 }

@@ -2,16 +2,20 @@
 
 mod confirmation;
 mod current;
+mod decisions;
 mod episode;
 mod gather;
 mod lookup;
+mod near_misses;
 mod question;
 mod routing;
 mod types;
 
 pub(super) use confirmation::receiver_of;
-pub(super) use current::{CurrentState, IntegrationStatus, Mute, MuteKind, Timer};
+pub(super) use current::{CurrentState, IntegrationStatus, Mute, MuteKind};
+pub(super) use decisions::Held;
 pub(crate) use gather::gather;
+pub(super) use near_misses::NearMiss;
 pub(crate) use question::{Absence, ExplainError, Question, Sources, check_receiver};
-pub(super) use routing::{MatchedRoute, Mismatch, Mode, Unmatched};
+pub(super) use routing::{MatchedRoute, Mismatch, Mode, Routing, Unmatched};
 pub(crate) use types::Evidence;

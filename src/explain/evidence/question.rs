@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::engine::StatusView;
 use crate::explain::relabel_drops::RelabelDrop;
@@ -75,10 +76,11 @@ pub(crate) enum Absence {
         labels: LabelSet,
         arrived: Timestamp,
     },
-    /// An alert with the same name fires, but its labels do not match.
+    /// An alert with the same name has fired, but its labels do not match.
     OtherLabels {
         selector: String,
         labels: LabelSet,
+        is_firing: bool,
     },
     HistoryDisabled {
         selector: String,
@@ -90,6 +92,11 @@ pub(crate) enum Absence {
         gap: Option<Gap>,
         /// A recent rejected push whose alerts could not be read.
         rejected: Option<Dropped>,
+        /// The known alert names that resemble the requested one.
+        similar: Vec<String>,
+        /// How long ago tocsin last received an alert, as far as it knows.
+        last_push: Option<Duration>,
+        has_peers: bool,
     },
 }
 

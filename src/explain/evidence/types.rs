@@ -7,12 +7,13 @@ use super::confirmation::Confirmations;
 use super::current::{CurrentState, Mute, MuteKind};
 use super::episode::interrupted;
 use super::lookup::Match;
+use super::near_misses::{self, NearMiss};
 use super::routing::{MatchedRoute, Mode, Routing, Unmatched};
 use crate::daemon::UpstreamStatus;
 use crate::engine::StatusView;
 use crate::history::{
     AlertContent, AlertHistory, Dropped, Firing, ForwardRecord, Gap, NotificationOutcome,
-    NotificationRecord,
+    NotificationRecord, Outage,
 };
 use crate::model::{
     Confirmation, ConfirmationState, Fingerprint, LabelSet, Outcome, Silence, Suppression,
@@ -42,16 +43,19 @@ pub(crate) struct Evidence {
     pub(crate) confirmations: Confirmations,
     /// True if the alert has timed out, and the fallback is holding back its resolve.
     pub(crate) is_resolve_held: bool,
-    /// The receivers whose notifications were being retried at a past time.
-    pub(crate) retrying: Vec<String>,
+    /// The name of an alert that matched `--delivery.fallback-on` when it mattered for this one.
+    pub(crate) fallback_trigger: Option<String>,
+    pub(crate) near_misses: Vec<NearMiss>,
     /// The receiver in the question.
     pub(crate) receiver: Option<String>,
     /// The notifications to the other receivers, which decide whether the alert escalates.
     pub(crate) to_others: Vec<NotificationRecord>,
     /// The other alerts that match the question.
     pub(crate) others: Vec<Match>,
-    /// A matching alert that was dropped or rejected during this firing or after it.
-    pub(crate) dropped: Option<Dropped>,
+    /// The evidence about the first of `others`.
+    pub(crate) other_evidence: Vec<Self>,
+    /// The last matching alerts that were dropped or rejected, newest first.
+    pub(crate) dropped: Vec<Dropped>,
     /// `None` unless the question is verbose.
     pub(crate) unmatched: Option<Vec<Unmatched>>,
 }
@@ -94,6 +98,10 @@ pub(crate) struct Alertmanagers {
     pub(crate) dropped_by: Vec<String>,
     /// The last errors of those that get the alert, by push URL. Empty if the question is about the past.
     pub(crate) errors: HashMap<String, String>,
+    /// Their outages during the firing, oldest first.
+    pub(crate) outages: Vec<Outage>,
+    /// Their silences that match the alert during the firing, each with the push URL.
+    pub(crate) silences: Vec<(Arc<str>, Arc<Silence>)>,
     /// What they report about the alert.
     pub(crate) statuses: Vec<UpstreamStatus>,
     /// The names of the alerts that inhibit it there, by fingerprint.
@@ -236,10 +244,25 @@ impl Evidence {
 
     /// Returns the author of an Alertmanager's silence, if it is known.
     pub(crate) fn author_of(&self, id: &str) -> Option<&str> {
-        let reported =
-            self.alertmanagers.statuses.iter().filter_map(|found| found.silence.as_ref());
-        let mut silences = reported.chain(self.silences.iter().map(|silence| &**silence));
+        let reported = self.alertmanagers.silences.iter().map(|(_, silence)| silence);
+        let mut silences = reported.chain(&self.silences);
         silences.find(|silence| silence.id == id).map(|silence| &*silence.created_by)
+    }
+
+    /// Adds the Alertmanagers' silences, each list with its push URL. This may compile their regexes.
+    pub(crate) fn add_upstream_silences(&mut self, lists: Vec<(Arc<str>, Vec<Silence>)>) {
+        let (began, end, labels) =
+            (self.began, self.ended().unwrap_or(self.at), &self.content.labels);
+        for (url, silences) in lists {
+            let silences: Vec<_> = silences.into_iter().map(Arc::new).collect();
+            near_misses::add(&mut self.near_misses, silences.iter(), labels, (began, end));
+            let matching = silences.into_iter().filter(|silence| {
+                silence.starts_at <= end
+                    && began <= silence.ends_at
+                    && near_misses::matches(silence, labels)
+            });
+            self.alertmanagers.silences.extend(matching.map(|one| (Arc::clone(&url), one)));
+        }
     }
 
     /// Adds the Alertmanagers' responses.
@@ -258,11 +281,11 @@ impl Evidence {
             ConfirmationState::Muted(UpstreamMute::Inhibition(source)) => Some(source.as_str()),
             _ => None,
         });
-        self.alertmanagers.inhibitors = sources
+        let names = sources
             .map(String::as_str)
             .chain(confirmed)
-            .filter_map(|source| Some((source.to_owned(), name_of(source.parse().ok()?)?)))
-            .collect();
+            .filter_map(|source| Some((source.to_owned(), name_of(source.parse().ok()?)?)));
+        self.alertmanagers.inhibitors.extend(names);
         self.alertmanagers.statuses = statuses;
     }
 
@@ -287,9 +310,14 @@ impl Evidence {
     }
 
     /// Returns what mutes a firing alert. Otherwise returns what muted it last, unless a
-    /// notification followed.
+    /// notification followed or the alert went on firing after that silence.
     pub(crate) fn last_mute(&self) -> Option<Mute> {
-        let Some(current) = &self.current else { return self.mute_of(self.while_firing().next()?) };
+        let Some(current) = &self.current else {
+            let has_lapsed = |mute: &Mute| {
+                self.ended().is_none() && mute.until.is_some_and(|until| until <= self.at)
+            };
+            return self.mute_of(self.while_firing().next()?).filter(|mute| !has_lapsed(mute));
+        };
         let mut mute = current.mute.clone()?;
         let mut recorded = self.while_firing().filter_map(|record| self.mute_of(record));
         if mute.kind != MuteKind::Inhibition

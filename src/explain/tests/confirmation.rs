@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
 use crate::engine::{DeliveryEvent, Event, Options, Report, alert_hash};
 use crate::explain::Question;
+use crate::history::UpstreamRecord;
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState as State, ConfirmationSubject as Subject,
     ForwardOutcome, IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, Outcome, Timestamp,
@@ -175,6 +176,15 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     tocsin.resolve("Disk", 0);
     let text = "ended before its deadline and was never confirmed";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
+    let mut evidence = tocsin.evidence("Disk");
+    let (url, integration) = (destination("am").url, integration("oncall"));
+    evidence.past.upstream.notifications.push(UpstreamRecord {
+        at: at(20),
+        url,
+        integration,
+        firing: false,
+    });
+    assert_verdict(&rendered(&evidence), "forwarded", 3, "so it had probably notified oncall");
 
     tocsin.run_until(at(40));
     let alert = forward(&mut tocsin, "Disk");
@@ -266,4 +276,14 @@ fn an_alert_that_was_overdue_before_a_restart_has_no_times() {
     let text =
         "before tocsin started and has not notified oncall (pagerduty). The deadline has passed.";
     assert_verdict(&tocsin.explain("Disk"), "overdue", 1, text);
+}
+
+#[test]
+fn an_inhibitor_keeps_its_name_after_it_has_resolved() {
+    let (mut tocsin, alert) = sidecar();
+    let source = forward(&mut tocsin, "NodeDown").fingerprint().to_string();
+    set(&mut tocsin, &alert, "oncall", State::Muted(UpstreamMute::Inhibition(source.into())));
+    tocsin.run_until(at(60));
+    ["NodeDown", "Disk"].into_iter().for_each(|name| tocsin.resolve(name, 0));
+    assert_verdict(&tocsin.explain("Disk"), "inhibited", 1, "inhibited by NodeDown");
 }

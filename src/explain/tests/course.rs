@@ -137,7 +137,12 @@ fn a_receiver_that_the_alert_did_not_last_for_is_named() {
     tocsin.fire("Disk");
     tocsin.run_until(at(60));
     tocsin.resolve("Disk", 0);
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ended before pager was notified.");
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "notified",
+        0,
+        "ended before pager was notified: pager was waiting for group_wait (5m).",
+    );
 }
 
 #[test]

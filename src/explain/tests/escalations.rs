@@ -105,3 +105,31 @@ fn a_rule_for_acknowledgements_waits_for_one() {
     tocsin.run_until(at(70));
     assert_verdict(&to_backup(&tocsin), "notified", 0, "quiet was notified of the acknowledgement");
 }
+
+#[test]
+fn an_escalation_is_not_due_when_its_acknowledgement_has_just_ended() {
+    let mut tocsin = Instance::new("route: {receiver: pager}");
+    tocsin.escalate("pager", Unacknowledged);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    tocsin.acknowledge("Disk", Duration::from_mins(2));
+    tocsin.run_until(at(200));
+    let response = tocsin.ask(&Question { receiver: Some("quiet"), ..question("Disk") });
+    assert_verdict(&response, "pending", 1, "that is not due yet");
+    // The next flush pages again and restarts the clock.
+    tocsin.run_until(at(1000));
+    let pages = tocsin.pages.iter().map(|page| (&*page.receiver, page.at));
+    assert_eq!(Vec::from_iter(pages), [("pager", at(30)), ("pager", at(330)), ("quiet", at(450))]);
+}
+
+#[test]
+fn a_truncated_message_is_not_called_a_notification() {
+    let mut tocsin = Instance::new("route: {receiver: pager}");
+    tocsin.escalate("pager", Undelivered);
+    tocsin.replies.insert(("pager", 0), Reply::FirstAlertOnly);
+    tocsin.fire("A");
+    tocsin.fire("B");
+    tocsin.run_until(at(400));
+    let response = tocsin.ask(&Question { receiver: Some("quiet"), ..question("B") });
+    assert_verdict(&response, "nobody", 1, "pager accepted a truncated message without this alert");
+}

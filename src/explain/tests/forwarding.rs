@@ -6,7 +6,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use super::instance::{
-    Instance, Reply, assert_verdict, at, destination, labels, question, rendered,
+    Instance, Reply, assert_verdict, at, destination, labels, question, rendered, timeline,
 };
 use crate::daemon::UpstreamStatus;
 use crate::engine::{DeliveryEvent, EntryDefinition, Event, Options};
@@ -29,6 +29,18 @@ fn report(tocsin: &mut Instance, host: &str, state: &Accepted, outcome: Outcome)
         outcome,
     }];
     tocsin.handle(Event::Outcomes { destination: destination(host), outcomes, notifies: true });
+}
+
+fn disk_silence(starts_at: u64) -> Silence {
+    let matchers = Vec::from_iter(question("Disk").matchers.iter().map(Into::into));
+    Silence {
+        id: "3f2c".into(),
+        matcher_sets: vec![matchers].into(),
+        starts_at: at(starts_at),
+        ends_at: at(3600),
+        created_by: "bob".into(),
+        ..Silence::default()
+    }
 }
 
 #[test]
@@ -106,13 +118,12 @@ fn a_silence_upstream_decides_only_if_it_held_everywhere_from_the_start() {
             silenced_by: silenced_at.map(|_| vec!["3f2c".to_owned()]),
             state: "suppressed".to_owned(),
         };
-        let silence = silenced_at.map(|second| Silence {
-            starts_at: at(second),
-            created_by: "bob".into(),
-            ..Silence::default()
-        });
+        tocsin.run_until(at(20));
         let mut evidence = tocsin.evidence("Disk");
-        let statuses = vec![UpstreamStatus { url: destination("am").url, status, silence }];
+        let silences = Vec::from_iter(silenced_at.map(disk_silence));
+        evidence.add_upstream_silences(vec![(destination("am").url, silences)]);
+        let statuses =
+            vec![UpstreamStatus { url: destination("am").url, status, receivers: vec![] }];
         evidence.add_upstream_statuses(statuses, &tocsin.sources().live);
         rendered(&evidence)
     };
@@ -167,10 +178,9 @@ fn a_silence_upstream_after_the_arrival_is_late_even_if_the_start_is_later() {
         silenced_by: Some(vec!["3f2c".to_owned()]),
         state: "suppressed".to_owned(),
     };
-    let silence =
-        Some(Silence { starts_at: at(60), created_by: "bob".into(), ..Silence::default() });
     let mut evidence = tocsin.evidence("Disk");
-    let statuses = vec![UpstreamStatus { url: destination("am").url, status, silence }];
+    evidence.add_upstream_silences(vec![(destination("am").url, vec![disk_silence(60)])]);
+    let statuses = vec![UpstreamStatus { url: destination("am").url, status, receivers: vec![] }];
     evidence.add_upstream_statuses(statuses, &tocsin.sources().live);
     assert_verdict(&rendered(&evidence), "forwarded", 3, "it is now silenced by bob");
 }
@@ -210,15 +220,22 @@ fn the_fallback_names_its_timer_and_its_trigger() {
     tocsin.run_until(at(5));
     tocsin.resolve("Blip", 0);
     let response = tocsin.explain("Blip");
-    assert_verdict(&response, "unknown", 3, "(--delivery.fallback-after=2m).");
+    assert_verdict(&response, "unknown", 3, "waiting for --delivery.fallback-after (2m).");
     assert!(response["verdict"]["decidedBy"].is_null());
-    let text = "the fallback had not notified (--delivery.fallback-after=2m).";
+    let text =
+        "the fallback had not notified: pager was waiting for --delivery.fallback-after (2m).";
     assert_verdict(&tocsin.explain_at("Blip", 3), "unknown", 3, text);
 
     tocsin.fire("Broken");
-    let mut evidence = tocsin.evidence("Broken");
-    evidence.current.as_mut().unwrap().is_covered = false;
-    assert_verdict(&rendered(&evidence), "unknown", 3, "stranded while Broken is firing");
+    assert_verdict(&tocsin.explain("Broken"), "unknown", 3, "stranded while Broken is firing");
+
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    tocsin.resolve("Broken", 5);
+    tocsin.resolve("Disk", 5);
+    tocsin.run_until(at(900));
+    let events = tocsin.explain("Disk")["events"].to_string();
+    assert!(events.contains("as the fallback; Broken matched --delivery.fallback-on"), "{events}");
 }
 
 fn fallback(hosts: &[&str], entries: Vec<EntryDefinition>) -> Instance {
@@ -328,4 +345,91 @@ fn a_silence_that_cannot_be_applied_is_named() {
     let text = "The silence 3f2c by bob may be meant for this alert. This silence does not apply: ";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
     assert!(!tocsin.explain("Load").to_string().contains("3f2c"));
+}
+
+#[test]
+fn a_silence_upstream_is_not_certain_while_another_alertmanager_is_unreachable() {
+    let mut tocsin = sidecar(&["am", "other"]);
+    tocsin.forwarding_errors.insert(destination("other").url.to_string(), "refused".into());
+    let state = tocsin.fire("Disk");
+    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.add_upstream_silences(vec![(destination("am").url, vec![disk_silence(0)])]);
+    let text = "other has not accepted the alert from tocsin: refused.";
+    assert_verdict(&rendered(&evidence), "forwarded", 3, text);
+}
+
+#[test]
+fn a_silence_upstream_still_decides_after_the_resolve() {
+    let mut tocsin = sidecar(&["am"]);
+    let state = tocsin.fire("Disk");
+    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    tocsin.run_until(at(90));
+    tocsin.resolve("Disk", 0);
+    let explain = |silence| {
+        let mut evidence = tocsin.evidence("Disk");
+        evidence.add_upstream_silences(vec![(destination("am").url, vec![silence])]);
+        rendered(&evidence)
+    };
+    assert_verdict(&explain(disk_silence(0)), "silenced", 1, "was silenced by bob at am");
+    assert_verdict(&explain(Silence { ends_at: at(60), ..disk_silence(0) }), "forwarded", 3, "");
+}
+
+#[test]
+fn what_the_alertmanagers_report_is_passed_on() {
+    let mut tocsin = sidecar(&["am", "other"]);
+    let state = tocsin.fire("Disk");
+    let statuses =
+        [("am", Some(vec!["3f2c".to_owned()])), ("other", None)].map(|(host, silenced_by)| {
+            report(&mut tocsin, host, &state, Outcome::Delivered);
+            let status =
+                AlertStatus { inhibited_by: None, muted_by: None, silenced_by, state: "".into() };
+            UpstreamStatus {
+                url: destination(host).url,
+                status,
+                receivers: vec!["null".to_owned()],
+            }
+        });
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.add_upstream_statuses(statuses.into(), &tocsin.sources().live);
+    assert_verdict(&rendered(&evidence), "forwarded", 3, "routes it to the receiver null.");
+    assert_verdict(&rendered(&evidence), "forwarded", 3, "silenced (silence 3f2c) only at am,");
+}
+
+#[test]
+fn an_outage_stays_in_the_explanation_after_it_has_ended() {
+    let mut tocsin = sidecar(&["am"]);
+    let outage = |error: Option<&str>| Event::Outage {
+        url: destination("am").url,
+        error: error.map(String::from),
+    };
+    tocsin.handle(outage(Some("connection refused")));
+    tocsin.run_until(at(10));
+    tocsin.fire("Disk");
+    tocsin.restart(Duration::from_secs(5));
+    tocsin.handle(outage(Some("timed out")));
+    tocsin.resolve("Disk", 10);
+    tocsin.run_until(at(600));
+    tocsin.handle(outage(None));
+    let response = tocsin.explain("Disk");
+    let text = "Forwarding to am failed from 12:00:00 UTC for 10m: connection refused.";
+    assert_verdict(&response, "unknown", 3, text);
+    let lines = timeline(&response);
+    let ends = [&lines[0], lines.last().unwrap()];
+    assert_eq!(ends, ["12:00:00 Cannot forward to am", "12:10:00 am responds again"]);
+    assert_verdict(&tocsin.explain_at("Disk", 12), "unknown", 3, "had been failing since 12:00:00");
+    tocsin.run_until(at(700));
+    tocsin.fire("Load");
+    assert!(!tocsin.explain("Load").to_string().contains("refused"));
+}
+
+#[test]
+fn an_acknowledgement_does_not_claim_to_stop_an_alertmanagers_repeats() {
+    let mut tocsin = fallback(&["am"], Vec::new());
+    let state = tocsin.fire("Disk");
+    tocsin.run_until(at(200));
+    tocsin.acknowledge("Disk", Duration::from_hours(1));
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "so it is not repeated");
+    report(&mut tocsin, "am", &state, Outcome::Delivered);
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ana acknowledged the alert. The");
 }

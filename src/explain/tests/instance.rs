@@ -1,6 +1,6 @@
 //! An engine with its history and mock receivers.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::config::AlertmanagerFile;
 use crate::engine::{
     Cluster, DeliveryEvent, Engine, EntryDefinition, EscalationDefinition, Event, Options, Plan,
-    PlanDefinition, Report, ReportLevel, Scheduled, StoreLimits, VirtualRun,
+    PlanDefinition, Report, ReportLevel, RequestStatus, Scheduled, StoreLimits, VirtualRun,
 };
 use crate::explain::evidence::Evidence;
 use crate::explain::{ExplainError, Question, Sources, Zone, gather, render, render_absence};
@@ -31,6 +31,7 @@ receivers:
   - {name: both, webhook_configs: [{url: 'http://a/'}, {url: 'http://b/', send_resolved: false}]}
   - {name: quiet, webhook_configs: [{url: 'http://a/', send_resolved: false}]}
   - {name: void}
+  - {name: oncall, webhook_configs: [{url: 'http://a/'}]}
 ";
 
 pub(super) fn at(seconds: u64) -> Timestamp {
@@ -92,6 +93,10 @@ pub(super) struct Instance {
     pub(super) replies: HashMap<(&'static str, u32), Reply>,
     pub(super) latency: Duration,
     pub(super) pages: Vec<Page>,
+    /// Every request, with its time and how many of its alerts the service confirmed.
+    pub(super) requests: Vec<(Timestamp, Notification, usize)>,
+    /// The attempts whose response arrived before a restart.
+    pub(super) answered: HashSet<(DeliveryId, u32)>,
     pub(super) has_peers: bool,
     /// The `alertmanagers` entries of the next reload.
     pub(super) entries: Vec<EntryDefinition>,
@@ -126,6 +131,8 @@ impl Instance {
             replies: HashMap::new(),
             latency: Duration::from_millis(10),
             pages: Vec::new(),
+            requests: Vec::new(),
+            answered: HashSet::new(),
             has_peers: false,
             entries: Vec::new(),
             forwarding_errors: HashMap::new(),
@@ -390,10 +397,14 @@ impl VirtualRun for Instance {
         };
         self.receipts.insert(notification.delivery, receipt);
         self.responses.respond(self.now + self.latency, notification.delivery, outcome);
+        self.requests.push((self.now, notification, if reply == Reply::Lost { 0 } else { count }));
     }
 
     fn report(&mut self) {
         let events = self.engine.take_reports().into_iter().map(|(at, report)| {
+            if let Report::Notify { request, answer: RequestStatus::Accepted } = &report {
+                self.answered.insert((request.delivery, request.attempts));
+            }
             let mut receipts = self.receipts.extract_if(|id, _| report.is_response_to(*id));
             let receipt = receipts.next().map(|(_, receipt)| Box::new(receipt));
             HistoryEvent { receipt, ..HistoryEvent::new(at, report, &self.rules) }

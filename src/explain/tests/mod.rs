@@ -6,6 +6,8 @@ mod escalations;
 mod forwarding;
 mod instance;
 mod missing_evidence;
+mod period;
+mod reasons;
 mod report;
 mod simulation;
 mod verdicts;

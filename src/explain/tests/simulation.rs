@@ -1,14 +1,18 @@
 //! Asks about every alert at random times, while receivers fail and tocsin reloads and restarts.
 //! Each certain verdict must agree with what the receivers got.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::instance::{Instance, Reply, at, labels, question};
 use crate::explain::Question;
-use crate::model::Timestamp;
+use crate::model::{
+    Fingerprint, LabelSet, Notification, NotificationReason as Reason, Timestamp, format_label_set,
+    parse_duration,
+};
 
 const ALERTS: [&str; 4] = ["Disk node=a", "Disk node=b", "Down node=a", "Lag node=b"];
 const CONFIGS: [&str; 4] = [
@@ -30,6 +34,8 @@ struct Run {
     /// How often each kind of verdict was certain.
     certain: BTreeMap<String, usize>,
     uncertain: usize,
+    /// The reasons that were checked.
+    reasons: RefCell<BTreeSet<String>>,
 }
 
 impl Run {
@@ -98,6 +104,81 @@ impl Run {
         assert_eq!(verdicts(&self.tocsin), before, "a reload changed a past verdict");
     }
 
+    /// Compares the timeline's reasons and the counts of pages with the requests.
+    fn check_reasons(&self, labels: &LabelSet, response: &Value) {
+        let time = |value: &Value| Timestamp::parse(value.as_str().unwrap()).unwrap();
+        let has_alert = |request: &Notification, confirmed: usize| {
+            let mut alerts = request.alerts[..confirmed].iter();
+            alerts.find(|alert| alert.labels == *labels && !request.is_resolved(alert)).cloned()
+        };
+        let requests = || self.tocsin.requests.iter();
+        for event in response["events"].as_array().unwrap() {
+            let Some(why) = event["why"].as_str() else { continue };
+            let is_target = |request: &Notification| {
+                event["receiver"] == *request.integration.receiver
+                    && event["integration"] == format!("webhook[{}]", request.integration.index)
+            };
+            let mut sent = requests().filter(|(at, request, _)| {
+                is_target(request)
+                    && *at < time(&event["at"])
+                    && has_alert(request, request.alerts.len()).is_some()
+            });
+            let (_, request, _) = sent.next_back().unwrap();
+            let had_request = sent.any(|(_, other, _)| other.delivery != request.delivery);
+            let fingerprint = Fingerprint::of(labels);
+            let is_true = match (why, request.reason) {
+                ("the last request got no response", _) => had_request,
+                ("the alert was muted during the last notification", Reason::NewAlertsAdded) => {
+                    had_request
+                }
+                ("the alert joined its group", _) => request.newly_firing.contains(&fingerprint),
+                ("other alerts joined its group", Reason::NewAlertsAdded) => {
+                    had_request && !request.newly_firing.contains(&fingerprint)
+                }
+                ("other alerts of its group resolved", Reason::SomeAlertsResolved) => true,
+                (why, reason) => {
+                    why == reason.as_str()
+                        || why
+                            == format!(
+                                "new in the group {}",
+                                format_label_set(&request.group_labels)
+                            )
+                }
+            };
+            assert!(is_true, "{event:#} for {request:#?}");
+            self.note(why.split(" {").next().unwrap());
+        }
+        // An earlier firing is credited only with pages that arrived while it was the latest.
+        for pair in response["firings"].as_array().unwrap().windows(2) {
+            let Some(pages) = pair[1]["pages"].as_u64() else { continue };
+            let mut counts = BTreeMap::new();
+            for (_, request, confirmed) in requests().filter(|(_, request, _)| {
+                self.tocsin.answered.contains(&(request.delivery, request.attempt))
+            }) {
+                if has_alert(request, *confirmed)
+                    .is_some_and(|alert| alert.starts_at == time(&pair[1]["from"]))
+                {
+                    *counts.entry(&request.integration).or_insert(0) += 1;
+                }
+            }
+            assert_eq!(pages, counts.into_values().max().unwrap_or(0), "{}: {response:#}", pair[1]);
+        }
+        // A timer is blamed only if the alert did not outlast it.
+        let text = response["verdict"]["text"].as_str().unwrap();
+        if let Some((_, timer)) = text.split_once("was waiting for group_") {
+            let length = parse_duration(timer.split(['(', ')']).nth(1).unwrap()).unwrap();
+            let (firing, events) = (&response["firings"][0], response["events"].to_string());
+            let is_restarted = events.contains("configured") || events.contains("\"held\"");
+            let lasted = time(&firing["to"]).since(time(&firing["from"]));
+            assert!(is_restarted || lasted <= length + Duration::from_secs(1), "{response:#}");
+            self.note("a timer");
+        }
+    }
+
+    fn note(&self, reason: &str) {
+        self.reasons.borrow_mut().insert(reason.to_owned());
+    }
+
     fn check(&mut self, alert: &str, at: Option<Timestamp>) {
         let receiver = self.pick(&[None, None, Some("pager"), Some("both")]);
         let response = self.tocsin.ask(&Question { at, receiver, ..question(alert) });
@@ -123,6 +204,9 @@ impl Run {
             "not the latest firing: {}",
             context()
         );
+        if at.is_none() && receiver.is_none() && !explained.is_null() {
+            self.check_reasons(&labels, &response);
+        }
         if verdict["known"] == true {
             assert_eq!(verdict["notified"], starts.contains(explained), "{}", context());
             *self.certain.entry(verdict["kind"].as_str().unwrap().to_owned()).or_default() += 1;
@@ -133,12 +217,12 @@ impl Run {
 }
 
 fn simulate(seeds: std::ops::Range<u64>) {
-    let (mut certain, mut uncertain) = (BTreeMap::new(), 0);
+    let (mut certain, mut uncertain, mut reasons) = (BTreeMap::new(), 0, RefCell::default());
     for seed in seeds {
         println!("seed {seed}");
         let tocsin = Instance::new(CONFIGS[seed as usize % CONFIGS.len()]);
         let random = fastrand::Rng::with_seed(seed);
-        let mut run = Run { tocsin, random, firing: BTreeMap::new(), certain, uncertain };
+        let mut run = Run { tocsin, random, firing: BTreeMap::new(), certain, uncertain, reasons };
         for step in 0..STEPS {
             run.step();
             let alert = ALERTS[step % ALERTS.len()];
@@ -146,9 +230,10 @@ fn simulate(seeds: std::ops::Range<u64>) {
             run.check(alert, None);
             run.check(alert, Some(past));
         }
-        (certain, uncertain) = (run.certain, run.uncertain);
+        (certain, uncertain, reasons) = (run.certain, run.uncertain, run.reasons);
     }
     println!("certain: {certain:?}, uncertain: {uncertain}");
+    assert!(reasons.borrow().len() >= 6, "too few reasons: {reasons:?}");
     assert!(certain.len() >= 8, "too few kinds of verdict: {certain:?}");
     assert!(uncertain * 4 < certain.values().sum(), "\"unknown\" is never wrong, but useless");
 }

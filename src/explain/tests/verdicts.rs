@@ -71,8 +71,7 @@ fn a_pending_notification_names_its_timer() {
     assert_verdict(&tocsin.explain("Second"), "pending", 1, "Waiting for group_interval (5m).");
     tocsin.run_until(at(47));
     tocsin.resolve("Second", 40);
-    let text =
-        "ended after 7s, before tocsin sent a notification (group_wait 30s, group_interval 5m).";
+    let text = "ended after 7s, before tocsin sent a notification: pager was waiting for group_interval (5m).";
     assert_verdict(&tocsin.explain("Second"), "resolved", 1, text);
 }
 
@@ -102,7 +101,7 @@ fn partial_delivery_names_the_failure_first() {
         "both/webhook[1] failed: 400. both/webhook[0] was notified after 30s."
     );
     assert_eq!((&verdict["answer"], &verdict["partial"]), (&json!("notified"), &json!(true)));
-    assert_eq!(details(&response, "notified"), ["webhook[0]: 200 OK in 10 ms"]);
+    assert_eq!(details(&response, "notified"), ["webhook[0]: 200 OK in 10 ms; first notification"]);
 }
 
 #[test]
@@ -131,7 +130,7 @@ fn retries_are_shown_and_the_time_before_them_is_a_failure() {
     tocsin.run_until(at(100));
     let response = tocsin.explain("Disk");
     assert_verdict(&response, "notified", 0, " attempts.");
-    assert!(details(&response, "notified")[0].ends_with("s late; last error: 503"), "{response:#}");
+    assert!(details(&response, "notified")[0].contains("s; last error: 503;"), "{response:#}");
     assert_verdict(&tocsin.explain_at("Disk", 35), "failed", 1, "pager/webhook[0] failed: 503.");
 }
 

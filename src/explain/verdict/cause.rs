@@ -4,7 +4,7 @@ use super::confirmation;
 use super::escalations::{excluded, not_escalated};
 use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, UpstreamMute, Wait};
 use crate::daemon::UpstreamStatus;
-use crate::engine::NotifyStatus;
+use crate::engine::{DecisionReason, NotifyStatus};
 use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode};
 use crate::history::{Gap, NotificationOutcome, NotificationRecord, Rule};
 use crate::model::{Outcome, Suppression, Timestamp};
@@ -134,22 +134,24 @@ fn escalation(evidence: &Evidence) -> Option<Cause<'_>> {
 }
 
 /// Returns the wait that ends first, with the receivers that share it.
-fn waiting(current: &CurrentState) -> Option<Cause<'_>> {
-    let wait = |found: &IntegrationStatus| match found.status {
-        NotifyStatus::PeersFirst { .. } => Some(((0, None), Wait::Peers)),
-        NotifyStatus::Queued => Some(((1, None), Wait::SendQueue)),
-        NotifyStatus::Pending { next: Some(at) } => {
-            Some(((2, Some(at)), Wait::Timer(found.timer, at)))
-        }
-        NotifyStatus::Pending { next: None } => Some(((3, None), Wait::Admission)),
-        NotifyStatus::NotifiedBefore { .. } | NotifyStatus::Notified { .. } => {
-            Some(((4, None), Wait::Repeat))
-        }
-        _ => None,
+fn waiting<'a>(current: &'a CurrentState) -> Option<Cause<'a>> {
+    let wait = |found: &'a IntegrationStatus| {
+        let (rank, reason, until) = match found.status {
+            NotifyStatus::PeersFirst { .. } => (0, DecisionReason::Peers, None),
+            NotifyStatus::Queued => (1, DecisionReason::SendQueue, None),
+            NotifyStatus::Pending { next } => (2 + u8::from(next.is_none()), found.wait, next),
+            NotifyStatus::NotifiedBefore { .. } | NotifyStatus::Notified { .. } => {
+                (4, DecisionReason::AlreadyNotified, None)
+            }
+            _ => return None,
+        };
+        Some(((rank, until), Wait { reason, until, options: &found.options }))
     };
-    let (_, first) = current.statuses.iter().filter_map(wait).min_by_key(|(order, _)| *order)?;
-    let same =
-        current.statuses.iter().filter(|found| wait(found).is_some_and(|(_, wait)| wait == first));
+    let (order, first) =
+        current.statuses.iter().filter_map(wait).min_by_key(|(order, _)| *order)?;
+    let same = current.statuses.iter().filter(|found| {
+        wait(found).is_some_and(|(other, wait)| other == order && wait.reason == first.reason)
+    });
     let mut receivers: Vec<&str> = same.map(|found| &*found.receiver).collect();
     receivers.dedup();
     Some(Cause::Waiting { receivers, wait: first })
@@ -188,34 +190,36 @@ fn forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
     let mutes: Option<Vec<_>> =
         statuses.iter().map(|found| Some((&*found.url, upstream_mute(evidence, found)?))).collect();
     let mute = mutes.and_then(|mutes| mutes.into_iter().next());
-    // Only a silence has a start time. An inhibition may have begun after a notification.
-    let is_silenced_from_start = |url: &&str| {
-        let silence = statuses
-            .iter()
-            .find(|found| *found.url == **url)
-            .and_then(|found| found.silence.as_ref());
-        // Without a history, the arrival of an alert with a future `startsAt` is unknown.
-        let is_start_known = evidence.firing().is_some() || evidence.began < evidence.at;
-        is_start_known && silence.is_some_and(|silence| silence.starts_at <= evidence.began)
-    };
-    Some(match mute {
-        Some((url, UpstreamMute::Silence { id, author: Some(author) }))
-            if urls.iter().all(is_silenced_from_start) =>
-        {
-            Cause::SilencedUpstream { url, id, author }
-        }
-        mute => Cause::Forwarded { urls, mute },
-    })
+    // The rule engine may push to an Alertmanager that tocsin cannot reach.
+    let others = evidence.alertmanagers.discovered.iter().map(|url| &**url);
+    let all = urls.iter().copied().chain(others.filter(|url| !evidence.is_dropped_for(url)));
+    let silenced: Option<Vec<_>> = all.map(|url| silenced_throughout(evidence, url)).collect();
+    let silenced = silenced.and_then(|silenced| silenced.into_iter().next());
+    Some(silenced.unwrap_or(Cause::Forwarded { urls, mute }))
 }
 
-fn upstream_mute<'a>(
+/// Only a silence has a start time. An inhibition may have begun after a notification.
+fn silenced_throughout<'a>(evidence: &'a Evidence, url: &'a str) -> Option<Cause<'a>> {
+    // Without a history, the arrival of an alert with a future `startsAt` is unknown.
+    let is_start_known = evidence.firing().is_some() || evidence.began < evidence.at;
+    let end = evidence.ended().unwrap_or(evidence.at);
+    let mut listed = evidence.alertmanagers.silences.iter();
+    let (_, silence) = listed.find(|(other, silence)| {
+        is_start_known
+            && **other == *url
+            && silence.starts_at <= evidence.began
+            && end <= silence.ends_at
+    })?;
+    Some(Cause::SilencedUpstream { url, id: &silence.id, author: &silence.created_by })
+}
+
+pub(super) fn upstream_mute<'a>(
     evidence: &'a Evidence,
     found: &'a UpstreamStatus,
 ) -> Option<UpstreamMute<'a>> {
     let first = |list: &'a Option<Vec<String>>| list.as_ref()?.first().map(String::as_str);
     if let Some(id) = first(&found.status.silenced_by) {
-        let author = found.silence.as_ref().map(|silence| &*silence.created_by);
-        return Some(UpstreamMute::Silence { id, author });
+        return Some(UpstreamMute::Silence { id, author: evidence.author_of(id) });
     }
     if let Some(source) = first(&found.status.inhibited_by) {
         let name = evidence.alertmanagers.inhibitors.get(source);

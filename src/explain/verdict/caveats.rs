@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use super::cause::upstream_mute;
 use super::escalations::not_escalated;
 use super::resolves;
 use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::Evidence;
-use crate::history::{Gap, NotificationRecord};
+use crate::history::{ForwardRecord, Gap, NotificationRecord};
 use crate::model::Outcome;
 
 /// Prometheus sends a firing alert at once and resends it every minute, so a longer delay means
@@ -38,7 +39,8 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
         Cause::Failed => {
             caveats.extend(evidence.last_mute().map(|mute| Caveat::Muted(MuteEffect::Later, mute)))
         }
-        Cause::Forwarded { .. } => {
+        Cause::Forwarded { mute, .. } => {
+            caveats.extend(muted_only_at(evidence).filter(|_| mute.is_none()));
             let is_replaced = evidence.current.is_some()
                 && evidence.is_acceptor_gone()
                 && !evidence.alertmanagers.are_missing;
@@ -57,12 +59,14 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
     }
     if !matches!(cause, Cause::NotEscalated(_)) {
         // The other reasons are evident from the verdict.
-        let notable = not_escalated(evidence)
-            .filter(|found| matches!(found.why, Hold::Acknowledged(_) | Hold::NothingToDeliver));
+        let notable = not_escalated(evidence).filter(|found| {
+            matches!(found.why, Hold::Acknowledged(_) | Hold::NothingToDeliver | Hold::Truncated)
+        });
         caveats.extend(notable.take(MAX_ESCALATIONS).map(Caveat::NotEscalated));
     }
     let unusable = evidence.current.iter().flat_map(|current| &current.unusable_silences);
     caveats.extend(unusable.map(|(silence, why)| Caveat::UnusableSilence(silence, why)));
+    caveats.extend(outage(evidence, cause));
     caveats.extend(evidence.is_stranded().then_some(Caveat::Stranded));
     caveats
 }
@@ -116,7 +120,8 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
             caveats.push(Caveat::Acknowledged {
                 by: &ack.created_by,
                 until: ack.ends_at,
-                stops_repeats: repeated.is_empty(),
+                // The acknowledgement does not stop an Alertmanager's repeats.
+                stops_repeats: repeated.is_empty() && !current.is_covered,
             });
         }
     }
@@ -198,25 +203,30 @@ fn received_late(evidence: &Evidence) -> Option<Caveat<'_>> {
     (late > LATE_THRESHOLD && !evidence.past.lacks_start).then_some(Caveat::ReceivedLate(late))
 }
 
-/// Returns what, besides the timers, may have kept a notification from being attempted.
-fn delays(evidence: &Evidence) -> Vec<Caveat<'_>> {
-    let routes = evidence.routes();
+/// Returns what may have kept tocsin from having the alert in time.
+fn delays(evidence: &Evidence) -> impl Iterator<Item = Caveat<'_>> {
     let downtime = evidence.missing.gaps.iter().find(|gap| matches!(gap, Gap::Downtime(..)));
-    let retrying = evidence.retrying.iter().map(String::as_str);
-    let retrying: Vec<&str> = retrying
-        .filter(|name| routes.iter().any(|route| *route.options.receiver == **name))
-        .collect();
-    let pause = match &evidence.past.firings[..] {
-        [last, previous, ..] => previous.resolved_at.map(|end| last.accepted_at.since(end)),
-        _ => None,
-    };
-    let flapped =
-        pause.filter(|pause| routes.iter().any(|route| *pause < route.options.group_interval));
-    let caveats = [
-        received_late(evidence),
-        downtime.map(Caveat::Downtime),
-        (!retrying.is_empty()).then_some(Caveat::Retrying(retrying)),
-        flapped.map(Caveat::Flapped),
-    ];
-    caveats.into_iter().flatten().collect()
+    received_late(evidence).into_iter().chain(downtime.map(Caveat::Downtime))
+}
+
+/// Finds an outage that the current errors do not show, unless an Alertmanager had the alert anyway.
+fn outage<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Caveat<'a>> {
+    let is_by_fallback = evidence.while_firing().any(|record| record.fallback);
+    let mut outages = evidence.alertmanagers.outages.iter();
+    let outage = outages.find(|outage| {
+        let is_late = |sent: &ForwardRecord| sent.at > outage.since;
+        !evidence.alertmanagers.errors.contains_key(&outage.url)
+            && (is_by_fallback
+                || (!matches!(cause, Cause::Delivered(_))
+                    && evidence.forwarded(Outcome::Delivered).all(is_late)))
+    });
+    outage.map(Caveat::Outage)
+}
+
+/// Finds an Alertmanager that mutes the alert although another one does not.
+fn muted_only_at(evidence: &Evidence) -> Option<Caveat<'_>> {
+    let mut statuses = evidence.alertmanagers.statuses.iter();
+    let (url, mute) =
+        statuses.find_map(|found| Some((&found.url, upstream_mute(evidence, found)?)))?;
+    Some(Caveat::MutedOnlyAt(url, mute))
 }

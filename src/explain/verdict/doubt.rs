@@ -2,7 +2,8 @@
 //! would have been recorded.
 
 use super::confirmation::is_conclusive;
-use super::types::{Cause, Doubt, Kind, Wait};
+use super::types::{Cause, Doubt, Kind};
+use crate::engine::DecisionReason;
 use crate::explain::evidence::{CurrentState, Evidence, Mode};
 use crate::history::Gap;
 
@@ -81,7 +82,7 @@ fn peer_may_have_notified(evidence: &Evidence, cause: &Cause<'_>) -> bool {
             let waits = evidence.current.as_ref().is_some_and(CurrentState::waits_for_peers);
             was_down || (waits && evidence.while_firing().next().is_none())
         }
-        Cause::Waiting { wait, .. } => *wait == Wait::Peers,
+        Cause::Waiting { wait, .. } => wait.reason == DecisionReason::Peers,
         // Each peer keeps its own escalation clocks.
         Cause::ExpiredDuringDowntime(_) | Cause::NotEscalated(_) => true,
         _ => evidence.current.as_ref().is_none_or(CurrentState::waits_for_peers),

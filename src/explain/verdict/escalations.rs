@@ -41,7 +41,9 @@ fn hold<'a>(evidence: &'a Evidence, route: &MatchedRoute, rule: &'a Escalation) 
             return Hold::NothingToDeliver;
         }
         if is_delivered(evidence, &rule.from) {
-            return Hold::Delivered;
+            let has_alert = sent_to(evidence, &rule.from)
+                .any(|record| record.outcome.is_completed() && !record.omitted);
+            return if has_alert { Hold::Delivered } else { Hold::Truncated };
         }
     }
     let end = evidence.ended().unwrap_or(evidence.at);

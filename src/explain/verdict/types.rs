@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::explain::evidence::{Evidence, Mute, MuteKind, Timer};
-use crate::history::{ForwardRecord, Gap, NotificationRecord, Rule};
+use crate::engine::{DecisionReason, RouteOptions};
+use crate::explain::evidence::{Evidence, Mute, MuteKind};
+use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
 use crate::model::{Confirmation, ConfirmationState, Escalation, Matcher, Silence, Timestamp};
 
 /// Whether a receiver was notified that the alert fires, and why or why not.
@@ -42,7 +43,7 @@ pub(crate) enum Cause<'a> {
     Muted(Mute),
     Waiting {
         receivers: Vec<&'a str>,
-        wait: Wait,
+        wait: Wait<'a>,
     },
     NoIntegrations(Vec<&'a str>),
     /// The alert is not routed to the receiver in the question.
@@ -123,6 +124,8 @@ pub(crate) enum Hold<'a> {
     Muted(Mute),
     /// The rule's source receiver was notified.
     Delivered,
+    /// The source receiver accepted a message that left the alert out.
+    Truncated,
     /// The source receiver has no integrations, so nothing can be undelivered.
     NothingToDeliver,
     /// The Alertmanagers have the alert, so the fallback does not apply.
@@ -131,17 +134,12 @@ pub(crate) enum Hold<'a> {
 }
 
 /// What a pending notification waits for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wait {
-    Timer(Timer, Timestamp),
-    /// The receiver never got the previous firing's resolve, so this one counts as a repeat.
-    Repeat,
-    /// The turn of the peers that come first.
-    Peers,
-    /// The limit on concurrent requests.
-    SendQueue,
-    /// `--dispatch.max-aggregation-groups`, or a flush that is still running.
-    Admission,
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Wait<'a> {
+    pub(crate) reason: DecisionReason,
+    /// When a timer ends.
+    pub(crate) until: Option<Timestamp>,
+    pub(crate) options: &'a RouteOptions,
 }
 
 /// What mutes an alert at an Alertmanager.
@@ -286,10 +284,9 @@ pub(crate) enum Caveat<'a> {
     UnusableSilence(&'a Silence, &'a str),
     Stranded,
     AlertmanagersReplaced,
-    /// These receivers were retrying other notifications, which delays a group's next flush.
-    Retrying(Vec<&'a str>),
-    /// The previous firing had ended this shortly before.
-    Flapped(Duration),
+    Outage(&'a Outage),
+    /// The Alertmanager with this push URL mutes the alert, and another one does not.
+    MutedOnlyAt(&'a str, UpstreamMute<'a>),
     Downtime(&'a Gap),
 }
 

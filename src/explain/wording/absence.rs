@@ -19,8 +19,13 @@ pub(crate) fn render_absence(absence: &Absence, zone: &Zone) -> Value {
         _ => (Kind::Unknown, Kind::Unknown, false),
     };
     let text = text(absence, zone);
+    let similar = match absence {
+        Absence::NotRecorded { similar, .. } => &similar[..],
+        _ => &[],
+    };
     json!({
         "error": text,
+        "similar": similar,
         "verdict": {
             "answer": answer, "kind": kind, "label": label(kind), "notified": false,
             "known": is_known, "text": text,
@@ -46,15 +51,16 @@ fn text(absence: &Absence, zone: &Zone) -> String {
             seconds(arrived.since(*asked)),
             zone.date_time(*arrived),
         ))],
-        Absence::OtherLabels { selector, labels } => vec![Some(format!(
-            "No alert {selector} has arrived, but {} is firing. external_labels and \
+        Absence::OtherLabels { selector, labels, is_firing } => vec![Some(format!(
+            "No alert {selector} has arrived, but {} {}. external_labels and \
              alert_relabel_configs may have changed its labels.",
-            format_label_set(labels)
+            format_label_set(labels),
+            if *is_firing { "is firing" } else { "has fired" }
         ))],
         Absence::HistoryDisabled { selector } => vec![Some(format!(
             "No alert {selector} is firing, and the history is disabled (--history.enabled=false)."
         ))],
-        Absence::NotRecorded { selector, asked, gap, rejected } => {
+        Absence::NotRecorded { selector, asked, gap, rejected, similar, last_push, has_peers } => {
             let arrived = asked.map(|at| format!("had arrived by {}", zone.date_time(at)));
             let arrived = arrived.as_deref().unwrap_or("has arrived");
             let first = match gap {
@@ -63,7 +69,20 @@ fn text(absence: &Absence, zone: &Zone) -> String {
                 }
                 None => format!("No alert {selector} {arrived}, or its history has expired."),
             };
-            vec![Some(first), rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone))]
+            vec![
+                Some(first),
+                rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone)),
+                Some(match &similar[..] {
+                    [] => "A rule engine does not push an alert while it is pending.".to_owned(),
+                    names => format!("Did you mean {}?", names.join(" or ")),
+                }),
+                last_push.map(|ago| {
+                    format!("The last known push of any alert was {} ago.", seconds(ago))
+                }),
+                has_peers.then(|| {
+                    "A cluster peer may have received it; run explain there too.".to_owned()
+                }),
+            ]
         }
     };
     sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")

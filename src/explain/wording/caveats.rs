@@ -1,6 +1,8 @@
 //! The sentences that follow a verdict's cause.
 
-use super::sentences::{Sentences, failure, name, not_accepted};
+use super::period::outage;
+use super::reasons::withheld;
+use super::sentences::{Sentences, failure, muted, name, not_accepted};
 use super::text::{capitalize, host, list, seconds, sentence, subject};
 use crate::explain::evidence::Mute;
 use crate::explain::verdict::{Caveat, MuteEffect, UnsentResolve};
@@ -29,7 +31,10 @@ impl Sentences<'_> {
             ),
             Caveat::Warning(record, text) => warning(record, text),
             Caveat::EndedBefore(receivers) => {
-                format!("The alert ended before {} notified.", subject(receivers, "was", "were"))
+                let held = receivers.iter().find_map(|name| self.evidence.last_held(name));
+                let why = held.map(|held| format!(": {}", withheld(self.evidence, &held)));
+                let who = subject(receivers, "was", "were");
+                format!("The alert ended before {who} notified{}.", why.unwrap_or_default())
             }
             Caveat::StillPending(receivers) => {
                 format!("{} not been notified yet.", subject(receivers, "has", "have"))
@@ -75,14 +80,11 @@ impl Sentences<'_> {
             Caveat::AlertmanagersReplaced => "The Alertmanagers have changed since; a new one \
                 gets the alert with the next resend."
                 .to_owned(),
-            Caveat::Retrying(receivers) => format!(
-                "Other notifications to {} were being retried, which can delay the group.",
-                list(receivers)
-            ),
-            Caveat::Flapped(pause) => format!(
-                "The previous firing had ended only {} earlier. A receiver that was notified of \
-                 that one is not notified again before repeat_interval.",
-                seconds(*pause)
+            Caveat::Outage(found) => outage(found, self.zone),
+            Caveat::MutedOnlyAt(url, mute) => format!(
+                "It is {} only at {}, so another Alertmanager may notify.",
+                muted(mute),
+                host(url)
             ),
             Caveat::Downtime(gap) => sentence(&capitalize(&gap.to_string())),
         }
@@ -123,7 +125,7 @@ impl Sentences<'_> {
     }
 
     fn stranded(&self) -> String {
-        let trigger = self.evidence.current.as_ref().and_then(|now| now.fallback_trigger.as_ref());
+        let trigger = self.evidence.fallback_trigger.as_ref();
         let why = trigger.map(|name| format!(" while {name} is firing (--delivery.fallback-on)"));
         let stranded = format!(
             "The alert is stranded{}, so tocsin decides in place of the Alertmanagers",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::sentences::Sentences;
-use super::text::{Event, Zone, capitalize, event, host, list, sentence};
+use super::text::{Event, Zone, capitalize, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, receiver_of};
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
@@ -31,6 +31,11 @@ impl Sentences<'_> {
             parts.reverse();
         }
         parts.concat().join(" ")
+    }
+
+    /// The log keeps only the last notification, and a resolve normally follows a page.
+    fn has_upstream_resolve(&self) -> bool {
+        self.evidence.past.upstream.notifications.iter().any(|record| !record.firing)
     }
 
     fn notified_at(&self, at: Timestamp) -> String {
@@ -60,11 +65,25 @@ impl Sentences<'_> {
             )
         };
         match (state, self.evidence.ended()) {
-            (State::Waiting { deadline, .. }, Some(end)) => format!(
-                "The alert ended{} and was never confirmed: Alertmanager's log showed no \
-                 notification to {to}.",
-                if end < *deadline { " before its deadline" } else { "" }
+            (State::Waiting { .. }, Some(_)) if self.has_upstream_resolve() => format!(
+                "Alertmanager sent the resolve, so it had probably notified {to} before. tocsin did \
+                 not read its log in between."
             ),
+            (State::Waiting { deadline, .. }, Some(end)) => {
+                let (when, hint) = if end < *deadline {
+                    (
+                        " before its deadline",
+                        " It may still have been waiting for group_wait or group_interval.",
+                    )
+                } else {
+                    ("", "")
+                };
+                format!(
+                    "After {}, the alert ended{when} and was never confirmed: Alertmanager's log \
+                     showed no notification to {to}.{hint}",
+                    seconds(end.since(self.evidence.began))
+                )
+            }
             (State::Waiting { accepted_at, deadline }, None) => format!(
                 "{} yet. The deadline {is} {}.",
                 late(accepted_at),

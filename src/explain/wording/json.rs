@@ -1,15 +1,17 @@
 //! Builds the response of `GET /api/v1/explain`.
 
+use std::cmp::Reverse;
+
 use serde_json::{Value, json};
 
 use super::absence::dropped_sentence;
 use super::caveats::warning;
 use super::sentences::Sentences;
 use super::text::{Zone, add_rule, gap_notes, label, list, route_name, seconds};
-use super::{confirmation, timeline};
+use super::{confirmation, period, timeline};
 use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched};
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
-use crate::history::{NotificationRecord, Rule};
+use crate::history::{Gap, NotificationRecord, Rule};
 use crate::model::{
     Fingerprint, LabelSet, Timestamp, format_duration, quote, truncate_for_display,
 };
@@ -20,17 +22,18 @@ const MAX_MATCHES: usize = 100;
 /// Decides the verdict and renders it with the evidence.
 pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
     let verdict = decide(evidence);
-    let firings = evidence.past.firings.iter().map(|firing| {
-        let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
-        json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to })
-    });
     let matches = evidence.others.iter().take(MAX_MATCHES).map(|other| {
-        json!({
+        let mut json = json!({
             "fingerprint": Fingerprint::of(&other.labels),
             "labels": other.labels,
             "startsAt": other.starts_at.to_rfc3339_millis(),
             "firing": other.is_firing(),
-        })
+        });
+        let mut all = evidence.other_evidence.iter();
+        if let Some(evidence) = all.find(|evidence| *evidence.labels() == other.labels) {
+            json["verdict"] = summary(evidence, &decide(evidence), zone);
+        }
+        json
     });
     let mut response = json!({
         "alert": {
@@ -48,7 +51,7 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
         "routes": evidence.routes().iter().map(|found| route(evidence, found)).collect::<Vec<_>>(),
         "next": timeline::next(evidence),
         "events": timeline::events(evidence, zone),
-        "firings": firings.collect::<Vec<_>>(),
+        "firings": period::firings(evidence),
         "others": evidence.others.len(),
         "matches": matches.collect::<Vec<_>>(),
         "notes": notes(evidence, &verdict, zone),
@@ -63,6 +66,16 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
     response
 }
 
+fn summary(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
+    json!({
+        "notified": verdict.is_notified(),
+        "known": verdict.doubt.is_none(),
+        "kind": verdict.kind(),
+        "label": label(verdict.kind()),
+        "text": Sentences { evidence, verdict, zone }.text(),
+    })
+}
+
 fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
     let failures = verdict.failures.iter().map(|failure| {
         let error = if failure.impact == Impact::Truncated { "truncated" } else { failure.error };
@@ -72,19 +85,16 @@ fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Valu
         Caveat::Warning(record, text) => Some(warning(record, text)),
         _ => None,
     });
-    let mut json = json!({
-        "notified": verdict.is_notified(),
-        "known": verdict.doubt.is_none(),
-        "answer": verdict.answer(),
-        "kind": verdict.kind(),
-        "label": label(verdict.kind()),
-        "partial": verdict.is_partial(),
-        "timedOut": matches!(verdict.cause, Cause::ExpiredDuringDowntime(_))
-            || verdict.caveats.iter().any(|caveat| matches!(caveat, Caveat::TimedOut(_))),
-        "failures": failures.collect::<Vec<_>>(),
-        "warnings": warnings.collect::<Vec<_>>(),
-        "text": Sentences { evidence, verdict, zone }.text(),
-    });
+    let mut json = summary(evidence, verdict, zone);
+    json["answer"] = json!(verdict.answer());
+    json["partial"] = json!(verdict.is_partial());
+    json["pages"] = json!(period::pages(evidence).max(verdict.is_notified().into()));
+    json["timedOut"] = json!(
+        matches!(verdict.cause, Cause::ExpiredDuringDowntime(_))
+            || verdict.caveats.iter().any(|caveat| matches!(caveat, Caveat::TimedOut(_)))
+    );
+    json["failures"] = failures.collect();
+    json["warnings"] = warnings.collect();
     if let Some((kind, rule)) = &verdict.rule {
         add_rule(&mut json, rule);
         json["decidedBy"] = json!(decided_by(*kind, rule));
@@ -188,7 +198,28 @@ fn unmatched(unmatched: &Unmatched, labels: &LabelSet) -> Value {
 /// Returns what the timeline lacks, and what has changed since. Unlike the verdict, this depends on
 /// when the question is asked.
 fn notes(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String> {
-    let mut notes = gap_notes(evidence.missing.gaps.iter());
+    let mut gaps = Vec::from_iter(&evidence.missing.gaps);
+    // Only one downtime is named, and the longest explains the most.
+    gaps.sort_by_key(|gap| match gap {
+        Gap::Downtime(since, until) => Some(Reverse(until.since(*since))),
+        _ => None,
+    });
+    let mut notes = gap_notes(gaps.into_iter());
+    let is_silenced = matches!(verdict.kind(), Kind::Silenced);
+    let near_misses = evidence.near_misses.iter().filter(|_| !is_silenced);
+    notes.extend(near_misses.map(|miss| period::near_miss(evidence, miss, zone)));
+    if evidence.missing.has_peers && matches!(verdict.cause, Cause::Delivered(_)) {
+        notes.push(
+            "Repeats that a cluster peer sent are missing here; run explain there too.".to_owned(),
+        );
+    }
+    if evidence.current.as_ref().is_some_and(|now| now.is_restored && now.restored_until.is_none())
+    {
+        notes.push(
+            "The rule engine has not resent the alert since the restart, so it may have resolved."
+                .to_owned(),
+        );
+    }
     if let Some((at, receivers)) = &evidence.config.rerouted {
         let to = if receivers.is_empty() { "no receiver".to_owned() } else { list(receivers) };
         let at = zone.date_time(*at);

@@ -4,6 +4,8 @@ mod absence;
 mod caveats;
 mod confirmation;
 mod json;
+mod period;
+mod reasons;
 mod sentences;
 mod text;
 mod timeline;

@@ -1,13 +1,15 @@
 //! The text of a verdict: failures, the cause, the doubt and the caveats, in this order.
 
+use super::reasons::{phrase, withheld};
 use super::text::{Zone, host, list, seconds, sentence, subject, ui_url};
-use crate::explain::evidence::{Evidence, Mode, Mute, Timer};
+use crate::engine::DecisionReason;
+use crate::explain::evidence::{Evidence, Mode, Mute};
 use crate::explain::verdict::{
     Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, UpstreamMute, Verdict,
     Wait,
 };
 use crate::history::NotificationRecord;
-use crate::model::{Escalation, format_duration, quote};
+use crate::model::{Escalation, quote, truncate_for_display};
 
 /// Further failures are only counted.
 const MAX_FAILURES: usize = 3;
@@ -53,7 +55,13 @@ impl Sentences<'_> {
         }
         parts.extend(doubt.iter().map(|doubt| self.doubt(doubt)));
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.extend(is_delivered.then(|| self.upstream()));
+        if let Cause::Delivered(delivery) = cause {
+            let upstream = self.evidence.confirmations.notified.first().zip(delivery.first);
+            let is_first = upstream.is_some_and(|((_, at), own)| *at < own.at);
+            parts.insert(if is_first { 0 } else { parts.len() }, self.upstream());
+        }
+        parts.insert(0, self.before_timeout());
+        parts.push(self.period());
         parts.retain(|part| !part.is_empty());
         parts.join(" ")
     }
@@ -96,7 +104,9 @@ impl Sentences<'_> {
             ),
             Cause::Failed => self.failures(),
             Cause::Sending(record) => format!("{} is being notified.", name(record.target())),
-            Cause::Muted(mute) => format!("The alert {} {}", self.is(), self.mute(mute)),
+            Cause::Muted(mute) => {
+                format!("The alert {} {}{}", self.is(), self.mute(mute), self.lapsed(mute))
+            }
             Cause::Waiting { receivers, wait } => self.waiting(receivers, *wait),
             Cause::NoIntegrations(receivers) => {
                 let has = if self.verdict.is_firing_now { ["has", "have"] } else { ["had"; 2] };
@@ -105,13 +115,18 @@ impl Sentences<'_> {
             }
             Cause::NotRouted(receiver) => self.not_routed(receiver),
             Cause::NotEscalated(found) => self.not_escalated(found),
+            Cause::ResolvedFirst { .. } if let Some(names) = self.with_open_incident() => format!(
+                "{} not notified again: the incident from an earlier page for this alert was still \
+                 open there.",
+                subject(&names, "was", "were")
+            ),
             Cause::ResolvedFirst { after, resolve } => {
                 let only = resolve
                     .map(|record| format!(" {} was sent only the resolve.", record.receiver));
                 let after =
                     after.map(|after| format!(" after {},", seconds(after))).unwrap_or_default();
-                let awaited = self.awaited();
-                format!("The alert ended{after} before {awaited}.{}", only.unwrap_or_default())
+                let (awaited, why) = (self.awaited(), self.why_withheld());
+                format!("The alert ended{after} before {awaited}{why}{}", only.unwrap_or_default())
             }
             Cause::ExpiredDuringDowntime(after) => {
                 let after =
@@ -123,10 +138,14 @@ impl Sentences<'_> {
             }
             Cause::NotYet => self.not_yet(),
             Cause::NoEvidence => "No notification is recorded.".to_owned(),
-            Cause::Forwarded { urls, mute } => forwarded(urls, mute.as_ref()),
+            Cause::Forwarded { urls, mute } => self.forwarded(urls, mute.as_ref()),
             Cause::Upstream(_) => self.upstream(),
             Cause::SilencedUpstream { url, id, author } => {
-                format!("The alert is silenced by {author} at {} (silence {id}).", host(url))
+                format!(
+                    "The alert {} silenced by {author} at {} (silence {id}).",
+                    self.is(),
+                    host(url)
+                )
             }
             Cause::NotAccepted { urls, error, fallback } => {
                 not_accepted(urls, "alert", *error) + &if_none_does(fallback)
@@ -150,6 +169,15 @@ impl Sentences<'_> {
         if self.verdict.is_firing_now { "is" } else { "was" }
     }
 
+    fn lapsed(&self, mute: &Mute) -> String {
+        let until = mute.until.filter(|until| Some(*until) < self.evidence.ended());
+        let sentence = until.map(|until| {
+            let until = self.zone.time(until);
+            format!(" The silence ended at {until}, and the alert ended while it waited for group_interval.")
+        });
+        sentence.unwrap_or_default()
+    }
+
     fn not_routed(&self, receiver: &str) -> String {
         let routed = self.evidence.config.routing.receivers();
         if routed.is_empty() || !self.evidence.config.is_recorded {
@@ -171,6 +199,9 @@ impl Sentences<'_> {
             }
             Hold::Muted(mute) => format!("it {} {}", self.is(), self.mute(mute)),
             Hold::Delivered => format!("{from} was notified"),
+            Hold::Truncated => format!(
+                "{from} accepted a truncated message without this alert, which counts as delivered"
+            ),
             Hold::NothingToDeliver => format!("{from} has no integrations that could fail"),
             Hold::Covered => {
                 "the Alertmanagers have it, and only stranded alerts escalate".to_owned()
@@ -238,75 +269,95 @@ impl Sentences<'_> {
         format!("{by} after {after}{attempts}")
     }
 
-    fn waiting(&self, receivers: &[&str], wait: Wait) -> String {
+    fn waiting(&self, receivers: &[&str], Wait { reason, until, options }: Wait<'_>) -> String {
         let will = if self.evidence.config.routing.mode == Mode::Shadow { "would" } else { "will" };
-        let names = list(receivers);
-        match wait {
-            Wait::Timer(timer, at) => {
-                let (key, value) = match timer {
-                    Timer::GroupWait(value) => ("group_wait", format_duration(value)),
-                    Timer::GroupInterval(value) => ("group_interval", format_duration(value)),
-                };
-                format!(
-                    "Waiting for {key} ({value}). {names} {will} be notified at {}.",
-                    self.zone.time(at)
-                )
-            }
-            Wait::Repeat => format!(
+        let (names, wait) = (list(receivers), phrase(self.evidence, reason, Some(options)));
+        match (reason, until) {
+            (DecisionReason::AlreadyNotified, _) => format!(
                 "{} already notified of the previous firing. The alert fired again before its resolve \
                  was sent, so that incident is still open and the next notification waits for \
                  repeat_interval. An acknowledgement still applies.",
                 subject(receivers, "was", "were")
             ),
-            Wait::Peers => format!("Waiting for the cluster peers that notify {names} first."),
-            Wait::SendQueue => format!(
-                "Waiting for other requests to end (limit on open files). {names} {will} then be notified."
-            ),
-            Wait::Admission => format!(
-                "Waiting for the group's previous notification or for \
-                 --dispatch.max-aggregation-groups. {names} {will} then be notified."
-            ),
+            (DecisionReason::Peers, _) => {
+                format!("Waiting for the cluster peers that notify {names} first.")
+            }
+            (DecisionReason::GroupWait | DecisionReason::GroupInterval, Some(at)) => {
+                format!("Waiting for {wait}. {names} {will} be notified at {}.", self.zone.time(at))
+            }
+            _ => format!("Waiting for {wait}. {names} {will} then be notified."),
         }
     }
 
     fn not_yet(&self) -> String {
         let not_accepted = "No Alertmanager had accepted the alert from tocsin yet";
-        match self.evidence.config.routing.mode {
-            Mode::Never => format!("{not_accepted}."),
-            Mode::Fallback => {
-                format!("{not_accepted}, and the fallback had not notified{}.", self.timers())
-            }
-            Mode::Always | Mode::Shadow => {
-                format!("tocsin had not sent a notification yet{}.", self.timers())
-            }
-        }
+        let what = match self.evidence.config.routing.mode {
+            Mode::Never => not_accepted.to_owned(),
+            Mode::Fallback => format!("{not_accepted}, and the fallback had not notified"),
+            Mode::Always | Mode::Shadow => "tocsin had not sent a notification yet".to_owned(),
+        };
+        what + &self.why_withheld()
     }
 
     /// Returns what had not happened when the alert ended.
-    fn awaited(&self) -> String {
+    fn awaited(&self) -> &'static str {
         match self.evidence.config.routing.mode {
-            Mode::Never => "an Alertmanager accepted it from tocsin".to_owned(),
-            Mode::Fallback => {
-                format!("an Alertmanager accepted it or the fallback notified{}", self.timers())
-            }
-            Mode::Always | Mode::Shadow => format!("tocsin sent a notification{}", self.timers()),
+            Mode::Never => "an Alertmanager accepted it from tocsin",
+            Mode::Fallback => "an Alertmanager accepted it or the fallback notified",
+            Mode::Always | Mode::Shadow => "tocsin sent a notification",
         }
     }
 
-    /// Names the fallback's timer, or else both of the route's: the history does not record which
-    /// one the group was waiting for.
-    fn timers(&self) -> String {
-        let plan = self.evidence.config.routing.rules.plan();
-        if let Some(after) = plan.and_then(|plan| plan.options().fallback_after) {
-            return format!(" (--delivery.fallback-after={})", format_duration(after));
-        }
-        let route = self.evidence.routes().iter().find(|route| route.has_integrations);
-        let timers = route.map(|route| {
-            let [wait, interval] =
-                [route.options.group_wait, route.options.group_interval].map(format_duration);
-            format!(" (group_wait {wait}, group_interval {interval})")
+    /// Returns the alert's receivers if each of them already knew of it.
+    fn with_open_incident(&self) -> Option<Vec<&str>> {
+        let routes = self.evidence.routes().iter().filter(|route| route.has_integrations);
+        let names = routes.map(|route| {
+            let held = self.evidence.last_held(&route.options.receiver)?;
+            (held.reason == DecisionReason::AlreadyNotified).then_some(&*route.options.receiver)
         });
-        timers.unwrap_or_default()
+        let mut names: Vec<&str> = names.collect::<Option<_>>()?;
+        names.dedup();
+        (!names.is_empty()).then_some(names)
+    }
+
+    /// Ends a sentence with the recorded reason why each receiver had not been notified.
+    fn why_withheld(&self) -> String {
+        let evidence = self.evidence;
+        if evidence.config.routing.mode == Mode::Never {
+            return ".".to_owned();
+        }
+        let last = evidence.while_firing().next().and_then(|record| evidence.mute_of(record));
+        if let Some((mute, until)) = last.as_ref().and_then(|mute| Some((mute, mute.until?))) {
+            let (reason, until) = (&mute.reason, self.zone.time(until));
+            return format!(
+                ": the alert was {reason} until {until}, and its group had not flushed since."
+            );
+        }
+        let routes = evidence.routes().iter();
+        let held = routes.filter_map(|route| evidence.last_held(&route.options.receiver));
+        let mut reasons: Vec<String> = held.map(|held| withheld(evidence, &held)).collect();
+        reasons.dedup();
+        if reasons.is_empty() {
+            return ". The history does not record why.".to_owned();
+        }
+        format!(": {}.", list(&reasons))
+    }
+
+    fn forwarded(&self, urls: &[&str], mute: Option<&(&str, UpstreamMute<'_>)>) -> String {
+        let pages: Vec<&str> = urls.iter().map(|url| ui_url(url)).collect();
+        let mut parts = vec![format!("{} accepted the alert ({}).", hosts(urls), list(&pages))];
+        let statuses = self.evidence.alertmanagers.statuses.iter();
+        let receivers = statuses.flat_map(|found| &found.receivers);
+        let mut receivers: Vec<_> = receivers.map(|name| truncate_for_display(name)).collect();
+        receivers.sort_unstable();
+        receivers.dedup();
+        parts
+            .extend(mute.map(|(url, mute)| format!("At {} it is now {}.", host(url), muted(mute))));
+        if mute.is_none() && !receivers.is_empty() {
+            let receiver = if receivers.len() == 1 { "receiver" } else { "receivers" };
+            parts.push(format!("Alertmanager routes it to the {receiver} {}.", list(&receivers)));
+        }
+        parts.join(" ")
     }
 
     /// Completes a sentence that starts with "The alert is".
@@ -410,19 +461,15 @@ pub(super) fn failure(failure: &Failure<'_>) -> String {
     })
 }
 
-fn forwarded(urls: &[&str], mute: Option<&(&str, UpstreamMute<'_>)>) -> String {
-    let pages: Vec<&str> = urls.iter().map(|url| ui_url(url)).collect();
-    let accepted = format!("{} accepted the alert ({}).", hosts(urls), list(&pages));
-    let Some((url, mute)) = mute else { return accepted };
-    let mute = match mute {
+pub(super) fn muted(mute: &UpstreamMute<'_>) -> String {
+    match mute {
         UpstreamMute::Silence { id, author: Some(author) } => {
             format!("silenced by {author} (silence {id})")
         }
         UpstreamMute::Silence { id, author: None } => format!("silenced (silence {id})"),
         UpstreamMute::Inhibition(source) => format!("inhibited by {source}"),
         UpstreamMute::TimeInterval(name) => format!("muted by {name}"),
-    };
-    format!("{accepted} At {} it is now {mute}.", host(url))
+    }
 }
 
 pub(super) fn not_accepted(urls: &[&str], what: &str, error: Option<&str>) -> String {

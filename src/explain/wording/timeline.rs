@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::confirmation;
 use super::text::{Event, Zone, add_rule, capitalize, event, host, list, seconds};
+use super::{confirmation, period, reasons};
 use crate::engine::NotifyStatus;
-use crate::explain::evidence::{Evidence, Mode};
+use crate::explain::evidence::{Evidence, Mode, Routing};
 use crate::history::{
     AlertContent, Firing, ForwardRecord, NotificationOutcome, NotificationRecord, Origin,
     describe_attempts,
@@ -26,6 +26,8 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Value> {
     events.extend(evidence.past.forwards.iter().map(|record| forwarded(evidence, record)));
     events.extend(evidence.silences.iter().flat_map(|silence| silence_events(evidence, silence)));
     events.extend(confirmation::events(evidence, zone));
+    events.extend(reasons::held_events(evidence));
+    events.extend(evidence.alertmanagers.outages.iter().flat_map(period::outage_events));
     events.extend(reloads(evidence));
     events.extend(changes(evidence));
     events.sort_by_key(|(at, _)| Reverse(*at));
@@ -54,6 +56,9 @@ pub(super) fn next(evidence: &Evidence) -> Vec<Value> {
                 (next, format!("Notify {name} again if still firing"))
             }
             NotifyStatus::Pending { .. } if current.restored_until.is_some() => continue,
+            NotifyStatus::Pending { next } if current.is_restored => {
+                (next, format!("Notify {name} if still firing"))
+            }
             NotifyStatus::Pending { next } => (next, format!("Notify {name}")),
             NotifyStatus::PeersFirst { next } => {
                 (next, format!("Notify {name}, unless a peer has"))
@@ -170,11 +175,19 @@ fn reloads(evidence: &Evidence) -> Vec<Event> {
     let arrived = evidence.firing().map(|firing| firing.accepted_at).unwrap_or_default();
     let changes = evidence.config.periods.windows(2).filter_map(|pair| {
         let [(at, new), (_, old)] = pair else { return None };
+        let group_by = |routing: &Routing| {
+            Vec::from_iter(
+                routing.routes.iter().map(|route| route.options.group_labels(evidence.labels())),
+            )
+        };
+        let is_regrouped = group_by(new) != group_by(old);
         let [new, old] = [new, old].map(|routing| match routing.receivers() {
             receivers if receivers.is_empty() => "no receiver".to_owned(),
             receivers => list(&receivers),
         });
-        let detail = if new == old {
+        let detail = if new == old && is_regrouped {
+            format!("Still routed to {new}, but group_by moved it to another group")
+        } else if new == old {
             format!("Still routed to {new}")
         } else {
             format!("Routed to {new} instead of {old}")
@@ -194,10 +207,10 @@ fn notifications(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
         let is_same = |(other, _): &&(&NotificationRecord, usize)| flush(other) == flush(record);
         let count = all.iter().filter(is_same).count();
         if count <= MAX_SEPARATE_TARGETS {
-            return Some(notification(record, None, *repeats, zone));
+            return Some(notification(evidence, record, None, *repeats, zone));
         }
         let is_first = !all[..index].iter().any(|other| is_same(&other));
-        is_first.then(|| notification(record, Some(count), *repeats, zone))
+        is_first.then(|| notification(evidence, record, Some(count), *repeats, zone))
     });
     events.collect()
 }
@@ -228,6 +241,7 @@ fn without_repeated_failures<'a>(
 
 /// Renders a notification. If `shared_by` is set, it stands for that many integrations.
 fn notification(
+    evidence: &Evidence,
     record: &NotificationRecord,
     shared_by: Option<usize>,
     repeats: usize,
@@ -261,7 +275,12 @@ fn notification(
         NotificationOutcome::Pending => ("pending", format!("Notifying {to}")),
         muted => (muted.as_str(), capitalize(&record.reason)),
     };
-    let (at, mut event) = event(record.at, kind, &text, &detail(record, repeats, zone));
+    let why = reasons::sent(evidence, record).filter(|_| record.outcome.is_completed());
+    let (at, mut event) =
+        event(record.at, kind, &text, &detail(evidence, record, why.as_deref(), repeats, zone));
+    if let Some(why) = why {
+        event["why"] = json!(why);
+    }
     match record.outcome {
         NotificationOutcome::Silenced => event["silence"] = json!(record.cause),
         NotificationOutcome::Inhibited => event["alert"] = json!(record.cause),
@@ -282,7 +301,13 @@ fn notification(
     (at, event)
 }
 
-fn detail(record: &NotificationRecord, repeats: usize, zone: &Zone) -> String {
+fn detail(
+    evidence: &Evidence,
+    record: &NotificationRecord,
+    why: Option<&str>,
+    repeats: usize,
+    zone: &Zone,
+) -> String {
     if record.integration.is_empty() {
         return if record.comment.is_empty() { &record.rule.text } else { &record.comment }.clone();
     }
@@ -293,11 +318,21 @@ fn detail(record: &NotificationRecord, repeats: usize, zone: &Zone) -> String {
     } else {
         let late = record.at.since(record.flushed_at);
         parts.extend(describe_attempts(record.attempts, late, &record.last_error));
+        let before =
+            evidence.past.notifications.iter().filter(|other| {
+                other.has_same_target(record) && other.flushed_at < record.flushed_at
+            });
+        let failed = before.take_while(|other| {
+            other.outcome == NotificationOutcome::Failed && other.firing == record.firing
+        });
+        let late = failed.last().map(|first| seconds(record.at.since(first.flushed_at)));
+        parts.extend(late.map(|late| format!("{late} after the first attempt")));
     }
     parts.extend((repeats > 0).then(|| format!("{repeats} identical failures are not shown")));
     parts.extend(record.fallback.then(|| "as the fallback".to_owned()));
     parts.extend(record.escalation.iter().map(ToString::to_string));
     parts.extend(record.warnings.iter().cloned());
+    parts.extend(why.map(String::from));
     parts.join("; ")
 }
 

@@ -73,9 +73,10 @@ impl Manager {
         let Some(alertmanager) = state.find(&destination) else { return };
         alertmanager.in_flight = None;
         alertmanager.put_back(later, now, instant);
+        let mut rejected = None;
         match sent {
-            SendResult::Nothing => alertmanager.skip(&batch.ids),
-            SendResult::Outdated => alertmanager.put_back(batch.ids, now, instant),
+            SendResult::Nothing => return alertmanager.skip(&batch.ids),
+            SendResult::Outdated => return alertmanager.put_back(batch.ids, now, instant),
             SendResult::Connected => alertmanager.mark_healthy(now),
             SendResult::Restarted(at) => alertmanager.restarted(at, now),
             SendResult::Unreachable(reason) => {
@@ -94,11 +95,14 @@ impl Manager {
                 let count = batch.ids.len();
                 alertmanager.last_response =
                     Some(self.record_response(&destination, count, &verdict, took));
-                let rejected = alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
-                if let Some(rejected) = rejected {
-                    self.reject(destination, rejected).await;
-                }
+                rejected = alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
             }
+        }
+        if let Some(error) = alertmanager.outage_change() {
+            self.0.store.outage(destination.url.clone(), error).await;
+        }
+        if let Some(rejected) = rejected {
+            self.reject(destination, rejected).await;
         }
     }
 

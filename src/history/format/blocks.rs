@@ -161,11 +161,10 @@ pub(crate) struct Span {
     pub(crate) texts: ContentLocation,
 }
 
-/// Returns the firings as known at `until`, for the alert with the given label hash or for all
-/// alerts.
+/// Returns the firings as known at `until`, of the alerts whose label hashes are wanted.
 pub(crate) fn firings(
     connection: &Connection,
-    of: Option<u64>,
+    is_wanted: impl Fn(u64) -> bool,
     until: i64,
 ) -> rusqlite::Result<Vec<Span>> {
     let mut query = connection.prepare("SELECT id, changes FROM changes ORDER BY id")?;
@@ -176,7 +175,7 @@ pub(crate) fn firings(
         let mut number = 0;
         for change in block.get_ref(1)?.as_blob()?.as_chunks().0.iter().map(DecodedChange::new) {
             number += u32::from(change.is_firing);
-            if change.at() > until || of.is_some_and(|one| one != change.alert) {
+            if change.at() > until || !is_wanted(change.alert) {
                 continue;
             }
             let known = last.get(&change.alert).map(|index| &mut firings[*index]);
@@ -350,7 +349,7 @@ mod tests {
         let rows: i64 =
             file.query_row("SELECT count(*) FROM changes", [], |row| row.get(0)).unwrap();
         assert!((5..100).contains(&rows), "{rows}");
-        let found = firings(&file, None, i64::MAX).unwrap();
+        let found = firings(&file, |_| true, i64::MAX).unwrap();
         assert_eq!(found.len(), alerts.len());
         let mut reader = ContentReader::new(&file);
         for span in found.iter().chain(found.iter().rev().step_by(7)) {
@@ -377,7 +376,7 @@ mod tests {
             push(&mut block, &file, key, &alert, resolved_at, ChangeKind::Resolved);
         }
         block.write(&file).unwrap();
-        let times = firings(&file, None, i64::MAX).unwrap().into_iter().map(|span| {
+        let times = firings(&file, |_| true, i64::MAX).unwrap().into_iter().map(|span| {
             [span.times.starts_at, span.times.resolved_at.unwrap()].map(Timestamp::unix_seconds)
         });
         assert_eq!(Vec::from_iter(times), [[200, 300], [190, 190]]);
@@ -411,15 +410,15 @@ mod tests {
         assert_eq!(last(0, 1000), [(2, 100, Some(3)), (1, 300, Some(2))]);
         let both = vec![(2, 100, Some(3)), (1, 100, Some(0))];
         assert_eq!((last(201, 250), last(200, 250)), (both[..1].to_vec(), both));
-        let shown = |of, until: i64| -> Vec<_> {
-            let firings = firings(&file, of, until * 1000).unwrap();
+        let shown = |of: u64, until: i64| -> Vec<_> {
+            let firings = firings(&file, |alert| alert == of, until * 1000).unwrap();
             let times = |span: Span| {
                 let Firing { accepted_at, resolved_at, .. } = span.times;
                 (span.alert, accepted_at.unix_seconds(), resolved_at.map(Timestamp::unix_seconds))
             };
             firings.into_iter().map(times).collect()
         };
-        assert_eq!(shown(Some(1), 1000), [(1, 101, Some(200)), (1, 301, None)]);
-        assert_eq!(shown(Some(1), 150), [(1, 101, None)]);
+        assert_eq!(shown(1, 1000), [(1, 101, Some(200)), (1, 301, None)]);
+        assert_eq!(shown(1, 150), [(1, 101, None)]);
     }
 }

@@ -33,6 +33,11 @@ pub(crate) fn encode_omitted(alerts: &[u64]) -> Option<Vec<u8>> {
     (!alerts.is_empty()).then(|| alerts.iter().flat_map(|alert| alert.to_le_bytes()).collect())
 }
 
+pub(crate) fn omitted(row: &Row<'_>) -> rusqlite::Result<HashSet<u64>> {
+    let hashes = row.get_ref("omitted")?.as_blob_or_null()?.unwrap_or_default();
+    Ok(hashes.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect())
+}
+
 pub(crate) fn is_omitted(row: &Row<'_>, alert: u64) -> rusqlite::Result<bool> {
     let hashes = row.get_ref("omitted")?.as_blob_or_null()?.unwrap_or_default();
     Ok(hashes.as_chunks().0.contains(&alert.to_le_bytes()))

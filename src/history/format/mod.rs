@@ -1,6 +1,7 @@
 //! The on-disk format: the SQLite file, its schema, and the encodings of its packed rows.
 
 pub(super) mod blocks;
+pub(super) mod decisions;
 pub(super) mod details;
 pub(super) mod file;
 pub(super) mod forwarded;

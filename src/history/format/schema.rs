@@ -135,7 +135,8 @@ CREATE TABLE plans (
 
 /// Adds a notification's group labels and new alerts, which `details.rs` encodes, and the firings
 /// that each acknowledgement covered. `at` is the start of the acknowledgement, and `since` that of
-/// the firing. `id` is a hash of `silence` and `alert`, which saves an index.
+/// the firing. `id` is a hash of `silence` and `alert`, which saves an index. Also adds the engine's
+/// decisions (`decisions.rs`) and the outages of Alertmanagers.
 const TO_VERSION_11: &str = "
 ALTER TABLE notifications ADD COLUMN group_labels TEXT;
 ALTER TABLE notifications ADD COLUMN new_count INTEGER;
@@ -146,6 +147,15 @@ CREATE TABLE acknowledged (
   at INTEGER NOT NULL,
   alert INTEGER NOT NULL,
   since INTEGER NOT NULL);
+CREATE TABLE decisions (
+  id INTEGER PRIMARY KEY,
+  until INTEGER NOT NULL,
+  items BLOB NOT NULL);
+CREATE TABLE outages (
+  url TEXT NOT NULL,
+  error TEXT NOT NULL,
+  since INTEGER NOT NULL,
+  until INTEGER);
 ";
 
 /// The schema version, or `None` if the database has no tables yet.

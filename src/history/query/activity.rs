@@ -55,14 +55,17 @@ pub struct ActivityRecord {
     pub at: Timestamp,
     pub delivered_at: Option<Timestamp>,
     pub is_by_alertmanager: bool,
+    /// False for a cluster peer's or an Alertmanager's.
+    pub is_own: bool,
     pub receiver: SmolStr,
     pub integration: SmolStr,
     /// True if it was sent only because alerts resolved.
     pub is_resolve: bool,
     pub is_repeat: bool,
+    /// The firing alerts that the message had.
     pub firing: Box<[u64]>,
     pub escalation: Option<Box<Escalation>>,
-    /// Set if it was not delivered, or only slowly.
+    /// Set if it was not delivered, or only slowly or in part.
     pub trouble: Option<Box<Trouble>>,
 }
 
@@ -114,7 +117,7 @@ impl Activity {
     ) -> rusqlite::Result<bool> {
         use NotificationOutcome::{Failed, Notified, UpstreamNotified, UpstreamUnknown};
         let mut query = connection.prepare(
-            "SELECT why, escalated_when, answered_at, receiver, integration, new_count \
+            "SELECT why, escalated_when, answered_at, receiver, integration, omitted \
              FROM notifications WHERE id = ?",
         )?;
         let (mut bytes, mut error) = (0, None);
@@ -156,7 +159,7 @@ impl Activity {
         let since = *period.start() - MARGIN;
         let forwarded = forwarded(connection, since)?;
         let mut texts = ContentReader::new(connection);
-        for span in blocks::firings(connection, None, millis(*period.end() + MARGIN))? {
+        for span in blocks::firings(connection, |_| true, millis(*period.end() + MARGIN))? {
             if span.times.resolved_at.is_some_and(|at| at < since) {
                 continue;
             }
@@ -213,19 +216,14 @@ fn record(
         return Ok(None);
     }
     let is_by_alertmanager = entry.outcome.is_upstream();
-    let is_resolve = if is_by_alertmanager {
-        // A log entry has no reason.
-        alerts.iter().any(|(_, is_firing)| !is_firing)
-            && row.get::<_, Option<i64>>(5)?.is_none_or(|new_count| new_count == 0)
-    } else {
-        why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str()
-    };
+    let is_resolve = why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str();
     let has_failed = entry.outcome == NotificationOutcome::Failed || entry.outcome.is_overdue();
     let answered_at = row.get::<_, Option<i64>>(2)?.unwrap_or(entry.at);
     let mut record = ActivityRecord {
         at: timestamp(entry.at),
         delivered_at: (!has_failed).then(|| timestamp(answered_at)),
         is_by_alertmanager,
+        is_own: !why.is_empty(),
         receiver: row.get_ref(3)?.as_str()?.into(),
         integration: row.get_ref(4)?.as_str()?.into(),
         is_resolve,
@@ -234,7 +232,9 @@ fn record(
         escalation: None,
         trouble: None,
     };
-    let is_troubled = record.delivered_at.is_none_or(|at| at.since(record.at) > slow);
+    let is_truncated = row.get_ref(5)?.as_blob_or_null()?.is_some();
+    let is_troubled =
+        is_truncated || record.delivered_at.is_none_or(|at| at.since(record.at) > slow);
     if is_troubled || escalated_when.is_some() {
         let mut query = connection.prepare_cached("SELECT * FROM notifications WHERE id = ?")?;
         query.query_row([entry.id], |row| {
@@ -247,7 +247,10 @@ fn record(
 
 impl ActivityRecord {
     fn add_trouble(&mut self, row: &Row<'_>) -> rusqlite::Result<()> {
-        let error = if self.is_by_alertmanager {
+        let omitted = details::omitted(row)?;
+        let error = if !omitted.is_empty() {
+            "left out of a truncated message".to_owned()
+        } else if self.is_by_alertmanager {
             self.at = timestamp(row.get("failed_at")?);
             row.get("reason")?
         } else {
@@ -263,6 +266,8 @@ impl ActivityRecord {
             error,
             may_have_arrived: row.get("unconfirmed")?,
         }));
+        self.firing =
+            self.firing.iter().copied().filter(|alert| !omitted.contains(alert)).collect();
         Ok(())
     }
 }

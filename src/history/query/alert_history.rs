@@ -4,26 +4,30 @@ use std::collections::{HashMap, HashSet};
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
+use super::earlier::EarlierPages;
 use super::upstream::UpstreamHistory;
 use crate::history::error::HistoryError;
+use crate::history::format::blocks::{self, Span};
 use crate::history::format::lists::{self, Item};
 use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{millis, timestamp};
 use crate::history::format::texts::{AlertContent, ContentReader};
-use crate::history::format::{blocks, details, forwarded};
+use crate::history::format::{decisions, details, forwarded};
 use crate::history::handle::History;
-use crate::history::records::{ForwardRecord, NotificationOutcome, NotificationRecord};
+use crate::history::records::{
+    DecisionRecord, ForwardRecord, NotificationOutcome, NotificationRecord,
+};
 use crate::history::rules::Rule;
 use crate::history::types::Firing;
-use crate::model::{LabelSet, Outcome, Timestamp, hash_labels};
+use crate::model::{HashedMap, LabelSet, Outcome, Timestamp, hash_labels};
 
 /// How many of the newest firings, notifications and forwarding outcomes are read.
 const MAX_RESULTS: usize = 200;
 /// How many older notifications are checked after a receiver's first delivery, to find the first
 /// deliveries of its other integrations.
 const ROWS_AFTER_DELIVERY: usize = 256;
-/// How far back to look for notifications that are still being retried.
-const RETRY_LOOKBACK_MILLIS: i64 = 3_600_000;
+/// How far back the pages of earlier firings are read.
+const EARLIER_MILLIS: i64 = 7 * 24 * 3_600_000;
 
 /// What the history holds about one alert.
 #[derive(Debug, Clone, Default)]
@@ -44,6 +48,9 @@ pub struct AlertHistory {
     pub skipped: usize,
     /// The forwarding outcomes of the latest firing, newest first.
     pub forwards: Vec<ForwardRecord>,
+    /// The engine's newest decisions about the latest firing, newest first.
+    pub decisions: Vec<DecisionRecord>,
+    pub earlier: EarlierPages,
     /// What the Alertmanagers did with the latest firing.
     pub upstream: UpstreamHistory,
 }
@@ -55,71 +62,137 @@ impl History {
         labels: &LabelSet,
         at: Option<Timestamp>,
     ) -> Result<AlertHistory, HistoryError> {
-        let connection = self.open()?;
-        let snapshot = connection.unchecked_transaction()?;
-        Ok(alert_history(&snapshot, labels, at.map_or(i64::MAX, millis))?)
+        Ok(self.alert_histories(&[labels], at)?.pop().unwrap_or_default())
     }
 
-    /// Returns the receivers whose notifications were being retried at `at`. Blocks on I/O.
-    pub fn retrying(&self, at: Timestamp) -> Result<Vec<String>, HistoryError> {
+    /// Returns the history of each of these alerts, reading every table once. Blocks on I/O.
+    pub fn alert_histories(
+        &self,
+        alerts: &[&LabelSet],
+        at: Option<Timestamp>,
+    ) -> Result<Vec<AlertHistory>, HistoryError> {
         let connection = self.open()?;
-        let at = millis(at);
-        let mut ids = Vec::new();
-        notified::visit(&connection, at.saturating_sub(RETRY_LOOKBACK_MILLIS), |entry, _| {
-            if entry.has_failed && entry.at <= at && ids.len() < MAX_RESULTS {
-                ids.push(entry.id);
-            }
-        })?;
-        let mut query = connection.prepare(
-            "SELECT receiver FROM notifications WHERE id = ?1 AND ifnull(failed_at, at) <= ?2 \
-             AND attempts > 1 AND ifnull(answered_at > ?2, retried)",
-        )?;
-        let found =
-            ids.into_iter().map(|id| query.query_row((id, at), |row| row.get(0)).optional());
-        let mut names: Vec<String> =
-            found.filter_map(Result::transpose).collect::<rusqlite::Result<_>>()?;
-        names.sort_unstable();
-        names.dedup();
-        Ok(names)
+        let snapshot = connection.unchecked_transaction()?;
+        let until = at.map_or(i64::MAX, millis);
+        let hashes: Vec<u64> = alerts.iter().map(|labels| hash_labels(labels)).collect();
+        let mut found = scan(&snapshot, &hashes, until)?;
+        let load = |(labels, alert): (&&LabelSet, &u64)| {
+            load(&snapshot, labels, found.remove(alert).unwrap_or_default(), until)
+        };
+        Ok(alerts.iter().zip(&hashes).map(load).collect::<rusqlite::Result<_>>()?)
     }
 }
 
-fn alert_history(
+/// What the packed tables hold about one alert. Each item has whether the alert was firing.
+#[derive(Default)]
+struct Found {
+    /// Oldest first. The other lists are newest first.
+    firings: Vec<Span>,
+    next_firing: Option<Firing>,
+    own: Vec<(IndexEntry, bool)>,
+    upstream: Vec<(IndexEntry, bool)>,
+    /// The notifications from before the latest firing.
+    earlier: Vec<(IndexEntry, bool)>,
+    forwards: Vec<(Item, bool)>,
+    decisions: Vec<(Item, bool)>,
+}
+
+impl Found {
+    /// The resolved notification may come long after the alert ended, so only the start is bounded
+    /// by the firing.
+    fn since(&self) -> i64 {
+        self.firings.last().map_or(i64::MAX, |newest| millis(newest.times.began()))
+    }
+
+    fn earlier_since(&self) -> i64 {
+        let limit = self.since().saturating_sub(EARLIER_MILLIS);
+        let mut starts = self.firings.iter().map(|span| millis(span.times.began()));
+        starts.find(|start| *start >= limit).unwrap_or(i64::MAX)
+    }
+}
+
+fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result<HashedMap<Found>> {
+    let mut all: HashedMap<Found> = alerts.iter().map(|alert| (*alert, Found::default())).collect();
+    for span in blocks::firings(connection, |alert| all.contains_key(&alert), until)? {
+        all.entry(span.alert).or_default().firings.push(span);
+    }
+    if until < i64::MAX {
+        for span in blocks::firings(connection, |alert| all.contains_key(&alert), i64::MAX)? {
+            if millis(span.times.accepted_at) > until {
+                all.entry(span.alert).or_default().next_firing.get_or_insert(span.times);
+            }
+        }
+    }
+    let earliest = all.values().map(Found::earlier_since).min().unwrap_or(i64::MAX);
+    notified::visit(connection, earliest, |entry, alerts| {
+        for (alert, firing) in alerts.iter().filter(|_| entry.at <= until) {
+            let Some(found) = all.get_mut(&alert) else { continue };
+            let list = match entry.outcome.is_upstream() {
+                _ if entry.at < found.since() => &mut found.earlier,
+                true => &mut found.upstream,
+                false => &mut found.own,
+            };
+            list.push((entry, firing));
+        }
+    })?;
+    collect(connection, forwarded::TABLE, &mut all, until, |found| &mut found.forwards)?;
+    collect(connection, decisions::TABLE, &mut all, until, |found| &mut found.decisions)?;
+    Ok(all)
+}
+
+/// Adds a table's newest items about each alert's latest firing to its `list`.
+fn collect(
+    connection: &Connection,
+    table: &str,
+    all: &mut HashedMap<Found>,
+    until: i64,
+    list: fn(&mut Found) -> &mut Vec<(Item, bool)>,
+) -> rusqlite::Result<()> {
+    let since = all.values().map(Found::since).min().unwrap_or(i64::MAX);
+    lists::visit(connection, table, since, |item, alerts| {
+        for (alert, firing) in alerts.iter() {
+            if let Some(found) = all.get_mut(&alert)
+                && (found.since()..=until).contains(&item.at)
+                && list(found).len() < MAX_RESULTS
+            {
+                list(found).push((item, firing));
+            }
+        }
+    })
+}
+
+fn load(
     connection: &Connection,
     labels: &LabelSet,
+    found: Found,
     until: i64,
 ) -> rusqlite::Result<AlertHistory> {
-    let alert = hash_labels(labels);
-    let firings = blocks::firings(connection, Some(alert), until)?;
-    let all = if until == i64::MAX {
-        Vec::new()
-    } else {
-        blocks::firings(connection, Some(alert), i64::MAX)?
-    };
-    let next_firing =
-        all.iter().map(|span| span.times).find(|next| millis(next.accepted_at) > until);
+    let Found { firings, next_firing, .. } = &found;
     let Some(newest) = firings.last() else {
-        return Ok(AlertHistory { next_firing, ..AlertHistory::default() });
+        return Ok(AlertHistory { next_firing: *next_firing, ..AlertHistory::default() });
     };
-    // The resolved notification may come long after the alert ended, so only the start is bounded
-    // by the firing.
-    let since = millis(newest.times.began());
-    let (mut own, mut upstream) = (Vec::new(), Vec::new());
-    notified::visit(connection, since, |entry, alerts| {
-        let this = alerts.iter().find(|(other, _)| *other == alert);
-        let found = if entry.outcome.is_upstream() { &mut upstream } else { &mut own };
-        found.extend(this.filter(|_| entry.at <= until).map(|(_, firing)| (entry, firing)));
-    })?;
-    let (notifications, skipped) = notifications(connection, labels, &own, until)?;
+    let content = ContentReader::new(connection).get(newest.texts)?;
+    let (notifications, skipped) = notifications(connection, labels, &found.own, until)?;
     Ok(AlertHistory {
-        alert: Some(ContentReader::new(connection).get(newest.texts)?),
+        alert: Some(content),
         firings: firings.iter().rev().take(MAX_RESULTS).map(|span| span.times).collect(),
-        next_firing,
+        next_firing: *next_firing,
         lacks_start: newest.lacks_start,
         notifications,
         skipped,
-        forwards: forwards(connection, alert, since, until)?,
-        upstream: UpstreamHistory::read(connection, &upstream)?,
+        decisions: found
+            .decisions
+            .iter()
+            .filter_map(|(item, _)| decisions::record(*item))
+            .collect(),
+        earlier: EarlierPages::read(
+            connection,
+            hash_labels(labels),
+            &found.earlier,
+            found.earlier_since(),
+        )?,
+        upstream: UpstreamHistory::read(connection, &found.upstream)?,
+        forwards: forwards(connection, found.forwards)?,
     })
 }
 
@@ -198,6 +271,7 @@ fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<No
         is_new: details::NewAlerts::of(row)?.contains(alert, firing),
         group_labels: details::group_labels(row, Some(labels))?,
         omitted: details::is_omitted(row, alert)?,
+        why: row.get("why")?,
         reason: row.get("reason")?,
         attempts: row.get("attempts")?,
         may_have_more_attempts: false,
@@ -266,20 +340,10 @@ fn as_of(
     }))
 }
 
-/// Returns the newest forwarding outcomes of an alert between two times, newest first.
 fn forwards(
     connection: &Connection,
-    alert: u64,
-    since: i64,
-    until: i64,
+    found: Vec<(Item, bool)>,
 ) -> rusqlite::Result<Vec<ForwardRecord>> {
-    let mut found = Vec::new();
-    lists::visit(connection, forwarded::TABLE, since, |item, alerts| {
-        let this = alerts.iter().find(|(other, _)| *other == alert);
-        if let Some((_, firing)) = this.filter(|_| item.at <= until && found.len() < MAX_RESULTS) {
-            found.push((item, firing));
-        }
-    })?;
     let mut alertmanagers = connection.prepare("SELECT id, url FROM alertmanagers")?;
     let urls = alertmanagers.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?;
     let urls: HashMap<u32, String> = urls.collect::<rusqlite::Result<_>>()?;

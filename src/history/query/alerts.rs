@@ -51,6 +51,13 @@ impl History {
         Ok(found)
     }
 
+    /// Returns when the last change of any alert was received. Blocks on I/O.
+    pub fn last_change(&self) -> Result<Option<Timestamp>, HistoryError> {
+        let query = "SELECT (SELECT until FROM changes ORDER BY id DESC LIMIT 1)";
+        let last: Option<i64> = self.open()?.query_row(query, [], |row| row.get(0))?;
+        Ok(last.map(timestamp))
+    }
+
     /// Visits every alert that was firing at or after `since`. Blocks on I/O.
     pub fn visit_since(
         &self,

@@ -9,6 +9,7 @@ use crate::history::handle::History;
 use crate::model::{Matchers, Timestamp};
 
 const MAX_SCANNED_ROWS: u32 = 10_000;
+const MAX_RESULTS: usize = 5;
 
 /// An alert that was not accepted.
 #[derive(Debug, Clone)]
@@ -39,21 +40,21 @@ impl Dropped {
 }
 
 impl History {
-    /// Returns the last matching alert that was not accepted at or after `since`. Blocks on I/O.
+    /// Returns the last few matching alerts that were not accepted at or after `since`. Blocks on I/O.
     pub fn dropped(
         &self,
         wanted: &Matchers,
         since: Timestamp,
-    ) -> Result<Option<Dropped>, HistoryError> {
+    ) -> Result<Vec<Dropped>, HistoryError> {
         let connection = self.open()?;
         let mut query = connection.prepare(
             "SELECT * FROM dropped WHERE at >= ? AND labels != ? ORDER BY at DESC LIMIT ?",
         )?;
         let parameters = (millis(since), Dropped::NO_LABELS, MAX_SCANNED_ROWS);
-        let mut all = query.query_map(parameters, Dropped::from_row)?;
+        let all = query.query_map(parameters, Dropped::from_row)?;
         let found =
-            all.find(|row| !row.as_ref().is_ok_and(|row| !wanted.passes_formatted(&row.labels)));
-        Ok(found.transpose()?)
+            all.filter(|row| !row.as_ref().is_ok_and(|row| !wanted.passes_formatted(&row.labels)));
+        Ok(found.take(MAX_RESULTS).collect::<rusqlite::Result<_>>()?)
     }
 
     /// Returns the last push at or after `since` that was rejected and whose alerts are unknown.

@@ -43,6 +43,7 @@ CREATE TABLE forwarded (
   reason TEXT NOT NULL);
 CREATE TABLE alertmanagers AS SELECT * FROM history.alertmanagers;
 CREATE TABLE silences AS SELECT * FROM history.silences;
+CREATE TABLE outages AS SELECT * FROM history.outages;
 CREATE TABLE gaps AS SELECT * FROM history.gaps;
 CREATE TABLE configurations AS SELECT * FROM history.configurations;
 CREATE TABLE silence_versions AS SELECT * FROM history.silence_versions;
@@ -126,7 +127,7 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     let mut put_firing =
         transaction.prepare("INSERT INTO firings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)")?;
     let mut texts = ContentReader::new(transaction);
-    for span in blocks::firings(transaction, None, i64::MAX)? {
+    for span in blocks::firings(transaction, |_| true, i64::MAX)? {
         let content = texts.get(span.texts)?;
         let times = span.times;
         let alert = span.alert.cast_signed();

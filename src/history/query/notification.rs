@@ -19,7 +19,7 @@ const RESOLVE_LOOKBACK: Duration = Duration::from_hours(24);
 pub struct NotificationDetail {
     /// The result of the requested notification.
     pub entry: SearchEntry,
-    /// The firings of its alerts and of the alert that inhibited them, oldest first.
+    /// The firings of its alerts and of the alerts that inhibited them, oldest first.
     pub firings: Vec<(LabelSet, Firing)>,
     /// All notifications since the first firing. The requested one is last.
     pub notifications: Vec<RecordedNotification>,
@@ -36,17 +36,7 @@ impl History {
         let recording = HistoryReader::of(connection);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };
         let at = notification.at;
-        let mut missing: HashSet<u64> =
-            notification.alerts.iter().map(|(alert, _)| *alert).collect();
-        let mut firings = recording.firings(at - RESOLVE_LOOKBACK, at)?;
-        firings.reverse();
-        let mut inhibitor = notification.cause.parse::<Fingerprint>().ok();
-        firings.retain(|(labels, _)| {
-            let inhibits =
-                inhibitor.take_if(|inhibitor| *inhibitor == Fingerprint::of(labels)).is_some();
-            missing.remove(&hash_labels(labels)) || inhibits
-        });
-        firings.reverse();
+        let firings = firings(&recording, &notification)?;
         let first = firings.first().map_or(at, |(_, times)| times.accepted_at);
         let mut notifications = recording.notifications_since(first)?;
         notifications.retain(|other| other.at <= at && other.id != id);
@@ -58,6 +48,28 @@ impl History {
         });
         Ok(Some(NotificationDetail { entry, firings, notifications, silences }))
     }
+}
+
+/// Returns [`NotificationDetail::firings`].
+fn firings(
+    recording: &HistoryReader,
+    notification: &RecordedNotification,
+) -> Result<Vec<(LabelSet, Firing)>, HistoryError> {
+    let at = notification.at;
+    let own: HashSet<u64> = notification.alerts.iter().map(|(alert, _)| *alert).collect();
+    let mut newest_first = recording.firings(at - RESOLVE_LOOKBACK, at)?;
+    newest_first.reverse();
+    let mut seen = HashSet::new();
+    newest_first.retain(|(labels, _)| seen.insert(hash_labels(labels)));
+    let is_own = |labels: &LabelSet| own.contains(&hash_labels(labels));
+    let starts = newest_first.iter().filter(|(labels, _)| is_own(labels));
+    let since = starts.map(|(_, times)| times.accepted_at).min().unwrap_or(at);
+    // An inhibitor that only delayed the notification matters too.
+    let inhibitors = recording.inhibitors(&own, since, at)?;
+    newest_first
+        .retain(|(labels, _)| is_own(labels) || inhibitors.contains(&Fingerprint::of(labels)));
+    newest_first.reverse();
+    Ok(newest_first)
 }
 
 fn silence_matches(silence: &Silence, labels: &LabelSet) -> bool {

@@ -1,6 +1,6 @@
 //! Reads a period of history as input for `tocsin replay`.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,8 +11,9 @@ use crate::history::error::HistoryError;
 use crate::history::format::schema::{from_nanos, millis, timestamp};
 use crate::history::format::texts::ContentReader;
 use crate::history::format::{blocks, file, gaps, notified};
+use crate::history::records::NotificationOutcome;
 use crate::history::types::{Firing, Gap};
-use crate::model::{LabelSet, Silence, Timestamp};
+use crate::model::{Fingerprint, LabelSet, Silence, Timestamp};
 
 /// The history of one period.
 #[derive(Debug)]
@@ -48,8 +49,6 @@ pub struct RecordedNotification {
     pub attempts: u32,
     /// True if the last request has finished.
     pub has_ended: bool,
-    /// The ID of the silence, or the fingerprint of the inhibiting alert.
-    pub(super) cause: String,
 }
 
 /// A history opened for reading: the live file or an export.
@@ -116,6 +115,32 @@ impl HistoryReader {
         Ok(self.notifications(i64::MIN, Some(id))?.pop())
     }
 
+    /// Returns the alerts that inhibited one of these label hashes between two times.
+    pub(super) fn inhibitors(
+        &self,
+        of: &HashSet<u64>,
+        since: Timestamp,
+        until: Timestamp,
+    ) -> Result<HashSet<Fingerprint>, HistoryError> {
+        let mut ids = Vec::new();
+        notified::visit(&self.connection, millis(since), |entry, alerts| {
+            if entry.outcome == NotificationOutcome::Inhibited
+                && entry.at <= millis(until)
+                && alerts.iter().any(|(alert, _)| of.contains(&alert))
+            {
+                ids.push(entry.id);
+            }
+        })?;
+        let mut query = self.connection.prepare("SELECT cause FROM notifications WHERE id = ?")?;
+        let mut found = HashSet::new();
+        for id in ids {
+            found.extend(
+                query.query_row([id], |row| row.get::<_, String>(0))?.parse::<Fingerprint>().ok(),
+            );
+        }
+        Ok(found)
+    }
+
     /// Returns the notifications of tocsin and its peers at or after `since`, oldest first.
     pub fn notifications_since(
         &self,
@@ -135,7 +160,7 @@ impl HistoryReader {
         let mut firings = if self.is_copy {
             self.copied_firings(since, until)?
         } else {
-            let mut spans = blocks::firings(&self.connection, None, until)?;
+            let mut spans = blocks::firings(&self.connection, |_| true, until)?;
             spans.retain(|span| span.times.resolved_at.is_none_or(|at| millis(at) >= since));
             let mut texts = ContentReader::new(&self.connection);
             let firings = spans.into_iter().map(|span| {
@@ -196,7 +221,7 @@ impl HistoryReader {
     ) -> rusqlite::Result<Vec<RecordedNotification>> {
         let mut alerts = self.alerts_notified(since, id)?;
         let mut query = self.connection.prepare(
-            "SELECT id, at, receiver, integration, why, reason, attempts, answered_at IS NOT NULL, cause \
+            "SELECT id, at, receiver, integration, why, reason, attempts, answered_at IS NOT NULL \
              FROM notifications \
              WHERE id >= ?1 AND id <= ?2 AND at >= ?3 \
              AND (?4 OR integration != '' AND outcome NOT GLOB 'alertmanager_*') ORDER BY at, id",
@@ -214,7 +239,6 @@ impl HistoryReader {
                     alerts: alerts.remove(&row.get(0)?).unwrap_or_default(),
                     attempts: row.get(6)?,
                     has_ended: row.get(7)?,
-                    cause: row.get(8)?,
                 })
             })?;
         rows.collect()

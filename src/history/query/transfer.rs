@@ -20,13 +20,14 @@ use crate::history::handle::History;
 
 /// A table comes before the tables that it refers to, because the writer keeps adding rows during
 /// the transfer.
-const TABLES: [&str; 14] = [
+const TABLES: [&str; 15] = [
     "recorded",
     "dropped",
     "gaps",
     "configurations",
     "silence_versions",
     "acknowledged",
+    "outages",
     "changes",
     "texts",
     "notified",

@@ -90,5 +90,14 @@ CREATE TABLE acknowledged (
   at INTEGER NOT NULL,
   alert INTEGER NOT NULL,
   since INTEGER NOT NULL);
+CREATE TABLE decisions (
+  id INTEGER PRIMARY KEY,
+  until INTEGER NOT NULL,
+  items BLOB NOT NULL);
+CREATE TABLE outages (
+  url TEXT NOT NULL,
+  error TEXT NOT NULL,
+  since INTEGER NOT NULL,
+  until INTEGER);
 INSERT INTO recorded VALUES (0);
 PRAGMA user_version = 11;

@@ -7,10 +7,11 @@ use super::insert::RowWriter;
 use crate::engine::{Report, RequestStatus};
 use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::ChangeKind;
-use crate::history::format::gaps;
 use crate::history::format::schema::{millis, nanos};
+use crate::history::format::{decisions, gaps};
 use crate::model::{
     Change, HashedMap, LabelSet, Timestamp, format_label_set, hash_labels, prefetch,
+    truncate_for_display,
 };
 
 impl RowWriter<'_> {
@@ -31,12 +32,15 @@ impl RowWriter<'_> {
         self.cache.block.write(self.transaction)?;
         self.cache.notified.write(self.transaction)?;
         self.cache.forwarded.write(self.transaction)?;
+        self.cache.decisions.write(self.transaction)?;
         // These events are not timed by the engine, and are not in the journal. They must not
         // advance the recovery point.
         let last = events.iter().flatten().rfind(|event| {
             !matches!(
                 event.report,
                 Report::Dropped { .. }
+                    | Report::Outage { .. }
+                    | Report::Decided(_)
                     | Report::PushRejected { .. }
                     | Report::Acknowledged { .. }
                     | Report::NotifiedByAlertmanager(_)
@@ -79,6 +83,11 @@ impl RowWriter<'_> {
             Report::Notify { request, answer } => self.notification(event, request, answer),
             Report::NotifiedByPeer(notification) => self.notified_by_peer(event, notification),
             Report::Muted { group, reason, alerts } => self.muted(event, group, *reason, alerts),
+            Report::Decided(all) => all.iter().try_for_each(|decision| {
+                let item = decisions::item(decision);
+                self.cache.decisions.push(self.transaction, item, &[(decision.alert, true)])
+            }),
+            Report::Outage { url, error } => self.outage(event.at, url, error.as_deref()),
             Report::Forwarded { to, outcomes } => self.forwarded(event, to, outcomes),
             Report::Rejected { url, alert, reason } => self.rejected(event.at, url, alert, reason),
             Report::Tested { request, answer } => self.tested(event, request, answer),
@@ -96,6 +105,18 @@ impl RowWriter<'_> {
                 self.dropped(event.at, labels, reason, Some(*status))
             }
         }
+    }
+
+    /// An outage that lasts through a restart stays one row.
+    fn outage(&self, at: Timestamp, url: &str, error: Option<&str>) -> rusqlite::Result<()> {
+        let (transaction, at) = (self.transaction, millis(at));
+        let Some(error) = error.map(truncate_for_display) else {
+            let end = "UPDATE outages SET until = ? WHERE url = ? AND until IS NULL";
+            return transaction.execute(end, params![at, url]).map(drop);
+        };
+        let start = "INSERT INTO outages (url, error, since) SELECT ?1, ?2, ?3 \
+            WHERE NOT EXISTS (SELECT 1 FROM outages WHERE url = ?1 AND until IS NULL)";
+        transaction.execute(start, params![url, error, at]).map(drop)
     }
 
     fn dropped(

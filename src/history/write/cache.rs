@@ -11,7 +11,7 @@ use crate::history::event::HistoryEvent;
 use crate::history::format::blocks::Block;
 use crate::history::format::lists::List;
 use crate::history::format::schema::millis;
-use crate::history::format::{forwarded, notified};
+use crate::history::format::{decisions, forwarded, notified};
 use crate::history::rules::Rule;
 use crate::model::{HashedMap, hash_labels};
 
@@ -29,6 +29,7 @@ pub(super) struct RowCache {
     pub(super) block: Block,
     pub(super) notified: List,
     pub(super) forwarded: List,
+    pub(super) decisions: List,
 }
 
 impl RowCache {
@@ -43,6 +44,7 @@ impl RowCache {
             block: Block::default(),
             notified: List::new(notified::TABLE),
             forwarded: List::new(forwarded::TABLE),
+            decisions: List::new(decisions::TABLE),
         }
     }
 

@@ -149,6 +149,8 @@ fn remove_some(
         ("silences", "silences WHERE ends_at < ?1", cutoff, rows),
         ("silence_versions", "silence_versions WHERE at < ?1", cutoff, rows),
         ("acknowledged", "acknowledged WHERE at < ?1", cutoff, rows),
+        ("decisions", "decisions WHERE until < ?1", cutoff, pages),
+        ("outages", "outages WHERE until < ?1", cutoff, rows),
         ("dropped", "dropped WHERE at < ?1", cutoff, rows),
         // A resolved notification may be newer than the firing that it refers to.
         ("texts", "changes WHERE until < ?1 ORDER BY id", earlier, pages),

@@ -84,7 +84,11 @@ impl<'a> NotificationRow<'a> {
         let row = Self {
             receiver: &request.integration.receiver,
             integration: format!("{}[{}]", request.integration.kind, request.integration.index),
-            why: request.reason.as_str(),
+            why: if request.is_after_acknowledgement {
+                "acknowledgement ended"
+            } else {
+                request.reason.as_str()
+            },
             fallback: request.fallback,
             duration,
             attempts: request.attempts,

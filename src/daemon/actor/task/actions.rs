@@ -126,6 +126,7 @@ impl EngineTask {
 /// What the history needs of a notification, where the engine does not report it.
 pub(super) fn request_of(notification: Notification) -> NotifyRequest {
     NotifyRequest {
+        is_after_acknowledgement: false,
         delivery: notification.delivery,
         group: GroupOrigin {
             key: notification.group_key,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::engine::dispatch::group::GroupSlot;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::pipeline::wait::{peer_wait, reschedule_wait};
-use crate::model::{Alert, Timestamp};
+use crate::model::{Alert, AlertId, Timestamp};
 
 /// A storm of muted alerts would otherwise flush its whole group at every push.
 const MIN_FLUSH_INTERVAL: Duration = Duration::from_secs(1);
@@ -17,12 +17,15 @@ impl LocalDelivery {
     /// was stranded before.
     pub(in crate::engine) fn flush_stranded(
         &mut self,
-        alerts: &[Arc<Alert>],
+        alerts: &[(AlertId, Arc<Alert>)],
         are_first: bool,
         now: Timestamp,
     ) {
-        let slots: BTreeSet<GroupSlot> =
-            alerts.iter().flat_map(|alert| self.slots_of(&alert.labels)).collect();
+        let members = alerts.iter().flat_map(|(id, alert)| {
+            self.slots_of(&alert.labels).into_iter().map(move |slot| (slot, *id))
+        });
+        let members: Vec<(GroupSlot, AlertId)> = members.collect();
+        let slots: BTreeSet<GroupSlot> = members.iter().map(|(slot, _)| *slot).collect();
         let peer_timeout =
             self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
         for slot in slots {
@@ -35,6 +38,7 @@ impl LocalDelivery {
                 self.dispatcher.change_flush(slot, |flush| reschedule_wait(flush, until));
             }
         }
+        members.into_iter().for_each(|(slot, id)| self.report_wait(slot, id, now));
     }
 
     /// The earliest time at which a group may flush, if that is before its next tick: after

@@ -11,6 +11,7 @@
 mod acknowledged;
 mod ends;
 mod review;
+mod waits;
 
 use serde::{Deserialize, Serialize};
 

@@ -9,8 +9,10 @@ use std::time::Duration;
 
 use super::awaited::awaited;
 use super::context::FlushContext;
+use super::decisions::report_pending;
 use super::escalation::hide_unescalated;
 use super::set_notifies;
+use crate::engine::decision::DecisionReason;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::last_notification::LastNotification;
@@ -56,6 +58,9 @@ pub(super) fn dedup(
         reason(run, batch, entry.as_ref(), &last, context)
     };
     if run.reason == NotificationReason::None {
+        if !last.is_by_peer() {
+            report_pending(run, DecisionReason::AlreadyNotified, batch, context);
+        }
         let nothing_new = Outcome::Suppressed(Suppression::NothingNew);
         set_notifies::finish_run(run, last.is_by_peer(), nothing_new, batch, context);
         let soon = context.now + batch.options.group_interval * 2;

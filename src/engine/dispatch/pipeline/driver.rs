@@ -1,6 +1,7 @@
 //! Runs a flush through the stages, one event at a time.
 
 use super::context::FlushContext;
+use super::decisions::report_held;
 use super::dedup::dedup;
 use super::escalation::{escalation, has_withdrawn, update_clocks};
 use super::fallback::fallback;
@@ -48,6 +49,7 @@ pub(crate) enum FlushEvent {
 }
 
 pub(crate) fn advance(flush: &mut Flush, event: FlushEvent, context: &mut FlushContext<'_>) {
+    let is_start = matches!(event, FlushEvent::Start | FlushEvent::WaitEnded);
     match event {
         FlushEvent::Start => start(flush, context),
         FlushEvent::WaitEnded => notify(flush, context),
@@ -62,6 +64,9 @@ pub(crate) fn advance(flush: &mut Flush, event: FlushEvent, context: &mut FlushC
         }
         FlushEvent::TimedOut => retry::time_out(flush, context),
         FlushEvent::Outdated => invalidate(flush, context),
+    }
+    if is_start {
+        report_held(flush, context);
     }
 }
 

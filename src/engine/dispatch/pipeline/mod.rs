@@ -14,6 +14,7 @@
 
 mod awaited;
 pub(super) mod context;
+mod decisions;
 pub(crate) mod dedup;
 pub(super) mod driver;
 mod escalation;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::context::FlushContext;
+use super::decisions::{is_after_acknowledgement, report_sent};
 use super::escalation::{count_escalated, mark_attempted};
 use super::fallback::is_left_to_alertmanagers;
 use super::set_notifies::set_notifies;
@@ -62,6 +63,7 @@ fn withhold(run: &mut IntegrationRun, batch: &mut FlushBatch, context: &mut Flus
         run.delivery = context.outbox.withhold();
         run.attempts = 1;
         run.started = context.now;
+        report_sent(run, batch, context);
         report(run, RequestStatus::Withheld, batch, context);
         let notification = notification(run, batch, context);
         context.outbox.push(Action::Render(Box::new(notification)));
@@ -88,6 +90,7 @@ pub(super) fn attempt(
     }
     if run.attempts == 0 {
         run.delivery = context.outbox.new_delivery();
+        report_sent(run, batch, context);
         if was_queued {
             batch.deadline = batch.deadline.max(context.now + flush_timeout(&batch.options));
             context.group.queued_since = None;
@@ -328,6 +331,7 @@ fn report(
         group: context.group.origin(),
         integration: run.integration.clone(),
         reason: run.reason,
+        is_after_acknowledgement: is_after_acknowledgement(run.bit, batch, context),
         fallback: is_fallback(batch, context),
         attempts: run.attempts,
         flushed_at: batch.at,

@@ -135,6 +135,10 @@ impl Store for Process {
         self.handle(Event::Outcomes { destination, outcomes, notifies })
     }
 
+    fn outage(&self, _url: Arc<str>, _error: Option<String>) -> BoxFuture<()> {
+        Box::pin(async {})
+    }
+
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
         self.handle(Event::Attempted { destination, accepted })
     }

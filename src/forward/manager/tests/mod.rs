@@ -288,6 +288,10 @@ impl Store for EngineStore {
         self.handle(Event::Outcomes { destination, outcomes, notifies })
     }
 
+    fn outage(&self, _url: Arc<str>, _error: Option<String>) -> BoxFuture<()> {
+        Box::pin(async {})
+    }
+
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
         self.attempted.lock().expect("lock is not poisoned").push(accepted);
         self.handle(Event::Attempted { destination, accepted })

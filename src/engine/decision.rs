@@ -1,0 +1,84 @@
+//! Why an alert's page waits, or is sent again. The engine reports this when it decides, so that
+//! `explain` does not have to work it out afterwards.
+
+use std::sync::Arc;
+
+use crate::model::Timestamp;
+
+/// The history stores the discriminants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DecisionReason {
+    GroupWait,
+    GroupInterval,
+    /// `--dispatch.max-aggregation-groups`
+    GroupLimit,
+    /// `--dispatch.start-delay`
+    StartDelay,
+    /// The group's tick came while its previous flush was running.
+    PreviousFlush,
+    /// The cluster has not settled.
+    Settling,
+    /// It is the turn of the peers that come first.
+    Peers,
+    /// Too many requests are in flight.
+    SendQueue,
+    /// The fallback leaves the alert to the Alertmanagers.
+    Covered,
+    /// The integration's incident is still open, and lists the alert as firing.
+    AlreadyNotified,
+    /// This and the rest say why a notification is sent.
+    AcknowledgementEnded,
+    /// The last request with the alert got no response.
+    Unconfirmed,
+    /// The integration's last notification left the alert out, because it was muted.
+    Unmuted,
+    /// The notification log has no entry for the group, although the alert was notified.
+    LogExpired,
+    /// The fallback's reminder of a stranded alert.
+    Reminder,
+    /// An alert that matches `--delivery.fallback-on` is firing.
+    FallbackOn,
+}
+
+impl DecisionReason {
+    /// In the order of the discriminants.
+    pub const ALL: [Self; 16] = [
+        Self::GroupWait,
+        Self::GroupInterval,
+        Self::GroupLimit,
+        Self::StartDelay,
+        Self::PreviousFlush,
+        Self::Settling,
+        Self::Peers,
+        Self::SendQueue,
+        Self::Covered,
+        Self::AlreadyNotified,
+        Self::AcknowledgementEnded,
+        Self::Unconfirmed,
+        Self::Unmuted,
+        Self::LogExpired,
+        Self::Reminder,
+        Self::FallbackOn,
+    ];
+
+    /// Returns true if this says why a notification is not sent.
+    #[must_use]
+    pub const fn withholds(self) -> bool {
+        self as u8 <= Self::AlreadyNotified as u8
+    }
+}
+
+/// A decision about one firing alert. Muting has its own report, which names the rule.
+#[derive(Debug, Clone, PartialEq)]
+pub struct FiringDecision {
+    /// For a notification, the time of its flush.
+    pub at: Timestamp,
+    /// The `hash_labels` of the alert.
+    pub alert: u64,
+    pub receiver: Arc<str>,
+    /// The integration's position in the receiver. `None` stands for all.
+    pub integration: Option<u8>,
+    pub reason: DecisionReason,
+    /// When a timer ends.
+    pub until: Option<Timestamp>,
+}

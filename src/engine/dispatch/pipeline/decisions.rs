@@ -1,0 +1,112 @@
+//! Reports why a flush holds an alert back, and why it sends one that is not new.
+
+use super::context::FlushContext;
+use crate::engine::decision::{DecisionReason, FiringDecision};
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::firing::Firing;
+use crate::engine::dispatch::flush::{Flush, IntegrationRun, Phase, RunState};
+use crate::engine::dispatch::last_notification::LastNotification;
+use crate::engine::dispatch::member::GroupMember;
+use crate::model::NotificationReason;
+
+/// Reports the due pages of a flush that cannot go on at once.
+pub(super) fn report_held(flush: &Flush, context: &mut FlushContext<'_>) {
+    if !context.outbox.reports.is_enabled() {
+        return;
+    }
+    let wait = match flush.phase {
+        Phase::Settling => (DecisionReason::Settling, None),
+        Phase::Waiting(until) => (DecisionReason::Peers, Some(until)),
+        _ => {
+            for run in flush.runs.iter().filter(|run| matches!(run.state, RunState::Queued(_))) {
+                report_pending(run, DecisionReason::SendQueue, &flush.batch, context);
+            }
+            return;
+        }
+    };
+    for alert in flush.batch.unmuted().filter(|alert| !alert.resolved) {
+        let is_notified = context.group.member(alert.id).is_some_and(|member| {
+            (context.group.receiver.all() - member.firing.delivered).is_empty()
+        });
+        if !alert.pending.is_empty() && !is_notified && !context.is_covered(alert.id) {
+            let decision = context.group.decision(context.now, &alert.alert, wait);
+            context.outbox.reports.decide(context.now, decision);
+        }
+    }
+}
+
+/// Reports `reason` for each alert that has started firing since the integration last got it.
+pub(super) fn report_pending(
+    run: &IntegrationRun,
+    reason: DecisionReason,
+    batch: &FlushBatch,
+    context: &mut FlushContext<'_>,
+) {
+    for alert in batch.firing(run.bit).filter(|alert| alert.pending.contains(run.bit)) {
+        let decision = context.group.decision(context.now, &alert.alert, (reason, None));
+        let decision = FiringDecision { integration: Some(run.bit), ..decision };
+        context.outbox.reports.decide(context.now, decision);
+    }
+}
+
+/// Reports what the notification's own reason does not say about its alerts.
+pub(super) fn report_sent(
+    run: &IntegrationRun,
+    batch: &FlushBatch,
+    context: &mut FlushContext<'_>,
+) {
+    if !context.outbox.reports.is_enabled() {
+        return;
+    }
+    let last = LastNotification::of(context.nflog.get(&context.group.key, &run.integration));
+    for alert in batch.firing(run.bit) {
+        let Some(reason) = special_reason(alert, run, &last, batch, context) else { continue };
+        let decision = context.group.decision(batch.at, &alert.alert, (reason, None));
+        let decision = FiringDecision { integration: Some(run.bit), ..decision };
+        context.outbox.reports.decide(context.now, decision);
+    }
+}
+
+fn special_reason(
+    alert: &FlushAlert,
+    run: &IntegrationRun,
+    last: &LastNotification,
+    batch: &FlushBatch,
+    context: &FlushContext<'_>,
+) -> Option<DecisionReason> {
+    let member = context.group.member(alert.id)?;
+    if member.unconfirmed.contains(run.bit) {
+        Some(DecisionReason::Unconfirmed)
+    } else if !member.firing.delivered.contains(run.bit) {
+        let was_acknowledged = has_lost_acknowledgement(member, run.bit, context);
+        let is_forced = context.coverage.is_some_and(|coverage| coverage.forced_until.is_some());
+        let forced = is_forced.then_some(DecisionReason::FallbackOn);
+        was_acknowledged.then_some(DecisionReason::AcknowledgementEnded).or(forced)
+    } else if run.reason == NotificationReason::RepeatIntervalElapsed {
+        let is_early = run.logged_at >= batch.at - batch.options.repeat_interval;
+        is_early.then_some(DecisionReason::Reminder)
+    } else if run.logged_at.is_zero() {
+        Some(DecisionReason::LogExpired)
+    } else {
+        (!last.has_firing(alert.hash)).then_some(DecisionReason::Unmuted)
+    }
+}
+
+/// Returns true if pages are due, and each only because its acknowledgement has ended.
+pub(super) fn is_after_acknowledgement(
+    bit: u8,
+    batch: &FlushBatch,
+    context: &FlushContext<'_>,
+) -> bool {
+    let members = batch.firing(bit).filter_map(|alert| context.group.member(alert.id));
+    let mut due = members.filter(|member| !member.firing.delivered.contains(bit)).peekable();
+    due.peek().is_some() && due.all(|member| has_lost_acknowledgement(member, bit, context))
+}
+
+fn has_lost_acknowledgement(member: &GroupMember, bit: u8, context: &FlushContext<'_>) -> bool {
+    let Firing { began_at, due_since, .. } = member.firing;
+    let mut acknowledgements = context.silences.acknowledgements(member.id, context.now);
+    member.notified.contains(bit)
+        && due_since > began_at
+        && acknowledgements.any(|silence| silence.ends_at == due_since)
+}

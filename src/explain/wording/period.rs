@@ -1,0 +1,132 @@
+//! Words what lies around the verdict: the number of pages, earlier firings, outages and silences
+//! that nearly match.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::sentences::Sentences;
+use super::text::{Event, Zone, event, host, list, seconds, sentence};
+use crate::explain::evidence::{Evidence, NearMiss};
+use crate::explain::verdict::Cause;
+use crate::history::{Firing, Outage, Page};
+use crate::model::{Timestamp, quote, truncate_for_display};
+
+/// The receivers of some pages, each with how many its most notified integration got.
+fn by_receiver<'a>(pages: impl Iterator<Item = (&'a str, &'a str)>) -> BTreeMap<&'a str, usize> {
+    let (mut targets, mut receivers) = (BTreeMap::new(), BTreeMap::new());
+    for target in pages {
+        let count = targets.entry(target).or_insert(0);
+        *count += 1;
+        let most = receivers.entry(target.0).or_insert(0);
+        *most = usize::max(*most, *count);
+    }
+    receivers
+}
+
+fn counts(pages: &[Page]) -> BTreeMap<&str, usize> {
+    by_receiver(pages.iter().map(|page| (&*page.receiver, &*page.integration)))
+}
+
+/// Returns how often the most notified receiver was paged in the explained firing.
+pub(super) fn pages(evidence: &Evidence) -> usize {
+    counts(&evidence.pages()).into_values().max().unwrap_or_default()
+}
+
+/// Renders the firings, the earlier ones with their pages.
+pub(super) fn firings(evidence: &Evidence) -> Vec<Value> {
+    let render = |(index, firing): (usize, &Firing)| {
+        let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
+        let mut json = json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to });
+        let Some(pages) = evidence.earlier_pages(index) else { return json };
+        let counts = counts(&pages);
+        json["pages"] = json!(counts.values().max().unwrap_or(&0));
+        if let Some(first) = pages.last() {
+            json["receivers"] = json!(Vec::from_iter(counts.keys()));
+            json["firstPageAt"] = json!(first.at.to_rfc3339_millis());
+        }
+        json
+    };
+    evidence.past.firings.iter().enumerate().map(render).collect()
+}
+
+impl Sentences<'_> {
+    /// Names the first page of a firing that timed out, was resolved at the receiver, and returned.
+    pub(super) fn before_timeout(&self) -> String {
+        let mut earlier = self.evidence.earlier.iter();
+        let first = earlier.rfind(|record| record.firing && record.was_delivered());
+        let sentence = first.map(|first| {
+            let (to, at) = (&first.receiver, self.zone.time(first.at));
+            format!("The alert paged {to} at {at}, and then timed out and returned. Since then:")
+        });
+        sentence.unwrap_or_default()
+    }
+
+    /// Counts the pages if there were several. If there were none, names the last earlier one.
+    pub(super) fn period(&self) -> String {
+        let evidence = self.evidence;
+        if !self.verdict.is_notified() {
+            let mut earlier = (1..evidence.past.firings.len()).map(|at| evidence.earlier_pages(at));
+            let Some(pages) = earlier.find_map(|pages| pages.filter(|pages| !pages.is_empty()))
+            else {
+                return String::new();
+            };
+            let last = pages.first().map(|page| self.zone.date_time(page.at)).unwrap_or_default();
+            let names = list(&Vec::from_iter(counts(&pages).into_keys()));
+            return format!("That is the latest firing. An earlier one paged {names} at {last}.");
+        }
+        let pages = evidence.pages();
+        let repeated = counts(&pages).into_iter().filter(|(_, count)| *count > 1);
+        let repeated = Vec::from_iter(repeated.map(|(name, count)| format!("{count} to {name}")));
+        if repeated.is_empty() {
+            return String::new();
+        }
+        let is_exact = evidence.past.skipped == 0
+            && evidence.missing.is_history_complete()
+            && !evidence.missing.has_peers
+            && matches!(self.verdict.cause, Cause::Delivered(_));
+        let at_least = if is_exact { "" } else { "at least " };
+        format!("Pages during this firing: {at_least}{}.", list(&repeated))
+    }
+}
+
+pub(super) fn outage(outage: &Outage, zone: &Zone) -> String {
+    let since = zone.time(outage.since);
+    let period = outage.until.map_or_else(
+        || format!("had been failing since {since}"),
+        |until| format!("failed from {since} for {}", seconds(until.since(outage.since))),
+    );
+    sentence(&format!("Forwarding to {} {period}: {}", host(&outage.url), outage.error))
+}
+
+pub(super) fn outage_events(outage: &Outage) -> impl Iterator<Item = Event> {
+    let to = host(&outage.url);
+    let start = event(outage.since, "outage", &format!("Cannot forward to {to}"), &outage.error);
+    let end = outage.until.map(|at| event(at, "recovered", &format!("{to} responds again"), ""));
+    end.into_iter().chain([start])
+}
+
+pub(super) fn near_miss(evidence: &Evidence, miss: &NearMiss, zone: &Zone) -> String {
+    let NearMiss { silence, matcher, .. } = miss;
+    let name =
+        format!("The silence {} by {}", silence.id, truncate_for_display(&silence.created_by));
+    let Some(matcher) = matcher else {
+        if silence.starts_at > evidence.began {
+            return format!(
+                "{name} matches, but starts only at {}.",
+                zone.date_time(silence.starts_at)
+            );
+        }
+        let before = seconds(evidence.began.since(silence.ends_at));
+        return format!("{name} matches, but ended {before} before the alert started.");
+    };
+    let found = evidence.labels().get(&matcher.name).map_or_else(
+        || "no such label".to_owned(),
+        |value| quote(&*truncate_for_display(value)).to_string(),
+    );
+    let matcher = matcher.to_string();
+    format!(
+        "{name} does not match: it has {}, and the alert has {found}.",
+        truncate_for_display(&matcher)
+    )
+}

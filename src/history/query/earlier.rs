@@ -1,0 +1,59 @@
+//! The pages of an alert's earlier firings.
+
+use rusqlite::{Connection, OptionalExtension as _, Row};
+
+use crate::history::format::details;
+use crate::history::format::notified::IndexEntry;
+use crate::history::format::schema::timestamp;
+use crate::history::records::NotificationOutcome;
+use crate::model::Timestamp;
+
+/// How many of the newest pages are read.
+const MAX_PAGES: usize = 200;
+
+/// A delivered notification, by tocsin or an Alertmanager, that had the alert as firing.
+#[derive(Debug, Clone)]
+pub struct Page {
+    /// The time of the flush.
+    pub at: Timestamp,
+    pub receiver: String,
+    pub integration: String,
+}
+
+/// The pages before an alert's latest firing.
+#[derive(Debug, Clone, Default)]
+pub struct EarlierPages {
+    /// Newest first.
+    pub pages: Vec<Page>,
+    /// Older pages were not read.
+    pub since: Timestamp,
+}
+
+impl EarlierPages {
+    /// Loads the pages among `entries`, which are newest first, reach back to `since`, and each say
+    /// whether the alert was firing.
+    pub(super) fn read(
+        connection: &Connection,
+        alert: u64,
+        entries: &[(IndexEntry, bool)],
+        since: i64,
+    ) -> rusqlite::Result<Self> {
+        let mut query = connection.prepare_cached(
+            "SELECT receiver, integration, omitted FROM notifications WHERE id = ?",
+        )?;
+        let mut delivered = entries.iter().filter_map(|(entry, firing)| {
+            let outcomes = [NotificationOutcome::Notified, NotificationOutcome::UpstreamNotified];
+            (*firing && outcomes.contains(&entry.outcome)).then_some(entry)
+        });
+        let mut pages = Vec::new();
+        for entry in delivered.by_ref().take(MAX_PAGES) {
+            let read = |row: &Row<'_>| {
+                let (receiver, integration) = (row.get(0)?, row.get(1)?);
+                let page = Page { at: timestamp(entry.at), receiver, integration };
+                Ok((!details::is_omitted(row, alert)?).then_some(page))
+            };
+            pages.extend(query.query_row([entry.id], read).optional()?.flatten());
+        }
+        Ok(Self { pages, since: timestamp(delivered.next().map_or(since, |unread| unread.at + 1)) })
+    }
+}

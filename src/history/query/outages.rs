@@ -1,0 +1,34 @@
+//! The periods in which forwarding to an Alertmanager failed.
+
+use crate::history::error::HistoryError;
+use crate::history::format::schema::{millis, timestamp};
+use crate::history::handle::History;
+use crate::model::Timestamp;
+
+/// A period in which every request to an Alertmanager failed.
+#[derive(Debug, Clone)]
+pub struct Outage {
+    /// The Alertmanager's push URL.
+    pub url: String,
+    /// The first error.
+    pub error: String,
+    pub since: Timestamp,
+    /// `None` if no request has succeeded since.
+    pub until: Option<Timestamp>,
+}
+
+impl History {
+    /// Returns the outages that overlap a period, oldest first. Blocks on I/O.
+    pub fn outages(&self, from: Timestamp, until: Timestamp) -> Result<Vec<Outage>, HistoryError> {
+        let connection = self.open()?;
+        let mut query = connection.prepare(
+            "SELECT url, error, since, until FROM outages \
+             WHERE since <= ?2 AND ifnull(until >= ?1, TRUE) ORDER BY since LIMIT 20",
+        )?;
+        let outages = query.query_map([from, until].map(millis), |row| {
+            let (url, error, since, until): (_, _, _, Option<i64>) = row.try_into()?;
+            Ok(Outage { url, error, since: timestamp(since), until: until.map(timestamp) })
+        })?;
+        Ok(outages.collect::<rusqlite::Result<_>>()?)
+    }
+}
