@@ -49,7 +49,9 @@ fn add_pages(report: &mut Value, request: &Request, activity: &Activity, periods
         listed.sort_unstable();
         listed.dedup();
         listed.drain(..).for_each(|name| names.add(name, period));
-        if let Some(rule) = record.escalation.as_ref().filter(|_| !record.is_repeat) {
+        if let Some(rule) =
+            record.escalation.as_ref().filter(|_| !record.is_repeat && !record.is_resolve)
+        {
             escalations.add((&rule.from, &record.receiver, &rule.when), period);
         }
     });

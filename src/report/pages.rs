@@ -16,7 +16,6 @@ pub(super) fn visit<'a>(
     mut visit: impl FnMut(Timestamp, &'a ActivityRecord),
 ) {
     let mut delivered: Vec<(u64, Timestamp, &ActivityRecord)> = (records.iter())
-        .filter(|record| !record.is_resolve)
         .filter_map(|record| Some((content_hash(record), record.delivered_at?, record)))
         .collect();
     delivered.sort_unstable_by(|one, other| {
@@ -40,9 +39,10 @@ pub(super) fn visit<'a>(
     }
 }
 
-/// Hashes the receiver and the firing alerts, in any order.
+/// Hashes the receiver and the firing alerts, in any order. The fallback's page is never the same
+/// as an Alertmanager's.
 fn content_hash(record: &ActivityRecord) -> u64 {
-    let receiver = xxh64(record.receiver.as_bytes(), 0);
+    let receiver = xxh64(record.receiver.as_bytes(), record.is_own.into());
     record.firing.iter().fold(receiver, |hash, alert| hash.wrapping_add(*alert))
 }
 

@@ -55,7 +55,7 @@ const TOTALS = [
   { field: 'undelivered', name: 'Not delivered', tone: 'bad' },
   { field: 'late', name: 'Late', hint: 'First pages that were over 1m late', tone: 'late' },
   { field: 'escalations', name: 'Escalations' },
-  { field: 'notForwarded', name: 'Not forwarded', hint: 'Alerts that an Alertmanager rejected or never got', tone: 'bad' },
+  { field: 'notForwarded', name: 'Not forwarded', hint: 'Firings that no Alertmanager accepted', tone: 'bad' },
   { field: 'firings', name: 'Firings' },
   { field: 'flaps', name: 'Flaps', hint: 'An alert fired again within 30m of resolving' },
   { field: 'acknowledged', name: 'Acknowledged' },

@@ -169,8 +169,8 @@ fn confirmation_counts_the_pages_of_alertmanager() {
     log(&mut tocsin, HOUR + 1700, &[], &[&down]);
     tocsin.run_until(at(2 * HOUR));
     let report = report_with(&tocsin, HOUR, |request| request.confirms = true);
-    assert_eq!(report["totals"]["pages"], pair(3, Value::Null), "{report:#}");
-    assert_eq!(report["alerts"][0], json!({ "name": "Down", "pages": pair(2, Value::Null) }));
+    assert_eq!(report["totals"]["pages"], pair(4, Value::Null), "{report:#}");
+    assert_eq!(report["alerts"][1], json!({ "name": "Down", "pages": pair(2, Value::Null) }));
     let problem = ["kind", "sender", "delaySeconds"].map(|field| &report["problems"][0][field]);
     assert_eq!(json!(problem), json!(["late", "alertmanager", 40]));
 }
@@ -333,9 +333,8 @@ impl World {
         for (message, accepted_at) in requests {
             let Some(time) = *accepted_at else { continue };
             let receiver = &message.integration.receiver;
-            let is_resolve =
-                matches!(message.reason, Reason::SomeAlertsResolved | Reason::AllAlertsResolved);
-            if is_resolve || !flushes.insert((receiver, &message.group_key, message.at)) {
+            let has_firing = message.alerts.iter().any(|alert| !message.is_resolved(alert));
+            if !has_firing || !flushes.insert((receiver, &message.group_key, message.at)) {
                 continue;
             }
             self.expect("pages", time);
@@ -345,7 +344,9 @@ impl World {
             for name in firing.map(|alert| alert.name()).collect::<BTreeSet<_>>() {
                 self.expect(format!("alert {name}"), time);
             }
-            if &**receiver == "quiet" && message.reason != Reason::RepeatIntervalElapsed {
+            if &**receiver == "quiet"
+                && matches!(message.reason, Reason::FirstNotification | Reason::NewAlertsAdded)
+            {
                 self.expect("escalations", time);
             }
         }
@@ -446,4 +447,25 @@ fn time_to_acknowledge_counts_the_first_acknowledgement_of_a_firing() {
     let totals = &report(&tocsin, 0)["totals"];
     let fields = ["acknowledged", "medianSecondsToAcknowledge", "p90SecondsToAcknowledge"];
     assert_eq!(fields.map(|field| totals[field]["current"].clone()), [3, 120, 600]);
+}
+
+#[test]
+fn an_alert_that_a_message_left_out_was_not_delivered() {
+    let mut tocsin = Instance::new("route: {receiver: pager}");
+    tocsin.replies.insert(("pager", 0), Reply::FirstAlertOnly);
+    tocsin.fire("Cpu");
+    tocsin.fire("Disk");
+    tocsin.run_until(at(600));
+    let report = report(&tocsin, 0);
+    assert_eq!(report["alerts"], json!([{ "name": "Cpu", "pages": pair(1, Value::Null) }]));
+    let problem = &report["problems"][0];
+    assert_eq!([&problem["kind"], &problem["alertname"]], ["undelivered", "Disk"]);
+}
+
+#[test]
+fn a_page_by_tocsin_and_one_by_alertmanager_are_two() {
+    let mut tocsin = Instance::new("route: {receiver: oncall}");
+    let alert = tocsin.fire("Disk").alert;
+    log(&mut tocsin, 31, &[&alert], &[]);
+    assert_eq!(report(&tocsin, 0)["totals"]["pages"]["current"], 2);
 }
