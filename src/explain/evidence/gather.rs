@@ -23,8 +23,6 @@ use crate::model::{
 
 /// Clients may round `startsAt` down to whole seconds.
 const START_TOLERANCE: Duration = Duration::from_secs(1);
-/// A shorter outage is a retry, and explains nothing.
-const MIN_OUTAGE: Duration = Duration::from_secs(2);
 /// How long a dropped match is worth a note, even if it came before the firing.
 const DROP_LOOKBACK: Duration = Duration::from_hours(24);
 /// How many of the other matching alerts get a verdict.
@@ -94,8 +92,7 @@ fn narrow(
         let is_gone = outage.until.is_none()
             && outage.since < evidence.began
             && sources.live.alertmanagers.iter().all(|url| **url != *outage.url);
-        let is_brief = outage.until.is_some_and(|until| until.since(outage.since) < MIN_OUTAGE);
-        !is_gone && !is_brief && !evidence.is_dropped_for(&outage.url)
+        !is_gone && !evidence.is_dropped_for(&outage.url)
     });
     evidence.alertmanagers.outages = outages;
     if let Some(receiver) = question.receiver {

@@ -403,6 +403,11 @@ fn an_outage_stays_in_the_explanation_after_it_has_ended() {
         url: destination("am").url,
         error: error.map(String::from),
     };
+    for pod in 0..30 {
+        let url = destination(&format!("gone-{pod}")).url;
+        tocsin.handle(Event::Outage { url, error: Some("no route".into()) });
+    }
+    tocsin.run_until(at(1));
     tocsin.handle(outage(Some("connection refused")));
     tocsin.run_until(at(10));
     tocsin.fire("Disk");
@@ -412,12 +417,12 @@ fn an_outage_stays_in_the_explanation_after_it_has_ended() {
     tocsin.run_until(at(600));
     tocsin.handle(outage(None));
     let response = tocsin.explain("Disk");
-    let text = "Forwarding to am failed from 12:00:00 UTC for 10m: connection refused.";
+    let text = "Forwarding to am failed from 12:00:01 UTC for 9m59s: connection refused.";
     assert_verdict(&response, "unknown", 3, text);
     let lines = timeline(&response);
     let ends = [&lines[0], lines.last().unwrap()];
-    assert_eq!(ends, ["12:00:00 Cannot forward to am", "12:10:00 am responds again"]);
-    assert_verdict(&tocsin.explain_at("Disk", 12), "unknown", 3, "had been failing since 12:00:00");
+    assert_eq!(ends, ["12:00:01 Cannot forward to am", "12:10:00 am responds again"]);
+    assert_verdict(&tocsin.explain_at("Disk", 12), "unknown", 3, "had been failing since 12:00:01");
     tocsin.run_until(at(700));
     tocsin.fire("Load");
     assert!(!tocsin.explain("Load").to_string().contains("refused"));

@@ -5,6 +5,10 @@ use crate::history::format::schema::{millis, timestamp};
 use crate::history::handle::History;
 use crate::model::Timestamp;
 
+/// A shorter outage is a retry, and explains nothing.
+const MIN_MILLIS: i64 = 2000;
+const MAX_RESULTS: i64 = 20;
+
 /// A period in which every request to an Alertmanager failed.
 #[derive(Debug, Clone)]
 pub struct Outage {
@@ -18,17 +22,21 @@ pub struct Outage {
 }
 
 impl History {
-    /// Returns the outages that overlap a period, oldest first. Blocks on I/O.
+    /// Returns the last outages that overlap a period, oldest first. Blocks on I/O.
     pub fn outages(&self, from: Timestamp, until: Timestamp) -> Result<Vec<Outage>, HistoryError> {
         let connection = self.open()?;
         let mut query = connection.prepare(
             "SELECT url, error, since, until FROM outages \
-             WHERE since <= ?2 AND ifnull(until >= ?1, TRUE) ORDER BY since LIMIT 20",
+             WHERE since <= ?2 AND ifnull(until >= max(?1, since + ?3), TRUE) \
+             ORDER BY since DESC LIMIT ?4",
         )?;
-        let outages = query.query_map([from, until].map(millis), |row| {
-            let (url, error, since, until): (_, _, _, Option<i64>) = row.try_into()?;
-            Ok(Outage { url, error, since: timestamp(since), until: until.map(timestamp) })
-        })?;
-        Ok(outages.collect::<rusqlite::Result<_>>()?)
+        let outages =
+            query.query_map([millis(from), millis(until), MIN_MILLIS, MAX_RESULTS], |row| {
+                let (url, error, since, until): (_, _, _, Option<i64>) = row.try_into()?;
+                Ok(Outage { url, error, since: timestamp(since), until: until.map(timestamp) })
+            })?;
+        let mut outages: Vec<_> = outages.collect::<rusqlite::Result<_>>()?;
+        outages.reverse();
+        Ok(outages)
     }
 }

@@ -150,7 +150,8 @@ fn remove_some(
         ("silence_versions", "silence_versions WHERE at < ?1", cutoff, rows),
         ("acknowledged", "acknowledged WHERE at < ?1", cutoff, rows),
         ("decisions", "decisions WHERE until < ?1", cutoff, pages),
-        ("outages", "outages WHERE until < ?1", cutoff, rows),
+        // The outage of an Alertmanager that has left service discovery never ends.
+        ("outages", "outages WHERE ifnull(until, since) < ?1", cutoff, rows),
         ("dropped", "dropped WHERE at < ?1", cutoff, rows),
         // A resolved notification may be newer than the firing that it refers to.
         ("texts", "changes WHERE until < ?1 ORDER BY id", earlier, pages),
