@@ -9,6 +9,7 @@ mod reasons;
 mod sentences;
 mod text;
 mod timeline;
+mod waits;
 
 pub(crate) use absence::render_absence;
 pub(crate) use json::render;
