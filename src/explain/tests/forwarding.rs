@@ -437,4 +437,10 @@ fn an_acknowledgement_does_not_claim_to_stop_an_alertmanagers_repeats() {
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "so it is not repeated");
     report(&mut tocsin, "am", &state, Outcome::Delivered);
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ana acknowledged the alert. The");
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "notified",
+        0,
+        "at 12:03:20 UTC and may have notified too.",
+    );
 }

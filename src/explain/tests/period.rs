@@ -21,7 +21,7 @@ fn a_later_short_firing_does_not_hide_the_page() {
         tocsin.resolve("Disk", start);
     }
     let response = tocsin.explain("Disk");
-    let text = "group_wait (30s). That is the latest firing. An earlier one paged pager at 2026-01-06 12:00:30 UTC.";
+    let text = "group_wait (30s). An earlier firing paged pager at 2026-01-06 12:00:30 UTC.";
     assert_verdict(&response, "resolved", 1, text);
     let firings = &response["firings"];
     assert_eq!(

@@ -78,7 +78,7 @@ fn a_flap_that_joins_an_open_incident_says_so_after_it_has_resolved() {
         &response,
         "resolved",
         1,
-        "An earlier one paged pager at 2026-01-06 12:00:30 UTC.",
+        "An earlier firing paged pager at 2026-01-06 12:00:30 UTC.",
     );
 }
 

@@ -93,17 +93,8 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
     caveats.extend(ended_before(evidence));
     caveats.extend(warnings(delivery));
     caveats.extend(received_late(evidence));
-    if let Some(first) = delivery.first.filter(|first| first.fallback) {
-        let forwarded_first = evidence.confirmations.is_empty()
-            && evidence.forwarded(Outcome::Delivered).any(|sent| sent.at < first.at);
-        let was_overdue =
-            evidence.confirmations.overdue_at.is_some_and(|at| at <= first.at + OVERDUE_TOLERANCE);
-        caveats.push(if was_overdue {
-            Caveat::FallbackForOverdue
-        } else {
-            Caveat::Fallback { forwarded_first }
-        });
-    }
+    let by_fallback = delivery.first.filter(|first| first.fallback);
+    caveats.extend(by_fallback.into_iter().flat_map(|first| fallback(evidence, first)));
     if let Some(current) = &evidence.current {
         let mut pending = current.receivers(|status| {
             matches!(status, NotifyStatus::Pending { .. } | NotifyStatus::Queued)
@@ -126,6 +117,19 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
         }
     }
     caveats.extend(muted_later.map(|mute| Caveat::Muted(MuteEffect::Later, mute)));
+    caveats
+}
+
+/// Says why the fallback sent `first`, and whether an Alertmanager may have notified too.
+fn fallback<'a>(evidence: &Evidence, first: &NotificationRecord) -> Vec<Caveat<'a>> {
+    if evidence.confirmations.overdue_at.is_some_and(|at| at <= first.at + OVERDUE_TOLERANCE) {
+        return vec![Caveat::FallbackForOverdue];
+    }
+    let accepted = evidence.forwarded(Outcome::Delivered).map(|sent| sent.at).min();
+    let accepted = accepted.filter(|_| evidence.confirmations.is_empty());
+    let mut caveats =
+        vec![Caveat::Fallback { forwarded_first: accepted.is_some_and(|at| at < first.at) }];
+    caveats.extend(accepted.filter(|at| *at >= first.at).map(Caveat::ForwardedLater));
     caveats
 }
 

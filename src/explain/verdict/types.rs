@@ -278,6 +278,8 @@ pub(crate) enum Caveat<'a> {
     Fallback {
         forwarded_first: bool,
     },
+    /// An Alertmanager accepted the alert at this time, after the fallback had notified.
+    ForwardedLater(Timestamp),
     /// The fallback notified of an overdue alert.
     FallbackForOverdue,
     /// This silence may be meant for the alert, but cannot be applied for the given reason.

@@ -68,6 +68,10 @@ impl Sentences<'_> {
             Caveat::Fallback { forwarded_first: true } => "tocsin notified as the fallback. An \
                 Alertmanager had accepted the alert and may have notified earlier."
                 .to_owned(),
+            Caveat::ForwardedLater(at) => format!(
+                "An Alertmanager accepted the alert at {} and may have notified too.",
+                self.zone.time(*at)
+            ),
             Caveat::FallbackForOverdue => {
                 "tocsin notified as the fallback, because the alert was overdue.".to_owned()
             }

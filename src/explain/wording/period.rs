@@ -73,7 +73,7 @@ impl Sentences<'_> {
             };
             let last = pages.first().map(|page| self.zone.date_time(page.at)).unwrap_or_default();
             let names = list(&Vec::from_iter(counts(&pages).into_keys()));
-            return format!("That is the latest firing. An earlier one paged {names} at {last}.");
+            return format!("An earlier firing paged {names} at {last}.");
         }
         let pages = evidence.pages();
         let repeated = counts(&pages).into_iter().filter(|(_, count)| *count > 1);

@@ -19,7 +19,7 @@ impl Sentences<'_> {
             (DecisionReason::AlreadyNotified, _) => format!(
                 "{} already notified of the previous firing. The alert fired again before its resolve \
                  was sent, so that incident is still open and the next notification waits for \
-                 repeat_interval. An acknowledgement still applies.",
+                 repeat_interval.",
                 subject(receivers, "was", "were")
             ),
             (DecisionReason::Peers, _) => {
