@@ -128,9 +128,10 @@ impl Run {
             let fingerprint = Fingerprint::of(labels);
             let is_true = match (why, request.reason) {
                 ("the last request got no response", _) => had_request,
-                ("the alert was muted during the last notification", Reason::NewAlertsAdded) => {
-                    had_request
-                }
+                (
+                    "the alert was muted during the last notification",
+                    Reason::FirstNotification | Reason::NewAlertsAdded,
+                ) => had_request,
                 ("the alert joined its group", _) => request.newly_firing.contains(&fingerprint),
                 ("other alerts joined its group", Reason::NewAlertsAdded) => {
                     had_request && !request.newly_firing.contains(&fingerprint)
