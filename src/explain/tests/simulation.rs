@@ -67,7 +67,11 @@ impl Run {
             }
             _ => {}
         }
-        ALERTS.into_iter().for_each(|alert| self.evaluate(alert));
+        for alert in ALERTS {
+            // The history cannot order one push's flush and the next push in the same millisecond.
+            self.tocsin.run_until(self.tocsin.now + Duration::from_millis(1));
+            self.evaluate(alert);
+        }
     }
 
     /// Acts as the rule engine. A firing that misses its resends times out and is not resumed.
