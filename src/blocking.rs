@@ -1,5 +1,5 @@
-//! Runs CPU-heavy work without stalling the Tokio runtime. If the one worker that polls the sockets
-//! is busy computing while the others are parked, no request is read.
+//! Runs CPU-heavy work without stalling the Tokio runtime. While its one worker is busy
+//! computing, no request is read.
 
 use std::future::{Future, poll_fn};
 
@@ -8,10 +8,10 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 /// The input size from which work counts as CPU-heavy.
 pub const BLOCKING_THRESHOLD_BYTES: usize = 256 << 10;
 
-/// Runs `compute` with `block_in_place`, or directly on a current-thread runtime.
+/// Runs `compute` with `block_in_place`, or directly if there is no multi-thread runtime.
 pub fn run_blocking<T>(compute: impl FnOnce() -> T) -> T {
-    match Handle::current().runtime_flavor() {
-        RuntimeFlavor::MultiThread => tokio::task::block_in_place(compute),
+    match Handle::try_current().map(|handle| handle.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(compute),
         _ => compute(),
     }
 }

@@ -7,6 +7,7 @@ use aws_lc_rs::digest;
 use smol_str::SmolStr;
 
 use super::context::{NotifyContext, template_time};
+use super::offload::offload_if_slow;
 use crate::model::{Alert, LabelSet, MAX_ESCAPE_BYTES, Notification, Timestamp, escaped_len};
 use crate::template::{self, Data, Environment, Kv, Text};
 
@@ -121,8 +122,12 @@ fn route_labels(
         alerts.collect(),
     );
     let data = Arc::new(data.with_templated_route_labels(sources));
-    let rendered = context.templates.route_labels(&data, environment).into_iter();
+    let (Ok(rendered) | Err(rendered)) = offload_if_slow(environment, |environment| {
+        let rendered = context.templates.route_labels(&data, environment);
+        if rendered.values().all(Result::is_ok) { Ok(rendered) } else { Err(rendered) }
+    });
     rendered
+        .into_iter()
         .filter_map(|(name, value)| match value {
             Ok(value) => Some((name, value)),
             Err(err) => {
@@ -172,7 +177,7 @@ fn template_alert(alert: &Alert, resolved: bool, ends_at: Timestamp) -> template
         starts_at: template_time(alert.starts_at),
         ends_at: template_time(ends_at),
         generator_url: alert.generator_url.as_ref().into(),
-        fingerprint: alert.fingerprint().to_string().into(),
+        fingerprint: alert.fingerprint().digits().as_slice().into(),
     }
 }
 

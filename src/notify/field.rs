@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::failure::Failure;
 use super::markup::{Escaped, Markup};
+use super::offload::offload_if_slow;
 use crate::config::{Secret, SecretUrl, Source, text_file};
 use crate::template::{Data, Environment, Error, Template, TemplateSet};
 
@@ -97,7 +98,9 @@ impl Field {
     ) -> Result<String, Error> {
         match &self.body {
             Body::Literal(text) => Ok(text.as_ref().to_owned()),
-            Body::Template(template) => template.render(data, environment),
+            Body::Template(template) => {
+                offload_if_slow(environment, |environment| template.render(data, environment))
+            }
             Body::Broken(error) => Err(error.clone()),
         }
     }

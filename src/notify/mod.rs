@@ -29,6 +29,7 @@ mod limit;
 mod markup;
 mod metrics;
 mod notifier;
+mod offload;
 mod plain;
 mod ranking;
 mod response;
