@@ -303,7 +303,7 @@ impl Writer {
                 }
                 written => written?,
             }
-            events.drain(..count);
+            self.queue.release(events.drain(..count).collect());
             if is_last {
                 return Ok(());
             }
