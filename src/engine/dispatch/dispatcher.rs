@@ -9,6 +9,8 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use foldhash::fast::RandomState;
+
 use super::group::{AggregationGroup, GroupSlot};
 use super::marker::GroupMarker;
 use super::send_queue::SendQueue;
@@ -25,7 +27,7 @@ const NO_GROUP: GroupSlot = GroupSlot::MAX;
 pub struct Dispatcher {
     pub(crate) groups: Vec<Option<Box<AggregationGroup>>>,
     free: Vec<GroupSlot>,
-    pub(super) lookup: HashMap<(usize, LabelSet), GroupSlot>,
+    pub(super) lookup: HashMap<(usize, LabelSet), GroupSlot, RandomState>,
     /// By store slot: the alert's group, if it matches exactly one route.
     pub(super) only_groups: Vec<GroupSlot>,
     /// For each alert, the groups that have it although its routes do not lead to them: derived

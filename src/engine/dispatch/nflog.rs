@@ -6,6 +6,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use foldhash::fast::RandomState;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::engine::routing::escalation::may_be_derived;
@@ -47,7 +48,7 @@ pub struct NotifiedAlerts {
 #[derive(Debug, Default)]
 pub struct Nflog {
     /// By group key. If an integration has two entries, the later one applies.
-    entries: HashMap<Arc<str>, Vec<(IntegrationId, LogEntry)>>,
+    entries: HashMap<Arc<str>, Vec<(IntegrationId, LogEntry)>, RandomState>,
     count: usize,
     /// The alerts that entries of derived groups have listed as firing since the last cleanup. It
     /// saves a source group one lookup per rule at each flush.

@@ -1,20 +1,22 @@
 //! The engine's queued side effects, and the notification requests in flight.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use super::firing::AcknowledgedFirings;
 use super::group::GroupSlot;
 use crate::engine::action::Action;
 use crate::engine::report::Reports;
-use crate::model::{DeliveryId, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy};
+use crate::model::{
+    DeliveryId, HashedMap, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy,
+};
 
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     actions: VecDeque<Action>,
-    /// For each request: its group, the index of its run in the flush, and its integration.
-    in_flight: HashMap<DeliveryId, (GroupSlot, u8, IntegrationId)>,
+    /// By [`DeliveryId`]: the group, the index of the run in its flush, and the integration.
+    in_flight: HashedMap<(GroupSlot, u8, IntegrationId)>,
     /// The number of requests in flight per integration.
-    counts: HashMap<IntegrationId, usize>,
+    counts: BTreeMap<IntegrationId, usize>,
     pub(crate) next_delivery: u64,
     /// How many requests this process has started or withheld.
     pub(crate) requests_started: u64,
@@ -67,7 +69,7 @@ impl Outbox {
         run_index: u8,
         integration: &IntegrationId,
     ) {
-        self.in_flight.insert(delivery, (slot, run_index, integration.clone()));
+        self.in_flight.insert(delivery.0, (slot, run_index, integration.clone()));
         *self.counts.entry(integration.clone()).or_default() += 1;
     }
 
@@ -88,12 +90,12 @@ impl Outbox {
 
     /// The group and run index of a request in flight.
     pub(crate) fn find(&self, delivery: DeliveryId) -> Option<(GroupSlot, u8)> {
-        self.in_flight.get(&delivery).map(|(slot, run_index, _)| (*slot, *run_index))
+        self.in_flight.get(&delivery.0).map(|(slot, run_index, _)| (*slot, *run_index))
     }
 
     /// Stops tracking a request.
     pub(crate) fn forget(&mut self, delivery: DeliveryId) -> Option<(GroupSlot, u8)> {
-        let (slot, run_index, integration) = self.in_flight.remove(&delivery)?;
+        let (slot, run_index, integration) = self.in_flight.remove(&delivery.0)?;
         if let Some(count) = self.counts.get_mut(&integration) {
             *count -= 1;
         }
@@ -102,7 +104,8 @@ impl Outbox {
 
     /// Stops tracking all requests and returns their ids.
     pub(crate) fn forget_all(&mut self) -> Vec<DeliveryId> {
-        let mut all: Vec<_> = self.in_flight.drain().map(|(delivery, _)| delivery).collect();
+        let mut all: Vec<_> =
+            self.in_flight.drain().map(|(delivery, _)| DeliveryId(delivery)).collect();
         all.sort_unstable();
         self.counts.clear();
         all

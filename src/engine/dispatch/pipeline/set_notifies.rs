@@ -33,8 +33,10 @@ pub(super) fn set_notifies(
     let key = context.log_key(&run.integration);
     let (mut firing, resolved) = batch.hashes(run.bit);
     firing.extend(awaited(run, batch, context).into_iter().flat_map(kept));
-    let notified =
-        NotifiedAlerts { firing: firing.into(), resolved: resolved.into(), receiver_data, by };
+    // Usually one list is empty, and the default needs no allocation.
+    let [firing, resolved] =
+        [firing, resolved].map(|all| if all.is_empty() { Arc::default() } else { all.into() });
+    let notified = NotifiedAlerts { firing, resolved, receiver_data, by };
     let lifetime = entry_lifetime(&batch.options, context.plan.options().retention);
     let entry = context.nflog.log(key.clone(), notified, lifetime, context.now);
     context.outbox.gossip_entry(key, entry);
