@@ -5,7 +5,7 @@ pub use super::certificate::alternative_names;
 pub use super::client::{
     ClientOptions, HttpClient, Request, Response, SendError, StreamedResponse,
 };
-pub(crate) use super::client::{TokenSource, authority};
+pub(crate) use super::client::{TokenSource, authority, status_text};
 pub(crate) use super::clock::now;
 pub use super::error::NetError;
 pub use super::host::host_name;

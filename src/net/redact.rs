@@ -30,7 +30,6 @@ impl Redactor {
 
     /// Adds a secret URL. Its path, credentials and tokens are also redacted on their own.
     pub fn add_url(&mut self, url: &Secret) {
-        self.add(url);
         self.urls.push(url.clone());
     }
 
@@ -80,12 +79,12 @@ impl Redactor {
 
     /// Replaces each secret with `<redacted>`. Overlapping secrets become one marker.
     pub fn redact(&self, text: String) -> String {
-        if text.len() < MIN_SECRET_BYTES || self.secrets.is_empty() {
+        if text.len() < MIN_SECRET_BYTES || (self.secrets.is_empty() && self.urls.is_empty()) {
             return text;
         }
         let parts: Vec<Secret> = self.urls.iter().flat_map(url_secrets).collect();
         let (plain, mut is_secret) = (Unescaped::of(&text), vec![false; text.len()]);
-        for secret in self.secrets.iter().chain(&parts).map(Secret::expose) {
+        for secret in self.secrets.iter().chain(&self.urls).chain(&parts).map(Secret::expose) {
             for (from, to) in match_ranges(text.as_bytes(), secret.as_bytes()) {
                 is_secret[from..to].fill(true);
             }

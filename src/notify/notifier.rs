@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use http::StatusCode;
 use url::Url;
 
 use super::attempt::Attempt;
@@ -21,7 +22,7 @@ use super::warning::Warning;
 use crate::config::alertmanager::IntegrationConfig;
 use crate::config::{HttpClientConfig, Position, Secret, SecretUrl, ServiceUrl, Source};
 use crate::model::{IntegrationId, ReceiverData};
-use crate::net::{ClientOptions, HttpClient, NetError, Response};
+use crate::net::{ClientOptions, HttpClient, NetError, Response, status_text};
 use crate::template::TemplateSet;
 
 /// The return type of async methods on trait objects.
@@ -43,9 +44,8 @@ pub trait Notifier: fmt::Debug + Send + Sync {
 pub struct Delivered {
     /// State to pass to the group's next notification. `None` keeps the previous state.
     pub receiver_data: Option<ReceiverData>,
-    /// The status line of an HTTP response. It is built from the status code alone, so it cannot
-    /// hold a secret.
-    pub(super) status: Option<String>,
+    /// The status of an HTTP response.
+    pub(super) status: Option<StatusCode>,
     /// The response body. `Integration::attempt` redacts it.
     pub(super) body: String,
     /// How the message differs from what the config asks for.
@@ -61,9 +61,9 @@ impl Delivered {
     /// The response as history and logs show it.
     #[must_use]
     pub fn response_text(&self) -> String {
-        match &self.status {
+        match self.status.map(status_text) {
             None => self.body.clone(),
-            Some(status) if self.body.is_empty() => status.clone(),
+            Some(status) if self.body.is_empty() => status,
             Some(status) => format!("{status}: {}", self.body),
         }
     }
@@ -72,7 +72,7 @@ impl Delivered {
 impl From<Response> for Delivered {
     fn from(response: Response) -> Self {
         let body = String::from_utf8_lossy(&response.body).into_owned();
-        Self { status: Some(response.status_text()), body, ..Self::default() }
+        Self { status: Some(response.status), body, ..Self::default() }
     }
 }
 

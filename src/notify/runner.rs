@@ -1,6 +1,6 @@
 //! Runs attempts concurrently and reports their results.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::integration::Integration;
 use super::metrics::Metrics;
 use crate::blocking::{BLOCKING_THRESHOLD_BYTES, run_blocking_if_large};
 use crate::model::{
-    DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt,
+    DeliveryId, DeliveryOutcome, FailureReason, HashedMap, IntegrationId, Notification, Receipt,
 };
 
 /// How long an attempt may continue after a reload changed its integration. The engine then retries
@@ -36,7 +36,8 @@ pub struct Runner {
     integrations: BTreeMap<IntegrationId, Arc<Integration>>,
     metrics: Arc<Metrics>,
     running: JoinSet<AttemptResult>,
-    handles: HashMap<DeliveryId, (AbortHandle, Arc<Integration>)>,
+    /// By [`DeliveryId`].
+    handles: HashedMap<(AbortHandle, Arc<Integration>)>,
     /// Attempts that failed before they could start.
     unstarted: Vec<AttemptResult>,
     /// The unused part of [`TEXT_BUDGET_KIB`].
@@ -54,7 +55,7 @@ impl Runner {
             integrations: BTreeMap::new(),
             metrics,
             running: JoinSet::new(),
-            handles: HashMap::new(),
+            handles: HashedMap::default(),
             unstarted: Vec::new(),
             text_budget: Arc::new(Semaphore::new(TEXT_BUDGET_KIB)),
             previews: JoinSet::new(),
@@ -96,7 +97,13 @@ impl Runner {
     }
 
     /// Starts an attempt once `recorded` completes. [`Self::next`] returns its result exactly once.
-    pub fn deliver(&mut self, notification: Notification, recorded: impl Future + Send + 'static) {
+    pub fn deliver(
+        &mut self,
+        notification: impl Into<Box<Notification>>,
+        recorded: impl Future + Send + 'static,
+    ) {
+        // Thousands of these tasks wait in a storm, so what they hold is boxed.
+        let notification = notification.into();
         let delivery = notification.delivery;
         let Some(integration) = self.integrations.get(&notification.integration).map(Arc::clone)
         else {
@@ -109,14 +116,18 @@ impl Runner {
         let metrics = Arc::clone(&self.metrics);
         let sender = Arc::clone(&integration);
         let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
-        let text_budget = Arc::clone(&self.text_budget);
+        let text_budget =
+            (bytes >= BLOCKING_THRESHOLD_BYTES).then(|| Arc::clone(&self.text_budget));
         let attempt = async move {
-            let _permit = reserve_text(text_budget, bytes).await;
-            let notify = || run_blocking_if_large(bytes, sender.notify(notification, &metrics));
+            let _permit = match text_budget {
+                Some(budget) => Box::pin(reserve_text(budget, bytes)).await,
+                None => None,
+            };
+            let notify = || run_blocking_if_large(bytes, sender.notify(*notification, &metrics));
             let (outcome, receipt) = sender.start_limiter.run(recorded, notify).await;
             (delivery, outcome, receipt)
         };
-        self.handles.insert(delivery, (self.running.spawn(attempt), integration));
+        self.handles.insert(delivery.0, (self.running.spawn(attempt), integration));
     }
 
     /// Renders a notification without sending it. [`Self::try_next_preview`] returns the result.
@@ -141,7 +152,7 @@ impl Runner {
 
     /// Aborts an attempt that timed out. It is reported as failed unless it has already succeeded.
     pub fn cancel(&self, delivery: DeliveryId) {
-        if let Some((handle, _)) = self.handles.get(&delivery) {
+        if let Some((handle, _)) = self.handles.get(&delivery.0) {
             handle.abort();
         }
     }
@@ -177,7 +188,7 @@ impl Runner {
         match ended {
             Ok((delivery, mut outcome, receipt)) => {
                 // The old endpoint's response does not show that the new one was notified.
-                if self.handles.remove(&delivery).is_some_and(|(_, old)| self.is_replaced(&old)) {
+                if self.handles.remove(&delivery.0).is_some_and(|(_, old)| self.is_replaced(&old)) {
                     let error =
                         "a config reload changed the integration during the attempt".to_owned();
                     outcome = DeliveryOutcome::Retry {
@@ -191,8 +202,8 @@ impl Runner {
             }
             Err(error) => {
                 let found = self.handles.iter().find(|(_, (handle, _))| handle.id() == error.id());
-                let delivery = found.map(|(delivery, _)| *delivery)?;
-                self.handles.remove(&delivery);
+                let delivery = found.map(|(delivery, _)| DeliveryId(*delivery))?;
+                self.handles.remove(&delivery.0);
                 let (error, reason) = if error.is_cancelled() {
                     ("no response in time".to_owned(), FailureReason::ContextDeadlineExceeded)
                 } else {
@@ -206,12 +217,8 @@ impl Runner {
     }
 }
 
-/// Reserves `bytes` of the text budget. Returns `None` for a small notification or on timeout; the
-/// attempt proceeds either way.
+/// Reserves `bytes` of the text budget. Returns `None` on timeout; the attempt proceeds either way.
 async fn reserve_text(text_budget: Arc<Semaphore>, bytes: usize) -> Option<OwnedSemaphorePermit> {
-    if bytes < BLOCKING_THRESHOLD_BYTES {
-        return None;
-    }
     let share = (bytes >> 10).min(TEXT_BUDGET_KIB) as u32;
     timeout(TEXT_BUDGET_TIMEOUT, text_budget.acquire_many_owned(share)).await.ok()?.ok()
 }

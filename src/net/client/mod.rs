@@ -39,6 +39,7 @@ pub use self::error::SendError;
 pub(super) use self::error::round_timeout;
 pub use self::http::{ClientOptions, HttpClient, StreamedResponse};
 pub(crate) use self::oauth2::TokenSource;
+pub(crate) use self::request::status_text;
 pub use self::request::{Request, Response};
 pub(super) use self::tls::{TlsMaterial, client_config};
 pub(super) use self::tls_client::TlsClient;

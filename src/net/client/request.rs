@@ -121,10 +121,15 @@ impl Response {
     /// The status as Go prints it: `503 Service Unavailable`.
     #[must_use]
     pub fn status_text(&self) -> String {
-        match self.status.canonical_reason() {
-            Some(reason) => format!("{} {reason}", self.status.as_str()),
-            None => self.status.as_str().to_owned(),
-        }
+        status_text(self.status)
+    }
+}
+
+/// See [`Response::status_text`].
+pub(crate) fn status_text(status: StatusCode) -> String {
+    match status.canonical_reason() {
+        Some(reason) => [status.as_str(), reason].join(" "),
+        None => status.as_str().to_owned(),
     }
 }
 

@@ -79,14 +79,18 @@ async fn prepare(
     if let Some(host) = route.host {
         headers.entry(header::HOST).or_insert(host);
     }
-    let request = route.client.request(method.clone(), route.url).headers(headers);
+    let (client, request) = route.client.request(method.clone(), route.url).build_split();
+    let mut request = request.map_err(SendError::from_reqwest)?;
+    // The builder has turned credentials in the URL into a header.
+    if let Some(login) = request.headers_mut().remove(header::AUTHORIZATION) {
+        headers.entry(header::AUTHORIZATION).or_insert(login);
+    }
+    *request.headers_mut() = headers;
     // A GET without a body must not send `Content-Length: 0`.
-    let request = if body.is_empty() && matches!(*method, Method::GET | Method::HEAD) {
-        request
-    } else {
-        request.body(body)
-    };
-    Ok((route.client, request.build().map_err(SendError::from_reqwest)?))
+    if !body.is_empty() || !matches!(*method, Method::GET | Method::HEAD) {
+        *request.body_mut() = Some(body.into());
+    }
+    Ok((client, request))
 }
 
 fn blame_proxy(transport: &Transport, url: &Url, error: SendError) -> SendError {

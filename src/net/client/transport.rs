@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ::http::HeaderValue;
-use url::{Host, Url};
+use url::{Host, Position, Url};
 
 use super::connect_guard::ConnectGuard;
 use super::dns::Resolver;
@@ -273,8 +273,7 @@ fn with_host(url: &Url, host: &str) -> Option<Url> {
 
 /// The host, with the port unless it is the scheme's default.
 pub(crate) fn authority(url: &Url) -> String {
-    let host = url.host_str().unwrap_or_default();
-    url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
+    url[Position::BeforeHost..Position::AfterPort].to_owned()
 }
 
 /// Scales the idle pool with the file limit. After an alert storm, the idle connections of dozens

@@ -27,7 +27,7 @@ impl EngineTask {
                 Action::Deliver(notification) => {
                     // Wait for the journal: a notification that a crash forgets would never be
                     // followed by its resolve.
-                    self.deps.runner.deliver(*notification, self.deps.journal.all_durable());
+                    self.deps.runner.deliver(notification, self.deps.journal.all_durable());
                 }
                 Action::Render(notification) => self.render(*notification),
                 Action::Cancel(delivery) => self.deps.runner.cancel(delivery),
