@@ -37,7 +37,13 @@ pub(super) fn run(options: Options) -> anyhow::Result<ExitCode> {
 pub(super) fn until_signalled<T>(
     task: impl AsyncFnOnce(CancellationToken) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    // The engine is one task, so more workers would mostly wake each other. Heavy work leaves the
+    // worker through `crate::blocking`, which needs the multi-thread runtime.
+    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        builder.worker_threads(1);
+    }
+    let runtime = builder
         .enable_all()
         .thread_name("tocsin")
         .build()
