@@ -128,3 +128,18 @@ async fn a_response_without_a_status_is_never_a_delivery() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[tokio::test]
+async fn credentials_in_the_url_apply_unless_the_request_has_its_own() {
+    let server = RawServer::start("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n", None).await;
+    let client = client(&HttpClientConfig::default());
+    server.deliver(&client).await.unwrap();
+    let url = Url::parse(&format!("http://me:pass@127.0.0.1:{}/", server.port)).unwrap();
+    let mut request = Request::new(Method::GET, url, TIMEOUT);
+    request.headers.insert("authorization", "Bearer own".parse().unwrap());
+    client.send(request).await.unwrap();
+    let requests = server.requests.lock().unwrap().concat();
+    let sent: Vec<_> =
+        requests.lines().filter_map(|line| line.strip_prefix("authorization: ")).collect();
+    assert_eq!(sent, ["Basic bWU6cGFzcw==", "Bearer own"]);
+}
