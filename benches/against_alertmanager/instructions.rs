@@ -24,15 +24,15 @@ use super::{ONE_ROUTE, configuration};
 /// Each count's name, its limit in thousands of instructions, and the limit's headroom over the
 /// last count. Lower a limit when its count drops.
 const LIMITS: [(&str, f64, f64); 8] = [
-    ("new alert", 47.2, 1.05),
+    ("new alert", 46.5, 1.05),
     ("resend", 30.4, 1.05),
-    ("alert in a list", 33.8, 1.05),
-    ("notification", 388.0, 1.05),
-    ("history: new alert", 7.94, 1.05),
+    ("alert in a list", 33.7, 1.05),
+    ("notification", 377.2, 1.05),
+    ("history: new alert", 7.9, 1.05),
     // A whole transaction. Each one rewrites a growing block, so the last costs more than the first.
     // Any of them may be the lowest.
     ("history: notification", 203.3, 1.25),
-    ("fallback mode: new alert", 77.6, 1.05),
+    ("fallback mode: new alert", 76.9, 1.05),
     ("fallback mode: resend", 62.0, 1.05),
 ];
 /// What the limits were measured with. They also apply to other compilers, because users run what
