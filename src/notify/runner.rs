@@ -102,7 +102,7 @@ impl Runner {
         notification: impl Into<Box<Notification>>,
         recorded: impl Future + Send + 'static,
     ) {
-        // Thousands of these tasks wait in a storm, so what they hold is boxed.
+        // Thousands of these tasks wait in a storm, so the notification stays boxed.
         let notification = notification.into();
         let delivery = notification.delivery;
         let Some(integration) = self.integrations.get(&notification.integration).map(Arc::clone)
@@ -116,13 +116,9 @@ impl Runner {
         let metrics = Arc::clone(&self.metrics);
         let sender = Arc::clone(&integration);
         let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
-        let text_budget =
-            (bytes >= BLOCKING_THRESHOLD_BYTES).then(|| Arc::clone(&self.text_budget));
+        let text_budget = Arc::clone(&self.text_budget);
         let attempt = async move {
-            let _permit = match text_budget {
-                Some(budget) => Box::pin(reserve_text(budget, bytes)).await,
-                None => None,
-            };
+            let _permit = reserve_text(text_budget, bytes).await;
             let notify = || run_blocking_if_large(bytes, sender.notify(*notification, &metrics));
             let (outcome, receipt) = sender.start_limiter.run(recorded, notify).await;
             (delivery, outcome, receipt)
@@ -217,8 +213,12 @@ impl Runner {
     }
 }
 
-/// Reserves `bytes` of the text budget. Returns `None` on timeout; the attempt proceeds either way.
+/// Reserves `bytes` of the text budget. Returns `None` for a small notification or on timeout; the
+/// attempt proceeds either way.
 async fn reserve_text(text_budget: Arc<Semaphore>, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    if bytes < BLOCKING_THRESHOLD_BYTES {
+        return None;
+    }
     let share = (bytes >> 10).min(TEXT_BUDGET_KIB) as u32;
     timeout(TEXT_BUDGET_TIMEOUT, text_budget.acquire_many_owned(share)).await.ok()?.ok()
 }

@@ -140,27 +140,13 @@ async fn large_notifications_wait_for_each_other_but_not_for_long() {
     let reserve = |bytes| reserve_text(Arc::clone(&text_budget), bytes);
     let all = reserve(usize::MAX).await;
     assert!(all.is_some());
+    reserve(BLOCKING_THRESHOLD_BYTES - 1).await;
+    assert_eq!(started.elapsed(), Duration::ZERO, "a small notification does not wait");
     assert!(reserve(BLOCKING_THRESHOLD_BYTES).await.is_none());
     assert_eq!(started.elapsed(), TEXT_BUDGET_TIMEOUT);
     drop(all);
     assert!(reserve(BLOCKING_THRESHOLD_BYTES).await.is_some());
     assert_eq!(started.elapsed(), TEXT_BUDGET_TIMEOUT);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_small_notification_does_not_wait_for_large_ones() {
-    let unresponsive = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let yaml =
-        format!("webhook_configs: [{{url: 'http://{}'}}]", unresponsive.local_addr().unwrap());
-    let integration = Arc::new(testing::integration(&yaml));
-    let mut runner = runner();
-    runner.apply([Arc::clone(&integration)], |_| false);
-    runner.text_budget = Arc::new(Semaphore::new(0));
-    let started = tokio::time::Instant::now();
-    // It ends as soon as it starts.
-    runner.deliver(Notification { deadline: NOW, ..notification(0, &integration) }, ready(()));
-    runner.next().await.unwrap();
-    assert!(started.elapsed() < TEXT_BUDGET_TIMEOUT, "{:?}", started.elapsed());
 }
 
 #[tokio::test]
