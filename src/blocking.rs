@@ -20,7 +20,7 @@ pub fn run_blocking<T>(compute: impl FnOnce() -> T) -> T {
 pub fn run_blocking_if_large<F: Future>(
     bytes: usize,
     future: F,
-) -> impl Future<Output = F::Output> + Unpin {
+) -> impl Future<Output = F::Output> {
     let mut future = Box::pin(future);
     poll_fn(move |context| {
         if bytes < BLOCKING_THRESHOLD_BYTES {

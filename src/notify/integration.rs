@@ -15,7 +15,6 @@ use super::integrations::KINDS;
 use super::metrics::Metrics;
 use super::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use super::sample::Sample;
-use super::start_limiter::StartLimiter;
 use super::warning::{Warning, WarningKind};
 use crate::config::Position;
 #[cfg(test)]
@@ -39,7 +38,6 @@ pub struct Integration {
     notifier: Box<dyn Notifier>,
     broken: Option<Arc<str>>,
     fields: Vec<Field>,
-    pub(super) start_limiter: StartLimiter,
 }
 
 impl Integration {
@@ -93,7 +91,6 @@ impl Integration {
             context: Arc::clone(context),
             notifier,
             broken: None,
-            start_limiter: StartLimiter::new(),
             fields,
         }
     }

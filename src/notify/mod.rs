@@ -36,7 +36,7 @@ mod response;
 mod runner;
 mod sample;
 mod service;
-mod start_limiter;
+mod start_queue;
 mod structured;
 #[cfg(test)]
 mod testing;

@@ -1,7 +1,9 @@
 //! Runs attempts concurrently and reports their results.
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -10,6 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::integration::Integration;
 use super::metrics::Metrics;
+use super::start_queue::StartQueue;
 use crate::blocking::{BLOCKING_THRESHOLD_BYTES, run_blocking_if_large};
 use crate::model::{
     DeliveryId, DeliveryOutcome, FailureReason, HashedMap, IntegrationId, Notification, Receipt,
@@ -35,6 +38,7 @@ pub type AttemptResult = (DeliveryId, DeliveryOutcome, Receipt);
 pub struct Runner {
     integrations: BTreeMap<IntegrationId, Arc<Integration>>,
     metrics: Arc<Metrics>,
+    waiting: StartQueue,
     running: JoinSet<AttemptResult>,
     /// By [`DeliveryId`].
     handles: HashedMap<(AbortHandle, Arc<Integration>)>,
@@ -54,6 +58,7 @@ impl Runner {
         Self {
             integrations: BTreeMap::new(),
             metrics,
+            waiting: StartQueue::default(),
             running: JoinSet::new(),
             handles: HashedMap::default(),
             unstarted: Vec::new(),
@@ -76,6 +81,7 @@ impl Runner {
     ) {
         self.integrations.retain(|id, _| needed(id));
         self.integrations.extend(integrations.into_iter().map(|new| (new.id().clone(), new)));
+        self.waiting.apply(&self.integrations);
         for (handle, old) in self.handles.values() {
             if self.is_replaced(old) {
                 let handle = handle.clone();
@@ -96,34 +102,41 @@ impl Runner {
             .is_some_and(|new| !Arc::ptr_eq(new, old) && !new.has_same_settings(old))
     }
 
-    /// Starts an attempt once `recorded` completes. [`Self::next`] returns its result exactly once.
+    /// Queues an attempt, which [`Self::next`] starts once `recorded` completes and its turn has
+    /// come. Its result is returned exactly once.
     pub fn deliver(
         &mut self,
-        notification: impl Into<Box<Notification>>,
+        notification: Box<Notification>,
         recorded: impl Future + Send + 'static,
     ) {
-        // Thousands of these tasks wait in a storm, so the notification stays boxed.
-        let notification = notification.into();
-        let delivery = notification.delivery;
-        let Some(integration) = self.integrations.get(&notification.integration).map(Arc::clone)
-        else {
+        let Some(integration) = self.integrations.get(&notification.integration) else {
             let error = format!("unknown integration {}", notification.integration.name());
             let outcome =
                 DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false };
-            self.unstarted.push((delivery, outcome, Receipt::default()));
+            self.unstarted.push((notification.delivery, outcome, Receipt::default()));
             return;
         };
-        let metrics = Arc::clone(&self.metrics);
-        let sender = Arc::clone(&integration);
-        let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
-        let text_budget = Arc::clone(&self.text_budget);
-        let attempt = async move {
-            let _permit = reserve_text(text_budget, bytes).await;
-            let notify = || run_blocking_if_large(bytes, sender.notify(*notification, &metrics));
-            let (outcome, receipt) = sender.start_limiter.run(recorded, notify).await;
-            (delivery, outcome, receipt)
+        let recorded = async move {
+            recorded.await;
         };
-        self.handles.insert(delivery.0, (self.running.spawn(attempt), integration));
+        self.waiting.push(integration, notification, Box::pin(recorded));
+    }
+
+    /// Starts the attempts whose turn has come.
+    fn start(&mut self, context: &mut Context<'_>) {
+        self.waiting.poll(context, |integration, notification| {
+            let delivery = notification.delivery;
+            let (sender, metrics) = (Arc::clone(integration), Arc::clone(&self.metrics));
+            let text_budget = Arc::clone(&self.text_budget);
+            let handle = self.running.spawn(async move {
+                let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
+                let _permit = reserve_text(text_budget, bytes).await;
+                let (outcome, receipt) =
+                    run_blocking_if_large(bytes, sender.notify(*notification, &metrics)).await;
+                (delivery, outcome, receipt)
+            });
+            self.handles.insert(delivery.0, (handle, Arc::clone(integration)));
+        });
     }
 
     /// Renders a notification without sending it. [`Self::try_next_preview`] returns the result.
@@ -147,16 +160,21 @@ impl Runner {
     }
 
     /// Aborts an attempt that timed out. It is reported as failed unless it has already succeeded.
-    pub fn cancel(&self, delivery: DeliveryId) {
+    pub fn cancel(&mut self, delivery: DeliveryId) {
         if let Some((handle, _)) = self.handles.get(&delivery.0) {
             handle.abort();
+        } else if self.waiting.remove(delivery) {
+            let error = "timed out before it was sent".to_owned();
+            let reason = FailureReason::ContextDeadlineExceeded;
+            let outcome = DeliveryOutcome::Retry { error, reason, unconfirmed: false, after: None };
+            self.unstarted.push((delivery, outcome, Receipt::default()));
         }
     }
 
     /// The number of attempts whose results have not been returned yet.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.running.len() + self.unstarted.len()
+        self.waiting.len() + self.running.len() + self.unstarted.len()
     }
 
     /// Returns true if no attempt is outstanding.
@@ -165,51 +183,59 @@ impl Runner {
         self.len() == 0
     }
 
-    /// Waits for the next result. Returns `None` if no attempt is outstanding. Cancel-safe.
+    /// Starts queued attempts and waits for the next result. Returns `None` if no attempt is
+    /// outstanding. Cancel-safe.
     pub async fn next(&mut self) -> Option<AttemptResult> {
         if let Some(unstarted) = self.unstarted.pop() {
             return Some(unstarted);
         }
-        let ended = self.running.join_next().await?;
+        let ended = poll_fn(|context| {
+            self.start(context);
+            match self.running.poll_join_next(context) {
+                Poll::Ready(None) if self.waiting.len() > 0 => Poll::Pending,
+                ended => ended,
+            }
+        });
+        let ended = ended.await?;
         self.ended(ended)
     }
 
-    /// Returns a result if one is ready.
+    /// Returns a result if one is ready. Otherwise starts the attempts whose turn has come.
     pub fn try_next(&mut self) -> Option<AttemptResult> {
-        let ended = self.running.try_join_next()?;
+        let Some(ended) = self.running.try_join_next() else {
+            self.start(&mut Context::from_waker(Waker::noop()));
+            return self.unstarted.pop();
+        };
         self.ended(ended)
     }
 
     fn ended(&mut self, ended: Result<AttemptResult, JoinError>) -> Option<AttemptResult> {
-        match ended {
-            Ok((delivery, mut outcome, receipt)) => {
-                // The old endpoint's response does not show that the new one was notified.
-                if self.handles.remove(&delivery.0).is_some_and(|(_, old)| self.is_replaced(&old)) {
-                    let error =
-                        "a config reload changed the integration during the attempt".to_owned();
-                    outcome = DeliveryOutcome::Retry {
-                        error,
-                        reason: FailureReason::ContextCanceled,
-                        unconfirmed: true,
-                        after: None,
-                    };
-                }
-                Some((delivery, outcome, receipt))
-            }
+        let delivery = match &ended {
+            Ok((delivery, ..)) => *delivery,
             Err(error) => {
                 let found = self.handles.iter().find(|(_, (handle, _))| handle.id() == error.id());
-                let delivery = found.map(|(delivery, _)| DeliveryId(*delivery))?;
-                self.handles.remove(&delivery.0);
-                let (error, reason) = if error.is_cancelled() {
-                    ("no response in time".to_owned(), FailureReason::ContextDeadlineExceeded)
-                } else {
-                    (format!("internal error: {error}"), FailureReason::Other)
-                };
-                let outcome =
-                    DeliveryOutcome::Retry { error, reason, unconfirmed: true, after: None };
-                Some((delivery, outcome, Receipt::default()))
+                DeliveryId(*found?.0)
             }
-        }
+        };
+        let (_, integration) = self.handles.remove(&delivery.0)?;
+        self.waiting.ended(integration.id());
+        let (error, reason, receipt) = match ended {
+            // The old endpoint's response does not show that the new one was notified.
+            Ok((.., receipt)) if self.is_replaced(&integration) => {
+                let error = "a config reload changed the integration during the attempt";
+                (error.to_owned(), FailureReason::ContextCanceled, receipt)
+            }
+            Ok(result) => return Some(result),
+            Err(error) if error.is_cancelled() => {
+                let error = "no response in time".to_owned();
+                (error, FailureReason::ContextDeadlineExceeded, Receipt::default())
+            }
+            Err(error) => {
+                (format!("internal error: {error}"), FailureReason::Other, Receipt::default())
+            }
+        };
+        let outcome = DeliveryOutcome::Retry { error, reason, unconfirmed: true, after: None };
+        Some((delivery, outcome, receipt))
     }
 }
 

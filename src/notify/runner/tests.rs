@@ -8,12 +8,18 @@ use super::*;
 use crate::notify::SeriesLabels;
 use crate::notify::testing::{self, MockService, NOW, firing};
 
-fn notification(number: u64, integration: &Integration) -> Notification {
-    Notification { delivery: DeliveryId(number), integration: integration.id().clone(), ..firing() }
+fn notification(number: u64, integration: &Integration) -> Box<Notification> {
+    let (delivery, integration) = (DeliveryId(number), integration.id().clone());
+    Box::new(Notification { delivery, integration, ..firing() })
 }
 
 fn runner() -> Runner {
     Runner::new(Arc::new(Metrics::new(SeriesLabels::default()).unwrap()))
+}
+
+/// Starts the queued attempts.
+fn start(runner: &mut Runner) {
+    assert!(runner.try_next().is_none());
 }
 
 #[tokio::test]
@@ -62,10 +68,10 @@ async fn attempts_end_when_cancelled_and_by_their_deadline() {
     for number in 0..2 {
         runner.deliver(notification(number, &integration), ready(()));
     }
-    runner.deliver(
-        Notification { deadline: NOW - Duration::from_secs(1), ..notification(2, &integration) },
-        ready(()),
-    );
+    let mut late = notification(2, &integration);
+    late.deadline = NOW - Duration::from_secs(1);
+    runner.deliver(late, ready(()));
+    start(&mut runner);
     runner.apply([], |_| false);
     assert!(runner.integrations.is_empty());
     runner.cancel(DeliveryId(1));
@@ -125,6 +131,7 @@ async fn a_reload_aborts_attempts_of_a_changed_integration() {
         let old = of("'");
         runner.apply([Arc::clone(&old)], |_| false);
         runner.deliver(notification(0, &old), ready(()));
+        start(&mut runner);
         let started = tokio::time::Instant::now();
         runner.apply([of(new)], |_| false);
         let (_, outcome, _) = runner.next().await.unwrap();
@@ -162,6 +169,7 @@ async fn a_result_from_a_replaced_integration_is_discarded() {
         let mut runner = runner();
         runner.apply([at("old")], |_| false);
         runner.deliver(notification(0, &at("old")), ready(()));
+        start(&mut runner);
         runner.apply([at(new)], |_| false);
         assert_eq!(
             runner.next().await.unwrap().1 == DeliveryOutcome::Delivered(None),
@@ -169,4 +177,24 @@ async fn a_result_from_a_replaced_integration_is_discarded() {
             "{new}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_queued_attempt_follows_a_reload_and_can_be_cancelled() {
+    let (old, new) = (MockService::start().await, MockService::start().await);
+    let [to_old, to_new] = [&old, &new].map(|service| {
+        Arc::new(testing::integration(&format!("webhook_configs: [{{url: '{}'}}]", service.url())))
+    });
+    let mut runner = runner();
+    runner.apply([Arc::clone(&to_old)], |_| false);
+    runner.deliver(notification(0, &to_old), std::future::pending::<()>());
+    runner.deliver(notification(1, &to_old), ready(()));
+    start(&mut runner);
+    runner.apply([to_new], |_| false);
+    runner.cancel(DeliveryId(0));
+    let (delivery, outcome, _) = runner.next().await.unwrap();
+    assert_eq!(delivery, DeliveryId(0));
+    assert!(matches!(outcome, DeliveryOutcome::Retry { unconfirmed: false, .. }), "{outcome:?}");
+    assert_eq!(runner.next().await.unwrap().1, DeliveryOutcome::Delivered(None));
+    assert_eq!((old.seen().len(), new.seen().len(), runner.len()), (0, 1, 0));
 }

@@ -116,7 +116,7 @@ impl Simulation {
     async fn deliver(&mut self, peer: usize, notification: Notification) {
         let delivery = notification.delivery;
         let received_before = self.sink.count();
-        self.peers[peer].runner.deliver(notification, std::future::ready(()));
+        self.peers[peer].runner.deliver(Box::new(notification), std::future::ready(()));
         let deadline = jiff::Timestamp::now() + DEADLINE;
         while !self.collect_outcomes(peer).contains(&delivery) {
             assert!(
