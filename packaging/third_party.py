@@ -37,12 +37,20 @@ def read(path: Path) -> str:
     return path.read_text(encoding="utf-8", errors="replace").strip()
 
 
-def license_texts(crate: Path) -> list[str]:
+def license_files(package: dict[str, str]) -> list[Path]:
     """Searches subdirectories too, because bundled C code and Unicode tables have their own licenses."""
-    files = [path for path in sorted(crate.rglob("*")) if path.is_file() and path.suffix != ".rs" and LICENSE_FILE.match(path.name)]
-    if not files:
-        raise SystemExit(f"{crate} has no license file, so its notice cannot be shipped. Use a version of the crate that has one.")
-    return [read(path) for path in files]
+    paths = sorted(Path(package["manifest_path"]).parent.rglob("*"))
+    return [path for path in paths if path.is_file() and path.suffix != ".rs" and LICENSE_FILE.match(path.name)]
+
+
+def license_texts(package: dict[str, str], others: list[dict[str, str]]) -> list[str]:
+    """A crate without a license file gets those of a crate with the same repository, version and license."""
+    same = ("repository", "version", "license")
+    siblings = [other for other in others if all(package[key] and other[key] == package[key] for key in same)]
+    for candidate in [package, *siblings]:
+        if files := license_files(candidate):
+            return [read(path) for path in files]
+    raise SystemExit(f"{package['name']} has no license file, so its notice cannot be shipped. Use a version of the crate that has one.")
 
 
 def crates() -> list[Component]:
@@ -67,7 +75,7 @@ def crates() -> list[Component]:
                 purl=f"pkg:cargo/{name}@{version.replace('+', '%2B')}",
                 # Old crates write MIT/Apache-2.0, which is not an SPDX expression.
                 license=re.sub(r"\s*/\s*", " OR ", package["license"]),
-                texts=license_texts(Path(package["manifest_path"]).parent) if ancestors else [],
+                texts=license_texts(package, metadata["packages"]) if ancestors else [],
                 sha256=checksums[key] if ancestors else None,
             )
         del ancestors[int(depth) :]
