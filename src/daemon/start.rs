@@ -20,6 +20,7 @@ use super::confirm::ConfirmTask;
 use super::handle::Handle;
 use super::heartbeat::monitor::{Monitor, States};
 use super::heartbeat::state_file;
+use super::host::allocator::release_freed_memory;
 use super::receiver_tests::ReceiverTests;
 use super::reload::delivery::PreparedDelivery;
 use super::reload::reloader::Reloader;
@@ -119,6 +120,7 @@ impl Daemon {
         let maintenance = Maintenance::new(&options.storage_path, &handle);
         background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
         background.push(spawn(mark_recovered(merged, handle.journal.clone())));
+        background.push(spawn(release_freed_memory()));
         background.push(spawn(expire_journal(handle.journal.clone())));
         let summary = discovery_log::Summary {
             files: options.config_files.clone(),

@@ -38,9 +38,6 @@ pub(crate) struct Queue {
 struct State {
     /// The batches as they were recorded, to avoid copying.
     waiting: Vec<Vec<HistoryEvent>>,
-    /// Written events that the next [`Queue::push`] frees. Freeing them on the writer's thread
-    /// would contend for the allocator's lock with the thread that allocated them.
-    written: Vec<Vec<HistoryEvent>>,
     /// The number of waiting events. `bytes` is their size, and `since` is when the first was
     /// queued.
     count: usize,
@@ -85,14 +82,6 @@ impl Queue {
         if [1, BATCH_SIZE].iter().any(|count| before < *count && *count <= state.count) {
             self.changed.notify_all();
         }
-        let written = std::mem::take(&mut state.written);
-        drop((state, written));
-    }
-
-    /// Leaves written events to the next [`Self::push`], and frees those that none has collected.
-    pub(crate) fn release(&self, written: Vec<Vec<HistoryEvent>>) {
-        let uncollected = std::mem::replace(&mut self.lock().written, written);
-        drop(uncollected);
     }
 
     /// Counts an event that the writer has dropped.
@@ -233,30 +222,5 @@ impl Queue {
     pub(crate) fn set_stopped(&self) {
         self.lock().has_stopped = true;
         self.changed.notify_all();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use super::*;
-    use crate::engine::Report;
-    use crate::history::rules::Rules;
-
-    #[test]
-    fn written_events_are_freed_by_the_next_push_or_release() {
-        let (queue, url) = (Queue::default(), Arc::<str>::from("http://alertmanager"));
-        let written = || {
-            let report = Report::Outage { url: Arc::clone(&url), error: None };
-            vec![vec![HistoryEvent::new(Timestamp::ZERO, report, &Rules::default())]]
-        };
-        queue.release(written());
-        assert_eq!(Arc::strong_count(&url), 2);
-        queue.push(Vec::new());
-        assert_eq!(Arc::strong_count(&url), 1);
-        queue.release(written());
-        queue.release(Vec::new());
-        assert_eq!(Arc::strong_count(&url), 1);
     }
 }

@@ -303,7 +303,7 @@ impl Writer {
                 }
                 written => written?,
             }
-            self.queue.release(events.drain(..count).collect());
+            events.drain(..count);
             if is_last {
                 return Ok(());
             }
