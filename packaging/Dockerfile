@@ -9,6 +9,7 @@
 FROM rust:1.95-bookworm AS build
 RUN apt-get -qq update
 RUN apt-get -qq install -y python3 valgrind
+RUN rustup component add llvm-tools
 WORKDIR /src
 COPY . .
 RUN packaging/build.sh

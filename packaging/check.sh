@@ -16,7 +16,7 @@ instructions() { sed -n "/^FROM .* AS $1\$/,/^\$/s/^$2 //p" packaging/Dockerfile
 build_stage() {
   local line
   while read -ra line; do
-    [ "${line[0]}" = apt-get ] || "${line[@]}" </dev/null
+    [[ ${line[0]} = @(apt-get|rustup) ]] || "${line[@]}" </dev/null
   done < <(instructions build RUN)
 }
 

@@ -57,6 +57,7 @@ jobs:
           persist-credentials: false
       - run: packaging/version.sh "$GITHUB_REF_NAME"
       - run: apt-get -qq update && apt-get -qq install -y --no-install-recommends dnsmasq-base iproute2 python3 rpm systemd valgrind
+      - run: rustup component add llvm-tools
       - run: packaging/build.sh
       - run: packaging/release.sh
       - name: Install, upgrade and remove the packages

@@ -8,6 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::Instant;
 
@@ -31,7 +32,12 @@ pub(crate) struct Server {
 impl Drop for Server {
     fn drop(&mut self) {
         // Errors mean that the process has already exited.
-        drop(self.child.kill());
+        if std::env::var_os("LLVM_PROFILE_FILE").is_some() {
+            // An instrumented build writes its profile when it exits.
+            let _exited = kill_process(Pid::from_child(&self.child), Signal::TERM);
+        } else {
+            drop(self.child.kill());
+        }
         drop(self.child.wait());
         drop(std::fs::remove_dir_all(&self.directory));
     }
