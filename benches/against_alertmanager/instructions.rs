@@ -25,15 +25,15 @@ use super::{ONE_ROUTE, configuration};
 /// last count. Lower a limit when its count drops.
 const LIMITS: [(&str, f64, f64); 8] = [
     ("new alert", 46.5, 1.05),
-    ("resend", 30.4, 1.05),
+    ("resend", 29.7, 1.05),
     ("alert in a list", 33.7, 1.05),
-    ("notification", 377.2, 1.05),
+    ("notification", 360.3, 1.05),
     ("history: new alert", 7.9, 1.05),
     // A whole transaction. Each one rewrites a growing block, so the last costs more than the first.
     // Any of them may be the lowest.
-    ("history: notification", 203.3, 1.25),
+    ("history: notification", 180.0, 1.25),
     ("fallback mode: new alert", 76.9, 1.05),
-    ("fallback mode: resend", 62.0, 1.05),
+    ("fallback mode: resend", 61.4, 1.05),
 ];
 /// What the limits were measured with. They also apply to other compilers, because users run what
 /// the compiler makes.
