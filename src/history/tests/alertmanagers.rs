@@ -1,0 +1,110 @@
+//! What the Alertmanagers notified, and the confirmation of each alert.
+
+use super::*;
+
+fn upstream_integration(kind: &str) -> IntegrationId {
+    IntegrationId { receiver: "team".into(), kind: kind.into(), index: 0 }
+}
+
+fn by_alertmanager(at: Timestamp, kind: &str, names: &[&str]) -> HistoryEvent {
+    let notification = UpstreamNotification {
+        url: "http://am".into(),
+        at,
+        group_key: "{}:{}".into(),
+        group_labels: LabelSet::default(),
+        integration: upstream_integration(kind),
+        firing: names.iter().map(|name| alert(name, later(600))).collect(),
+        resolved: Vec::new(),
+    };
+    event(60, Report::NotifiedByAlertmanager(Box::new(notification)))
+}
+
+fn confirmation(state: ConfirmationState) -> Confirmation {
+    let subject = match state {
+        ConfirmationState::Unknown(_) => ConfirmationSubject::Alert,
+        ConfirmationState::NoIntegrations => ConfirmationSubject::Receiver("void".into()),
+        _ => ConfirmationSubject::Integration(upstream_integration("webhook")),
+    };
+    Confirmation { url: "http://am".into(), subject, state }
+}
+
+fn changed(seconds: u64, state: ConfirmationState) -> HistoryEvent {
+    let changed = vec![confirmation(state)];
+    event(seconds, Report::Confirmations { alert: alert("Disk", later(600)), changed })
+}
+
+/// Writes each batch with a new writer, as after a restart.
+fn written_across_restarts(directory: &Path, runs: Vec<Vec<HistoryEvent>>) -> History {
+    for events in runs {
+        let history = start(directory);
+        history.record(events);
+        history.stop_within(Duration::from_mins(1));
+    }
+    start(directory)
+}
+
+#[test]
+fn an_alertmanagers_notification_is_stored_once_and_is_not_tocsins_own() {
+    let directory = tempfile::tempdir().unwrap();
+    let old = NOW - Duration::from_hours(1);
+    let first = vec![
+        fired("Disk"),
+        by_alertmanager(old, "webhook", &["Disk"]),
+        by_alertmanager(later(31), "webhook", &["Disk"]),
+        by_alertmanager(later(31), "webhook", &["Disk"]),
+    ];
+    let second = vec![
+        by_alertmanager(old, "webhook", &["Disk"]),
+        by_alertmanager(later(31), "webhook", &["Disk", "Load"]),
+        by_alertmanager(later(31), "email", &["Disk"]),
+    ];
+    let history = written_across_restarts(directory.path(), vec![first, second]);
+    let found = history.search(&Search::default()).unwrap();
+    assert_eq!(Vec::from_iter(found.counts), [("alertmanager_notified", 4)]);
+    let oldest = found.entries.last().unwrap();
+    assert_eq!((oldest.at, oldest.alertmanager.as_deref()), (old, Some("http://am")));
+
+    let past = history.alert_history(&alert("Disk", NOW).labels, None).unwrap();
+    assert!(past.notifications.is_empty());
+    assert_eq!(Vec::from_iter(past.firings.iter().map(|firing| firing.accepted_at)), [NOW]);
+    let sent = past.upstream.notifications.iter().map(|sent| (sent.at, &*sent.integration.kind));
+    assert_eq!(Vec::from_iter(sent), [(later(31), "email"), (later(31), "webhook")]);
+    let reader = HistoryReader::open(None, directory.path()).unwrap();
+    assert!(reader.notifications_since(old).unwrap().is_empty());
+    assert_eq!(reader.until().unwrap(), NOW);
+}
+
+#[test]
+fn each_change_of_a_confirmation_is_stored_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let (accepted_at, deadline) = (later(1), later(450));
+    let states = [
+        ConfirmationState::Unknown("clustering is off".into()),
+        ConfirmationState::NoIntegrations,
+        ConfirmationState::Waiting { accepted_at, deadline },
+        ConfirmationState::Muted(UpstreamMute::Silence("8d6c".into())),
+        ConfirmationState::Muted(UpstreamMute::Inhibition("00ff".into())),
+        ConfirmationState::Muted(UpstreamMute::Time("nights".into())),
+        ConfirmationState::Waiting { accepted_at, deadline },
+        ConfirmationState::Excluded { accepted_at: Timestamp::ZERO, deadline },
+        ConfirmationState::Overdue { accepted_at, deadline },
+        ConfirmationState::Confirmed { at: later(9) },
+    ];
+    // Each run repeats the state that the previous one ended with.
+    let runs = (10..).zip(states.windows(2)).map(|(seconds, pair)| {
+        vec![changed(seconds * 2, pair[0].clone()), changed(seconds * 2 + 1, pair[1].clone())]
+    });
+    let runs = [vec![fired("Disk")]].into_iter().chain(runs).collect();
+    let history = written_across_restarts(directory.path(), runs);
+    let past = history.alert_history(&alert("Disk", NOW).labels, None).unwrap();
+    let stored = past.upstream.states.into_iter().rev().map(|(_, state)| state);
+    assert_eq!(Vec::from_iter(stored), states.map(confirmation));
+    let listed = history.search(&Search::default()).unwrap().entries;
+    assert_eq!(listed.len(), 7);
+    let failures = history.search(&Search { only_failures: true, ..Search::default() }).unwrap();
+    assert_eq!(
+        Vec::from_iter(failures.counts),
+        [("alertmanager_excluded", 1), ("alertmanager_overdue", 1)]
+    );
+    assert!(listed.iter().all(|entry| !entry.unconfirmed && entry.delivered_at.is_none()));
+}
