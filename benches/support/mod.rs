@@ -17,7 +17,7 @@ pub(crate) const BATCH: usize = 256;
 
 /// A directory on the same disk as the build.
 pub(crate) const DISK: &str = env!("CARGO_TARGET_TMPDIR");
-/// The longest wait for a startup or a response. Valgrind on a loaded machine is slow.
+/// The longest wait for a startup, a response or an exit. Valgrind on a loaded machine is slow.
 const TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A server process with its own directory. It is killed when dropped.
@@ -35,9 +35,12 @@ impl Drop for Server {
         if std::env::var_os("LLVM_PROFILE_FILE").is_some() {
             // An instrumented build writes its profile when it exits.
             let _exited = kill_process(Pid::from_child(&self.child), Signal::TERM);
-        } else {
-            drop(self.child.kill());
+            let deadline = Instant::now() + TIMEOUT;
+            while matches!(self.child.try_wait(), Ok(None)) && Instant::now() < deadline {
+                thread::sleep(Duration::from_millis(10));
+            }
         }
+        drop(self.child.kill());
         drop(self.child.wait());
         drop(std::fs::remove_dir_all(&self.directory));
     }
