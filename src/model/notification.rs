@@ -86,6 +86,12 @@ pub struct Notification {
 }
 
 impl Notification {
+    /// The total size of the alerts' labels, annotations and generator URLs.
+    #[must_use]
+    pub(crate) fn text_bytes(&self) -> usize {
+        self.alerts.iter().map(|alert| alert.text_bytes()).sum()
+    }
+
     /// Whether `alert` is notified as resolved.
     #[must_use]
     pub fn is_resolved(&self, alert: &Alert) -> bool {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -122,14 +122,14 @@ impl Runner {
         self.waiting.push(integration, notification, Box::pin(recorded));
     }
 
-    /// Starts the attempts whose turn has come.
-    fn start(&mut self, context: &mut Context<'_>) {
+    /// Starts the attempts whose turn has come. `context` is woken when another one may start.
+    pub fn start(&mut self, context: &mut Context<'_>) {
         self.waiting.poll(context, |integration, notification| {
             let delivery = notification.delivery;
             let (sender, metrics) = (Arc::clone(integration), Arc::clone(&self.metrics));
             let text_budget = Arc::clone(&self.text_budget);
             let handle = self.running.spawn(async move {
-                let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
+                let bytes = notification.text_bytes();
                 let _permit = reserve_text(text_budget, bytes).await;
                 let (outcome, receipt) =
                     run_blocking_if_large(bytes, sender.notify(*notification, &metrics)).await;
@@ -147,7 +147,7 @@ impl Runner {
         let (metrics, turn) = (Arc::clone(&self.metrics), Arc::clone(&self.preview_turn));
         self.previews.spawn(async move {
             let _turn = turn.acquire().await.ok()?;
-            let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
+            let bytes = notification.text_bytes();
             let preview = integration.preview(notification.clone(), &metrics);
             let receipt = run_blocking_if_large(bytes, preview).await;
             (!receipt.warnings.is_empty()).then_some((notification, receipt))
@@ -200,12 +200,9 @@ impl Runner {
         self.ended(ended)
     }
 
-    /// Returns a result if one is ready. Otherwise starts the attempts whose turn has come.
+    /// Returns a result if one is ready.
     pub fn try_next(&mut self) -> Option<AttemptResult> {
-        let Some(ended) = self.running.try_join_next() else {
-            self.start(&mut Context::from_waker(Waker::noop()));
-            return self.unstarted.pop();
-        };
+        let Some(ended) = self.running.try_join_next() else { return self.unstarted.pop() };
         self.ended(ended)
     }
 

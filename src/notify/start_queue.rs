@@ -74,15 +74,17 @@ impl StartQueue {
             return;
         }
         let now = Instant::now();
+        let mut next_due = None;
         for lane in self.lanes.values_mut() {
             while let Some(notification) = lane.pop(now, context) {
                 self.len -= 1;
                 start(&lane.integration, notification);
             }
+            if !lane.waiting.is_empty() && lane.is_paced(now) {
+                next_due = Some(lane.due.min(next_due.unwrap_or(lane.due)));
+            }
         }
-        let paced = self.lanes.values().filter(|lane| lane.is_paced(now));
-        if let Some(due) = paced.filter(|lane| !lane.waiting.is_empty()).map(|lane| lane.due).min()
-        {
+        if let Some(due) = next_due {
             let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(due)));
             timer.as_mut().reset(due);
             if timer.as_mut().poll(context).is_ready() {

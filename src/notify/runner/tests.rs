@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::future::ready;
+use std::task::Waker;
 use std::time::Duration;
 
 use super::*;
@@ -19,7 +20,7 @@ fn runner() -> Runner {
 
 /// Starts the queued attempts.
 fn start(runner: &mut Runner) {
-    assert!(runner.try_next().is_none());
+    runner.start(&mut Context::from_waker(Waker::noop()));
 }
 
 #[tokio::test]

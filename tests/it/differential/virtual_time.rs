@@ -9,6 +9,7 @@ mod instance;
 
 use std::collections::BTreeSet;
 use std::sync::mpsc;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use http::Method;
@@ -131,9 +132,10 @@ impl Simulation {
         }
     }
 
-    /// Reports the attempts that have ended to the engine, and returns them.
+    /// Starts the queued attempts. Reports those that have ended to the engine, and returns them.
     fn collect_outcomes(&mut self, peer: usize) -> Vec<DeliveryId> {
         let Instance { engine, runner, .. } = &mut self.peers[peer];
+        runner.start(&mut Context::from_waker(Waker::noop()));
         let mut ended = Vec::new();
         while let Some((delivery, outcome, _receipt)) = runner.try_next() {
             engine.handle(self.now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
