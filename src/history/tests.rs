@@ -117,6 +117,33 @@ fn entry(outcome: &str, reason: &str) -> (String, String) {
     (outcome.to_owned(), reason.to_owned())
 }
 
+fn upstream_integration(kind: &str) -> IntegrationId {
+    IntegrationId { receiver: "team".into(), kind: kind.into(), index: 0 }
+}
+
+fn by_alertmanager(at: Timestamp, kind: &str, names: &[&str]) -> HistoryEvent {
+    let notification = UpstreamNotification {
+        url: "http://am".into(),
+        at,
+        group_key: "{}:{}".into(),
+        group_labels: LabelSet::default(),
+        integration: upstream_integration(kind),
+        firing: names.iter().map(|name| alert(name, later(600))).collect(),
+        resolved: Vec::new(),
+    };
+    event(60, Report::NotifiedByAlertmanager(Box::new(notification)))
+}
+
+/// Writes each batch with a new writer, as after a restart.
+fn written_across_restarts(directory: &Path, runs: Vec<Vec<HistoryEvent>>) -> History {
+    for events in runs {
+        let history = start(directory);
+        history.record(events);
+        history.stop_within(Duration::from_mins(1));
+    }
+    start(directory)
+}
+
 #[test]
 fn records_notifications_and_suppressions() {
     let directory = tempfile::tempdir().unwrap();

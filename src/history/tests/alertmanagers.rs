@@ -2,23 +2,6 @@
 
 use super::*;
 
-fn upstream_integration(kind: &str) -> IntegrationId {
-    IntegrationId { receiver: "team".into(), kind: kind.into(), index: 0 }
-}
-
-fn by_alertmanager(at: Timestamp, kind: &str, names: &[&str]) -> HistoryEvent {
-    let notification = UpstreamNotification {
-        url: "http://am".into(),
-        at,
-        group_key: "{}:{}".into(),
-        group_labels: LabelSet::default(),
-        integration: upstream_integration(kind),
-        firing: names.iter().map(|name| alert(name, later(600))).collect(),
-        resolved: Vec::new(),
-    };
-    event(60, Report::NotifiedByAlertmanager(Box::new(notification)))
-}
-
 fn confirmation(state: ConfirmationState) -> Confirmation {
     let subject = match state {
         ConfirmationState::Unknown(_) => ConfirmationSubject::Alert,
@@ -31,16 +14,6 @@ fn confirmation(state: ConfirmationState) -> Confirmation {
 fn changed(seconds: u64, state: ConfirmationState) -> HistoryEvent {
     let changed = vec![confirmation(state)];
     event(seconds, Report::Confirmations { alert: alert("Disk", later(600)), changed })
-}
-
-/// Writes each batch with a new writer, as after a restart.
-fn written_across_restarts(directory: &Path, runs: Vec<Vec<HistoryEvent>>) -> History {
-    for events in runs {
-        let history = start(directory);
-        history.record(events);
-        history.stop_within(Duration::from_mins(1));
-    }
-    start(directory)
 }
 
 #[test]
