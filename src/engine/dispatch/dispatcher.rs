@@ -127,6 +127,7 @@ impl Dispatcher {
             labels,
             members: Vec::new(),
             failing: IntegrationSet::EMPTY,
+            slow: IntegrationSet::EMPTY,
             queued_since: None,
             unconfirmed_at: Timestamp::ZERO,
             marker: GroupMarker::default(),

@@ -64,6 +64,9 @@ pub struct AggregationGroup {
     pub(crate) members: Vec<GroupMember>,
     /// The integrations that failed in the last flush, or are queued in the current one.
     pub(crate) failing: IntegrationSet,
+    /// The integrations that have let a request run into `FIRST_ATTEMPT_TIMEOUT` since their last
+    /// success. Not stored, because a startup clears it.
+    pub(crate) slow: IntegrationSet,
     /// Its position in the send queue, if its last flush ended while queued.
     pub(crate) queued_since: Option<Timestamp>,
     /// When the last unconfirmed request was sent. A later notification by a peer supersedes that
@@ -258,14 +261,10 @@ impl AggregationGroup {
         alerts
     }
 
-    /// When a run's last attempt is abandoned. Once a request has got no response, the next may take
-    /// the rest of its flush, so that a slow service still succeeds.
+    /// When a run's last attempt is abandoned. A slow service may take the rest of the flush, so
+    /// that it still succeeds.
     pub(crate) fn attempt_deadline(&self, run: &IntegrationRun, batch: &FlushBatch) -> Timestamp {
-        let is_unconfirmed = |member: &GroupMember| member.unconfirmed.contains(run.bit);
-        if run.unconfirmed
-            || self.receiver.with_timeout.contains(run.bit)
-            || self.members.iter().any(is_unconfirmed)
-        {
+        if (self.receiver.with_timeout | self.slow).contains(run.bit) {
             return batch.deadline;
         }
         batch.deadline.min(run.started + FIRST_ATTEMPT_TIMEOUT)
@@ -280,6 +279,7 @@ impl AggregationGroup {
             self.failing.set(run.bit, !run.succeeded());
         }
         let failing = self.failing;
+        self.slow = self.slow & failing;
         for run in flush.runs.iter().filter(|run| run.is_unconfirmed()) {
             self.unconfirmed_at = self.unconfirmed_at.max(run.last_unconfirmed());
             for alert in run.alerts(&flush.batch) {

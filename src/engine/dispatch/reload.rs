@@ -325,6 +325,7 @@ impl AggregationGroup {
             remap(&mut member.firing.delivered);
         }
         remap(&mut self.failing);
+        remap(&mut self.slow);
         if let Some(flush) = &mut self.flush {
             for alert in &mut flush.batch.alerts {
                 expired += remap(&mut alert.pending);

@@ -8,6 +8,7 @@ use super::local_delivery::LocalDelivery;
 use super::pipeline::driver::FlushEvent;
 use super::restored::has_pending;
 use crate::engine::cluster::Cluster;
+use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::Timestamp;
 
 /// How long rule engines take to resend every firing alert.
@@ -36,6 +37,9 @@ impl LocalDelivery {
         self.outbox.is_closed = false;
         self.outbox.forget_all();
         self.outbox.clear_actions();
+        for group in self.dispatcher.groups.iter_mut().flatten() {
+            group.slow = IntegrationSet::EMPTY;
+        }
         let has_acknowledgements = self.has_acknowledgements();
         for slot in self.dispatcher.slots() {
             self.restart_flush(slot, has_acknowledgements, now);

@@ -134,6 +134,7 @@ fn read_group(
         labels,
         members,
         failing,
+        slow: IntegrationSet::EMPTY,
         queued_since,
         unconfirmed_at,
         marker,

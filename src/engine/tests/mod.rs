@@ -6,6 +6,7 @@ mod escalation;
 mod failing;
 mod fallback;
 mod golden;
+mod hung_requests;
 mod inhibition;
 mod live;
 mod log;

@@ -11,7 +11,9 @@ use super::fallback::is_left_to_alertmanagers;
 use super::set_notifies::set_notifies;
 use crate::engine::action::{Action, Notice};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
-use crate::engine::dispatch::flush::{Flush, IntegrationRun, Phase, RunState, flush_timeout};
+use crate::engine::dispatch::flush::{
+    FIRST_ATTEMPT_TIMEOUT, Flush, IntegrationRun, Phase, RunState, flush_timeout,
+};
 use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
@@ -29,6 +31,8 @@ const MAX_UNCONFIRMED_RESOLVES: u32 = 3;
 /// How long a cancelled request may take to end. A success is still logged then, so that it is not
 /// repeated.
 const CANCEL_GRACE: Duration = Duration::from_secs(5);
+/// The notifier times a request with the monotonic clock, which may run ahead of the engine's.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
 /// The range of the offset by which each peer shuffles its send queue.
 const QUEUE_SHUFFLE_MILLIS: u64 = 60_000;
 
@@ -163,7 +167,7 @@ pub(super) fn attempt_ended(
         }
     };
     if unconfirmed {
-        run.set_unconfirmed();
+        set_unconfirmed(run, context);
     }
     let is_new_error = run.last_error.as_ref().is_none_or(|(last, _)| *last != error);
     run.last_error = Some((error.clone(), reason));
@@ -186,6 +190,15 @@ pub(super) fn attempt_ended(
             attempts: run.attempts,
             error,
         }));
+    }
+}
+
+/// Notes that the last attempt got no response. If a broken connection or a reload cut it short,
+/// that does not make the service slow.
+fn set_unconfirmed(run: &mut IntegrationRun, context: &mut FlushContext<'_>) {
+    run.set_unconfirmed();
+    if context.now + CLOCK_TOLERANCE >= run.started + FIRST_ATTEMPT_TIMEOUT {
+        context.group.slow.insert(run.bit);
     }
 }
 
@@ -228,7 +241,7 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
                 continue;
             }
             context.outbox.forget(run.delivery);
-            run.set_unconfirmed();
+            set_unconfirmed(run, context);
             let error = "no response in time".to_owned();
             context.counts_of(&run.integration).add_request(Some(&error), now);
             let status = RequestStatus::Failed { error, is_retried: false, unconfirmed: true };

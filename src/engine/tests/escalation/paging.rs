@@ -1,9 +1,8 @@
-//! When a page is due: new firings, acknowledgements that end, migrations and hung requests.
+//! When a page is due: new firings, acknowledgements that end, and migrations.
 
 use super::*;
 use crate::engine::tests::sim::sent;
 use crate::engine::{Cluster, InhibitRuleDefinition, NotifyStatus, VirtualRun as _};
-use crate::model::{DeliveryOutcome, FailureReason};
 
 fn without_rules(send_resolved: bool) -> PlanDefinition {
     let mut definition = PlanDefinition { escalations: Vec::new(), ..definition() };
@@ -345,34 +344,4 @@ fn a_peer_does_not_resolve_a_group_that_an_alert_has_joined_during_its_wait() {
     assert_eq!(world.sent_by("25:00"), ["0:30 oncall a", "20:30 oncall -a", "20:35 oncall b"]);
     // The log has forgotten the resolve, so the second peer repeats it, but never without `b`.
     assert_eq!(world.sent_by("60:00")[3..], ["25:45 oncall -a b"]);
-}
-
-#[test]
-fn a_hung_request_is_abandoned_after_a_minute_and_the_next_may_take_longer() {
-    let mut sim = Sim::new(without_rules(true));
-    sim.answers.insert("oncall".to_owned(), Answer::Never);
-    sim.fire(&[("name", "a")]);
-    sim.advance(secs(30));
-    for _ in 0..2 {
-        // The notifier ends an attempt at its deadline.
-        let hung = sim.sent.last().unwrap().notification.clone();
-        sim.run_until(hung.deadline - std::time::Duration::from_nanos(1));
-        sim.now = hung.deadline;
-        let (error, reason) = ("no response in time".to_owned(), FailureReason::Other);
-        let outcome = DeliveryOutcome::Retry { error, reason, unconfirmed: true, after: None };
-        sim.handle(Event::Delivery(DeliveryEvent::Finished { delivery: hung.delivery, outcome }));
-    }
-    let times =
-        |sent: &Sent| [sent.at, sent.notification.deadline].map(|at| at.since(START).as_secs());
-    assert_eq!(Vec::from_iter(sim.sent.iter().map(times)), [[30, 90], [90, 330], [330, 630]]);
-}
-
-#[test]
-fn a_configured_timeout_replaces_the_default() {
-    let mut definition = without_rules(true);
-    definition.receivers[0].integrations[0].has_timeout = true;
-    let mut sim = Sim::new(definition);
-    sim.fire(&[("name", "a")]);
-    sim.advance(secs(30));
-    assert_eq!(sim.sent[0].notification.deadline, START + secs(330));
 }

@@ -190,6 +190,7 @@ fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
         flush: Some(Box::new(flush(number, &route.options, &member))),
         members: vec![member],
         failing: IntegrationSet::from_bits(16),
+        slow: IntegrationSet::EMPTY,
         queued_since: Some(at(30)),
         unconfirmed_at: at(31),
         marker,
