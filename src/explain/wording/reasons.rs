@@ -33,7 +33,7 @@ pub(super) fn phrase(
         Reason::Peers => "the cluster peers that notify first".into(),
         Reason::SendQueue => "other requests to end (limit on open files)".into(),
         Reason::AcknowledgementEnded => "the acknowledgement ended".into(),
-        Reason::Unconfirmed => "the last request got no response".into(),
+        Reason::Unconfirmed => "the previous request got no response".into(),
         Reason::Unmuted => "the alert was muted during the last notification".into(),
         Reason::LogExpired => "the notification log's entry expired (--data.retention)".into(),
         Reason::Reminder => "a reminder, because Alertmanager may have timed the alert out".into(),
