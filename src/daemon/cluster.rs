@@ -4,8 +4,7 @@
 //! The file `cluster-contact` in the data directory records the last state exchange. A peer that
 //! was down for longer than the retention pulls state before it pushes its own.
 
-use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,8 @@ use tokio::sync::{Notify, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::actor::mailbox::EngineHandle;
-use super::storage::state_files::{SharedState, private_file};
+use super::storage::json_file::{DISK_TIMEOUT, JsonFile};
+use super::storage::state_files::SharedState;
 use super::{DeliveryMode, Options, clock};
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryEvent, Event};
@@ -76,7 +76,7 @@ fn broadcast(channel: &Channel, bytes: Bytes) {
 pub(crate) struct ClusterPeer {
     peer: Peer,
     broadcaster: Broadcaster,
-    contact: PathBuf,
+    contact: JsonFile,
 }
 
 impl ClusterPeer {
@@ -99,13 +99,13 @@ impl ClusterPeer {
             return Ok(None);
         }
         let tls = options.cluster.tls_config.as_deref().map(tls).transpose()?;
-        let contact = options.storage_path.join(CONTACT_FILE);
+        let contact = contact_file(&options.storage_path);
         let context = PeerContext {
             clock: Arc::new(clock::now),
             seed: fastrand::u64(..),
             tls,
             retention: options.retention,
-            last_contact: read_contact(&contact),
+            last_contact: read_contact(&contact).await,
             sorts_last: comes_last,
         };
         let mut peer_options = options.cluster.peer_options(&context)?;
@@ -198,10 +198,12 @@ impl ClusterPeer {
 
     /// Leaves the cluster gracefully.
     pub(crate) async fn leave(&self) {
-        if let Some(contact) = self.peer.snapshot().last_contact {
-            write_contact(&self.contact, contact);
-        }
+        let contact = self.peer.snapshot().last_contact;
         self.peer.leave(LEAVE_TIMEOUT).await;
+        if let Some(at) = contact {
+            // On a hung disk, an earlier contact stays in the file.
+            drop(tokio::time::timeout(DISK_TIMEOUT, write_contact(&self.contact, at)).await);
+        }
     }
 }
 
@@ -277,7 +279,7 @@ fn log_event(bytes: &Bytes) -> Result<DeliveryEvent, statepb::StateError> {
     Ok(DeliveryEvent::PeerEntry { key, entry })
 }
 
-async fn persist_contact(peer: &Peer, path: &Path) {
+async fn persist_contact(peer: &Peer, file: &JsonFile) {
     let mut written = None;
     loop {
         tokio::time::sleep(CONTACT_INTERVAL).await;
@@ -285,32 +287,25 @@ async fn persist_contact(peer: &Peer, path: &Path) {
         if let Some(at) = contact
             && contact != written
         {
-            write_contact(path, at);
+            write_contact(file, at).await;
             written = contact;
         }
     }
 }
 
-/// Reads a Unix timestamp from a text file. If there is none, the peer is assumed not to have been
-/// down.
-fn read_contact(path: &Path) -> Option<Timestamp> {
-    let text = std::fs::read_to_string(path).ok()?;
-    Some(Timestamp::from_unix(text.trim().parse().ok()?, 0))
+/// The file holds a Unix timestamp.
+fn contact_file(storage: &Path) -> JsonFile {
+    JsonFile::new(storage.join(CONTACT_FILE), "cluster", "the time of the last peer contact")
 }
 
-fn write_contact(path: &Path, contact: Timestamp) {
-    let partial = path.with_extension("new");
-    let line = format!("{}\n", contact.unix_seconds());
-    let written = private_file(&partial)
-        .and_then(|mut file| file.write_all(line.as_bytes()))
-        .and_then(|()| std::fs::rename(&partial, path));
-    if let Err(err) = written {
-        tracing::warn!(
-            component = "cluster",
-            file = %path.display(),
-            %err,
-            "Cannot save the time of the last peer contact"
-        );
+async fn read_contact(file: &JsonFile) -> Option<Timestamp> {
+    let seconds = file.load("assuming that this peer was not down for long").await?;
+    Some(Timestamp::from_unix(seconds, 0))
+}
+
+async fn write_contact(file: &JsonFile, contact: Timestamp) {
+    if let Err(err) = file.save(&contact.unix_seconds()).await {
+        file.log_unsaved(&err);
     }
 }
 
@@ -320,16 +315,19 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn the_last_contact_survives_a_restart() {
+    #[tokio::test]
+    async fn the_last_contact_survives_a_restart() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join(CONTACT_FILE);
-        assert_eq!(read_contact(&path), None);
-        write_contact(&path, Timestamp::from_unix(1_795_251_708, 205_581_626));
-        assert_eq!(read_contact(&path), Some(Timestamp::from_unix(1_795_251_708, 0)));
+        let (file, path) = (contact_file(directory.path()), directory.path().join(CONTACT_FILE));
+        assert_eq!(read_contact(&file).await, None);
+        write_contact(&file, Timestamp::from_unix(1_795_251_708, 205_581_626)).await;
+        assert_eq!(read_contact(&file).await, Some(Timestamp::from_unix(1_795_251_708, 0)));
         assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 1);
         assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        // As 0.3.0 writes it.
+        std::fs::write(&path, "1795251709\n").unwrap();
+        assert_eq!(read_contact(&file).await, Some(Timestamp::from_unix(1_795_251_709, 0)));
         std::fs::write(&path, "soon\n").unwrap();
-        assert_eq!(read_contact(&path), None);
+        assert_eq!(read_contact(&file).await, None);
     }
 }

@@ -2,22 +2,18 @@
 //! results across restarts.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::JoinHandle;
 
 use super::schedule::Schedule;
-use crate::daemon::storage::state_files::replace_file;
+use crate::daemon::storage::json_file::{DISK_TIMEOUT, JsonFile};
 use crate::engine::{FailureStreak, IntegrationCounts};
-use crate::journal::with_disk_timeout;
 use crate::model::Timestamp;
 
 const FILE_NAME: &str = "receivers.json";
-const DISK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// This is a stored format; times are Unix milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,7 +72,7 @@ impl Results {
 
 #[derive(Debug)]
 pub(super) struct StateFile {
-    path: PathBuf,
+    file: JsonFile,
     /// What the file holds. `None` after a write that failed.
     saved: Option<State>,
     /// The last write, if it timed out.
@@ -86,25 +82,10 @@ pub(super) struct StateFile {
 impl StateFile {
     /// Reads the file. If that fails, every test is due.
     pub(super) async fn open(storage: &Path) -> (Self, State) {
-        let path = storage.join(FILE_NAME);
-        let source = path.clone();
-        let read = spawn_blocking(move || {
-            let bytes = with_disk_timeout(DISK_TIMEOUT, move || fs::read(source))?
-                .ok_or(ErrorKind::TimedOut)??;
-            io::Result::<State>::Ok(serde_json::from_slice(&bytes)?)
-        });
-        let state = read.await.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|err| {
-            if err.kind() != ErrorKind::NotFound {
-                tracing::warn!(
-                    component = "receiver-tests",
-                    file = FILE_NAME,
-                    %err,
-                    "Cannot read when receivers last delivered or were tested; their tests are due"
-                );
-            }
-            State::default()
-        });
-        (Self { path, saved: Some(state.clone()), hung: None }, state)
+        let content = "when receivers last delivered or were tested";
+        let file = JsonFile::new(storage.join(FILE_NAME), "receiver-tests", content);
+        let state: State = file.load("their tests are due").await.unwrap_or_default();
+        (Self { file, saved: Some(state.clone()), hung: None }, state)
     }
 
     /// Writes `state` if it has changed. Returns within a few seconds, even if the disk hangs.
@@ -113,8 +94,7 @@ impl StateFile {
         if is_hung || self.saved.as_ref() == Some(state) {
             return;
         }
-        let (path, bytes) = (self.path.clone(), serde_json::to_vec(state));
-        let mut write = spawn_blocking(move || replace_file(&path, &bytes?));
+        let mut write = tokio::spawn(self.file.save(state));
         let written = match tokio::time::timeout(DISK_TIMEOUT, &mut write).await {
             Ok(joined) => joined.unwrap_or_else(|error| Err(error.into())),
             Err(_elapsed) => {
@@ -125,12 +105,7 @@ impl StateFile {
         if let Err(err) = &written
             && self.saved.is_some()
         {
-            tracing::warn!(
-                component = "receiver-tests",
-                file = FILE_NAME,
-                %err,
-                "Cannot record when receivers last delivered or were tested; a restart would lose it"
-            );
+            self.file.log_unsaved(err);
         }
         self.saved = written.is_ok().then(|| state.clone());
     }
@@ -151,7 +126,7 @@ mod tests {
     #[tokio::test]
     async fn the_stored_format_round_trips() {
         let storage = tempfile::tempdir().unwrap();
-        fs::write(storage.path().join(FILE_NAME), STORED).unwrap();
+        std::fs::write(storage.path().join(FILE_NAME), STORED).unwrap();
         let (_, state) = StateFile::open(storage.path()).await;
         assert_eq!(serde_json::to_string(&state).unwrap(), STORED);
         let results = &state.results["a/email[0]"];

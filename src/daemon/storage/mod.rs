@@ -1,6 +1,7 @@
 //! The data directory: recovery at startup, and the files beside the journal and the history.
 
 pub(super) mod fallback_name;
+pub(super) mod json_file;
 pub(super) mod known_targets;
 pub(super) mod maintenance;
 pub(super) mod recovery;

@@ -188,7 +188,7 @@ fn write(path: &Path, entries: impl Iterator<Item = Bytes>) -> io::Result<Writte
 }
 
 /// Replaces a file atomically and durably: write, sync, rename, sync the directory.
-pub(crate) fn replace_file(path: &Path, data: &[u8]) -> io::Result<()> {
+pub(super) fn replace_file(path: &Path, data: &[u8]) -> io::Result<()> {
     let partial = with_suffix(path, &format!("{:016x}", fastrand::u64(..)));
     let written = private_file(&partial).and_then(|mut file| {
         inherit_access(&file, path);
@@ -228,7 +228,7 @@ fn inherit_access(file: &fs::File, path: &Path) {
 
 /// Creates a file that only the owner can read. Silences and the log reveal who does what and who
 /// is paged.
-pub(crate) fn private_file(path: &Path) -> io::Result<fs::File> {
+pub(super) fn private_file(path: &Path) -> io::Result<fs::File> {
     fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 

@@ -7,28 +7,21 @@
 //! receive the alerts that the new silence has matched.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
 use super::plan::{Edit, Handover, is_handover_id};
-use crate::daemon::storage::state_files::replace_file;
+use crate::daemon::storage::json_file::{DISK_TIMEOUT, JsonFile};
 use crate::engine::{EntryKey, SilenceTable};
-use crate::journal::with_disk_timeout;
 use crate::model::{GettableSilence, Silence, Timestamp};
-
-const FILE_NAME: &str = "handover.json";
-/// The longest that startup or an API request waits for the disk.
-const DISK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct EditLog {
-    path: PathBuf,
+    file: JsonFile,
     handover: Mutex<Handover>,
     is_dirty: AtomicBool,
     /// Held until a write ends, so that an older list cannot replace a newer one.
@@ -37,8 +30,9 @@ pub(crate) struct EditLog {
 
 impl EditLog {
     pub(super) fn new(storage: &Path) -> Self {
+        let content = "the list of silences to hand over";
         Self {
-            path: storage.join(FILE_NAME),
+            file: JsonFile::new(storage.join("handover.json"), "silences", content),
             handover: Mutex::default(),
             is_dirty: AtomicBool::new(false),
             writing: Arc::new(Semaphore::new(1)),
@@ -52,22 +46,7 @@ impl EditLog {
     /// Loads the file. If there is none, as after an upgrade, adopts the edits that the journal's
     /// `silences` show.
     pub(crate) async fn restore(&self, silences: Arc<SilenceTable>, now: Timestamp) {
-        let path = self.path.clone();
-        let read = tokio::task::spawn_blocking(move || {
-            let bytes = with_disk_timeout(DISK_TIMEOUT, move || fs::read(path))?
-                .ok_or(ErrorKind::TimedOut)??;
-            io::Result::Ok(serde_json::from_slice(&bytes)?)
-        });
-        let edits = read.await.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|err| {
-            if err.kind() != ErrorKind::NotFound {
-                tracing::error!(
-                    component = "silences",
-                    file = %self.path.display(),
-                    %err,
-                    "Cannot read the list of silences to hand over; rebuilding it from the \
-                     journal"
-                );
-            }
+        let edits = self.file.load("rebuilding it from the journal").await.unwrap_or_else(|| {
             self.is_dirty.store(true, Ordering::Release);
             silences.iter().filter_map(|(silence, _)| adopt(silence, now)).collect()
         });
@@ -113,22 +92,16 @@ impl EditLog {
             if !self.is_dirty.swap(false, Ordering::AcqRel) {
                 return Ok(());
             }
-            let path = self.path.clone();
-            let bytes = serde_json::to_vec(self.lock().edits())?;
-            let write = tokio::task::spawn_blocking(move || {
+            let write = self.file.save(self.lock().edits());
+            let write = tokio::spawn(async {
                 let _permit = permit;
-                replace_file(&path, &bytes)
+                write.await
             });
             write.await?
         };
         let saved = tokio::time::timeout(DISK_TIMEOUT, save).await;
         if let Err(err) = saved.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-            tracing::error!(
-                component = "silences",
-                file = %self.path.display(),
-                %err,
-                "Cannot write the list of silences to hand over; a restart would lose it"
-            );
+            self.file.log_unsaved(&err);
         }
     }
 }
