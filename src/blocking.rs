@@ -16,17 +16,16 @@ pub fn run_blocking<T>(compute: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Polls `future` with `block_in_place` if its input of `bytes` is large.
+/// Runs `compute` with `block_in_place` if its input of `bytes` is large.
+pub fn run_sized<T>(bytes: usize, compute: impl FnOnce() -> T) -> T {
+    if bytes < BLOCKING_THRESHOLD_BYTES { compute() } else { run_blocking(compute) }
+}
+
+/// Like [`run_sized`], for each poll of `future`.
 pub fn run_blocking_if_large<F: Future>(
     bytes: usize,
     future: F,
 ) -> impl Future<Output = F::Output> {
     let mut future = Box::pin(future);
-    poll_fn(move |context| {
-        if bytes < BLOCKING_THRESHOLD_BYTES {
-            future.as_mut().poll(context)
-        } else {
-            run_blocking(|| future.as_mut().poll(context))
-        }
-    })
+    poll_fn(move |context| run_sized(bytes, || future.as_mut().poll(context)))
 }

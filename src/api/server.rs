@@ -34,6 +34,7 @@ use super::v1::alert_table::AlertTableCache;
 use super::v1::{self, operations};
 use super::v2::intake::Intake;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
+use crate::blocking::run_blocking;
 use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
 use crate::net::{Activity, Connection, Listener, UserSource};
@@ -355,18 +356,17 @@ pub async fn serve(
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
-                    () = stop.cancelled() => break,
-                    connection = listener.accept() => {
-                        let api = Arc::clone(&api);
-        let web = Arc::clone(&web);
-        let stop = stop.clone();
-                        connections.spawn(serve_connection(connection, api, web, stop));
-                    }
-                    // Reap finished tasks.
-                    Some(_ended) = connections.join_next() => {}
-                }
+            () = stop.cancelled() => break,
+            connection = listener.accept() => {
+                let (api, web) = (Arc::clone(&api), Arc::clone(&web));
+                connections.spawn(serve_connection(connection, api, web, stop.clone()));
+            }
+            // Reap finished tasks.
+            Some(_ended) = connections.join_next() => {}
+        }
     }
-    drop(listener);
+    // This deletes a Unix socket's file, and the disk may hang.
+    run_blocking(|| drop(listener));
     while connections.join_next().await.is_some() {}
 }
 

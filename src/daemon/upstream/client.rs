@@ -11,12 +11,13 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use url::Url;
 
+use crate::blocking::run_sized;
 use crate::config::{Config, Coordinator};
 use crate::engine::{EntryDefinition, EntryKey};
 use crate::forward::{PeerInfo, TOCSIN_PATH};
 use crate::model::{
-    ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
-    SilenceMatcher, Timestamp,
+    AlertStatus, ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType,
+    PostableSilence, SilenceMatcher, Timestamp,
 };
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 
@@ -86,6 +87,13 @@ pub(super) struct Listing {
     pub(super) notifies: bool,
 }
 
+/// An alert without its labels and annotations, which would take much memory in a storm.
+#[derive(Debug, Deserialize)]
+pub(super) struct SuppressedAlert {
+    pub(super) fingerprint: String,
+    pub(super) status: AlertStatus,
+}
+
 /// Why a silence was not created.
 #[derive(Debug)]
 pub(super) enum CreateError {
@@ -129,7 +137,7 @@ impl Client {
     }
 
     /// The alerts that are silenced, inhibited or muted.
-    pub(super) async fn suppressed_alerts(&self) -> Result<Vec<GettableAlert>, String> {
+    pub(super) async fn suppressed_alerts(&self) -> Result<Vec<SuppressedAlert>, String> {
         let mut url = self.endpoint(&["alerts"])?;
         url.set_query(Some("active=false"));
         Ok(self.get(url).await?.0)
@@ -190,8 +198,8 @@ impl Client {
     /// Also returns the server's identity if it is a tocsin.
     async fn get<T: DeserializeOwned>(&self, url: Url) -> Result<(T, Option<PeerInfo>), String> {
         let response = self.send_get(url).await?;
-        let value = serde_json::from_slice(&response.body).map_err(|error| error.to_string())?;
-        Ok((value, PeerInfo::of(&response.headers)))
+        let value = run_sized(response.body.len(), || serde_json::from_slice(&response.body));
+        Ok((value.map_err(|error| error.to_string())?, PeerInfo::of(&response.headers)))
     }
 
     async fn send_get(&self, url: Url) -> Result<Response, String> {

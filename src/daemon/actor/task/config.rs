@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::EngineTask;
+use crate::blocking::run_sized;
 use crate::engine::{DeliveryEvent, Event, Report, probe_interval};
 use crate::model::Timestamp;
 
@@ -15,7 +16,9 @@ impl EngineTask {
         match &prepared.plan {
             // Apply even an unchanged plan after a failure: the reload may have fixed the receiver.
             Some(plan) if current != Some(plan) || delivery.has_failed() => {
-                self.handle_at(now, Event::PlanApplied(Arc::clone(plan)));
+                let applied = Event::PlanApplied(Arc::clone(plan));
+                // Health checks must not wait while many alerts are routed.
+                run_sized(self.deps.engine.alerts().bytes(), || self.handle_at(now, applied));
             }
             None if current.is_some() => self.handle_at(now, Event::PlanRemoved),
             _ => {}

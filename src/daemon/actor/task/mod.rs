@@ -142,6 +142,7 @@ impl EngineTask {
                 let _gone = drained.send(());
             }
             timer.as_mut().reset(Instant::now() + self.time_to_next_timer());
+            self.clock.set_idle();
             tokio::select! {
                 command = commands.recv() => match command {
                     Some(Command::Stop { reply }) => {
