@@ -15,7 +15,7 @@ use super::listen::{bind, external_url, is_standalone, own_names, route_prefix};
 use crate::api::{
     Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, UiFiles, WebConfig, serve,
 };
-use crate::daemon::{Daemon, Options, start_logging, systemd};
+use crate::daemon::{Daemon, Options, flush_log, start_logging, systemd};
 use crate::journal::{Disk, Files};
 use crate::net::Listener;
 
@@ -26,7 +26,7 @@ const REQUESTS_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Runs the server until it is signalled.
 pub(super) fn run(options: Options) -> anyhow::Result<ExitCode> {
-    start_logging(options.log_level, options.log_format);
+    start_logging(options.log_level, options.log_format).context("cannot start logging")?;
     until_signalled(async |stop| {
         let files = Disk::in_storage(&options.storage_path);
         serve_until(options.without_empty_values(), files, stop).await.map(|()| ExitCode::SUCCESS)
@@ -58,6 +58,7 @@ pub(super) fn until_signalled<T>(
     // The process is about to exit. Dropping the runtime would wait for threads that are stuck on a
     // hung disk, and panic those that wait on a timer.
     std::mem::forget(runtime);
+    flush_log();
     ended
 }
 

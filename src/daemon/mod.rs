@@ -33,6 +33,7 @@ pub use reload::template_files::TemplateFileError;
 pub use reload::template_files::load_templates;
 pub use start::Daemon;
 pub use telemetry::log::{LogLevel, start as start_logging};
+pub use telemetry::log_queue::flush as flush_log;
 pub use telemetry::metrics::ALERTMANAGER_VERSION;
 pub use ui_folder::read_ui_folder;
 pub use upstream::{UpstreamSilences, UpstreamStatus};

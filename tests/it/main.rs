@@ -64,6 +64,7 @@ mod shadow;
 mod sigv4;
 mod slips;
 mod small_volume;
+mod stalls;
 mod structure;
 mod surface;
 mod template;

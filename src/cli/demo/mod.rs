@@ -87,7 +87,7 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let directory = TemporaryDirectory::new()?;
     files::write(directory.path(), address)?;
     let mut options = options(directory.path());
-    start_logging(options.log_level, options.log_format);
+    start_logging(options.log_level, options.log_format)?;
     let (listeners, tocsin) = listen(&mut options, TOCSIN.port()).await?;
     print_line(&what_to_try(tocsin, address, directory.path()));
 

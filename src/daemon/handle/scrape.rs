@@ -27,6 +27,7 @@ impl Handle {
         if let Some(history) = &self.history {
             self.metrics.set_history(&history.health());
         }
+        self.metrics.update_log();
         let reload = self.reloader.status();
         self.metrics.set_reload(
             reload.last_error.is_none(),

@@ -1,8 +1,9 @@
 //! Logging to standard error, as logfmt or JSON. The fields are those of Go's slog, as in
 //! Prometheus and Alertmanager: `time`, `level`, `source`, `msg`, then the event's own.
 
-use std::fmt;
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::str::FromStr;
+use std::{fmt, io, thread};
 
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
@@ -14,6 +15,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
+use super::log_queue::{self, QueueWriter};
 use crate::daemon::clock;
 use crate::model::printable;
 
@@ -66,13 +68,28 @@ impl FromStr for LogLevel {
 /// emit thousands of warnings.
 ///
 /// Does nothing if logging has already started: tests run several daemons in one process.
-pub fn start(level: LogLevel, format: LogFormat) {
+///
+/// # Errors
+///
+/// The thread that writes the log cannot be started.
+pub fn start(level: LogLevel, format: LogFormat) -> io::Result<()> {
     let filter = Targets::new().with_target("tocsin", level.0).with_default(LevelFilter::ERROR);
     let layer = tracing_subscriber::fmt::layer()
-        .with_writer(std::io::stderr)
+        .with_writer(|| QueueWriter)
         .event_format(EventFormat { format });
-    // Fails only if a subscriber is already set.
-    drop(tracing_subscriber::registry().with(filter).with(layer).try_init());
+    if tracing_subscriber::registry().with(filter).with(layer).try_init().is_err() {
+        return Ok(());
+    }
+    thread::Builder::new().name("log".to_owned()).spawn(log_queue::write_lines)?;
+    // The default hook writes to standard error from the thread that panics.
+    std::panic::set_hook(Box::new(|panic| {
+        let backtrace = Backtrace::capture();
+        let is_captured = backtrace.status() == BacktraceStatus::Captured;
+        tracing::error!(backtrace = is_captured.then(|| backtrace.to_string()), "{panic}");
+        // The process may be about to end.
+        log_queue::flush();
+    }));
+    Ok(())
 }
 
 struct EventFormat {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry};
 
+use super::log_queue;
 use super::stats::EngineStats;
 use crate::daemon::heartbeat::monitor::States;
 use crate::daemon::storage::unreadable::UnreadableFiles;
@@ -23,6 +24,7 @@ pub(crate) struct DaemonMetrics {
     journal: JournalMetrics,
     store: StoreMetrics,
     history_dropped: IntCounter,
+    log_dropped: IntCounter,
     silent: IntGaugeVec,
     heartbeats: IntGaugeVec,
     receivers_failing: IntGaugeVec,
@@ -72,6 +74,10 @@ impl DaemonMetrics {
                 "tocsin_history_dropped_total",
                 "Events missing from the history because its database could not be written in \
                  time.",
+            )?,
+            log_dropped: instruments.counter(
+                "tocsin_log_lines_dropped_total",
+                "Log lines that were lost because standard error was blocked or closed.",
             )?,
             silent: instruments.gauges(
                 "tocsin_rule_engine_silent_alerts",
@@ -146,6 +152,10 @@ impl DaemonMetrics {
 
     pub(crate) fn set_history(&self, health: &Health) {
         set_counter(&self.history_dropped, health.dropped);
+    }
+
+    pub(crate) fn update_log(&self) {
+        set_counter(&self.log_dropped, log_queue::dropped());
     }
 
     pub(crate) fn set_engine(&self, stats: &EngineStats) {

@@ -7,6 +7,7 @@ mod escalation_metrics;
 mod last_delivered;
 pub(super) mod late_resends;
 pub(super) mod log;
+pub(super) mod log_queue;
 pub(super) mod metrics;
 pub(super) mod notices;
 pub(super) mod queues;

@@ -134,6 +134,15 @@ fn replace(path: &Path, text: &str) {
     std::fs::rename(partial, path).expect("a rename");
 }
 
+/// Returns true if the process's log thread is runnable or waits for the disk.
+fn is_writing_log(process: u32) -> bool {
+    let threads =
+        std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    threads
+        .filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok())
+        .any(|stat| stat.contains("(log) R") || stat.contains("(log) D"))
+}
+
 /// A tocsin instance with its own directory and port. It can be stopped and restarted.
 #[derive(Debug)]
 pub(crate) struct Tocsin {
@@ -266,6 +275,10 @@ impl Tocsin {
 
     /// The log, including earlier runs of this instance.
     pub(crate) fn log(&self) -> String {
+        // A response can overtake the lines that its request has queued.
+        while self.child.as_ref().and_then(Child::id).is_some_and(is_writing_log) {
+            std::thread::sleep(std::time::Duration::from_millis(1));
+        }
         std::fs::read_to_string(self.log_path()).unwrap_or_default()
     }
 

@@ -1,0 +1,208 @@
+//! Nothing that blocks around tocsin stops the paging: not an unread log, and not a hung disk.
+
+mod blocking_calls;
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::net::unix::pipe;
+use tokio::process::Command;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::harness::{
+    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_addr, full,
+};
+
+/// Makes standard error a full pipe that nothing reads.
+const UNREAD_LOG: [&str; 4] =
+    ["sh", "-ec", "mkfifo log; exec 2<>log; yes '' | head -c 65536 >&2; exec \"$@\"", "sh"];
+
+/// Blocks calls on the data directory while the file `hung` exists.
+const HUNG_DISK: &str = r#"
+void *dlsym(void *, const char *);
+char *strstr(const char *, const char *);
+long readlink(const char *, char *, unsigned long);
+int access(const char *, int), usleep(unsigned), sprintf(char *, const char *, ...);
+
+static void on_path(long path) {
+    while (strstr((char *)path, "data") && !access("hung", 0)) usleep(100000);
+}
+static void on_file(long file) {
+    char link[40], path[400] = {0};
+    sprintf(link, "/proc/self/fd/%d", (int)file);
+    if (readlink(link, path, sizeof path - 1) > 0) on_path((long)path);
+}
+#define HANG(name, wait) long name(long a, long b, long c, long d) { \
+    wait(a); \
+    return ((long (*)(long, long, long, long))dlsym((void *)-1, #name))(a, b, c, d); \
+}
+HANG(open, on_path) HANG(open64, on_path) HANG(opendir, on_path) HANG(mkdir, on_path)
+HANG(rename, on_path) HANG(unlink, on_path) HANG(stat64, on_path)
+HANG(write, on_file) HANG(pwrite64, on_file) HANG(pread64, on_file)
+HANG(fsync, on_file) HANG(fdatasync, on_file)
+"#;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Forward,
+    Standalone,
+    /// Its Alertmanager is down.
+    Fallback,
+    Shadow,
+}
+
+/// Instances in one mode, and the Alertmanager or receiver that their pages must reach.
+struct Deployment {
+    mode: Mode,
+    tocsins: Vec<Tocsin>,
+    sink: Sink,
+    pages: usize,
+}
+
+fn builder(mode: Mode, sink: &Sink) -> TocsinBuilder {
+    let routes = format!(
+        "route: {{receiver: team, group_by: [alertname], group_wait: 0s}}\n\
+         receivers: [{{name: team, webhook_configs: [{{url: 'http://{}/hook'}}]}}]\n",
+        sink.address()
+    );
+    let sidecar = || TocsinBuilder::forwarding_to(&[sink.address().to_string()]);
+    let with_routes = || sidecar().file("am.yml", &routes).flag("--config.file=am.yml");
+    match mode {
+        Mode::Forward => sidecar(),
+        Mode::Standalone => TocsinBuilder::new(&routes),
+        Mode::Fallback => {
+            sink.set_reply_at("/api/v2/alerts", Reply::Status(503));
+            with_routes().flag("--delivery.fallback-after=1s")
+        }
+        Mode::Shadow => with_routes().flag("--delivery.local=shadow"),
+    }
+}
+
+impl Deployment {
+    async fn start(
+        mode: Mode,
+        size: usize,
+        prepare: impl Fn(TocsinBuilder) -> TocsinBuilder,
+    ) -> Self {
+        let (sink, mut tocsins) = (Sink::start().await, Vec::new());
+        let peers: Vec<_> = (0..size).map(|_| free_addr()).collect();
+        for own in &peers {
+            let mut builder = prepare(builder(mode, &sink));
+            if size > 1 {
+                builder = builder
+                    .flag(format!("--cluster.listen-address={own}"))
+                    .flag(format!("--cluster.peer={}", peers[0]))
+                    .flag("--cluster.peer-timeout=1s");
+            }
+            tocsins.push(builder.start().await);
+        }
+        Self { mode, tocsins, sink, pages: 0 }
+    }
+
+    /// Pushes a new alert to every instance, and waits for its page.
+    async fn page(&mut self) {
+        let (mode, name) = (self.mode, format!("\"Alert{}\"", self.pages));
+        for tocsin in &self.tocsins {
+            assert_eq!(tocsin.push(&firing(self.pages..self.pages + 1)).await, Ok(200), "{mode:?}");
+            assert_eq!(tocsin.get("/-/healthy").await.as_deref(), Some("OK"), "{mode:?}");
+        }
+        eventually(&format!("{name} arrives in {mode:?}"), || async {
+            let mut requests = self.sink.received().into_iter().rev();
+            requests.find(|request| request.accepted && request.body.to_string().contains(&name))
+        })
+        .await;
+        self.pages += 1;
+    }
+}
+
+/// Runs `test` concurrently in every mode, alone and as a cluster of two.
+async fn in_every_mode<F: Future<Output = ()> + Send + 'static>(test: impl Fn(Mode, usize) -> F) {
+    let modes = [Mode::Forward, Mode::Standalone, Mode::Fallback, Mode::Shadow];
+    let tests = modes.into_iter().flat_map(|mode| [test(mode, 1), test(mode, 2)]);
+    tests.collect::<JoinSet<()>>().join_all().await;
+}
+
+#[tokio::test]
+async fn an_unread_log_stops_neither_pages_nor_the_exit() {
+    in_every_mode(async |mode, size| {
+        let unread = |builder: TocsinBuilder| builder.launched_by(&UNREAD_LOG);
+        let mut deployment = Deployment::start(mode, size, unread).await;
+        deployment.page().await;
+        assert_eq!(deployment.tocsins[0].stop().await, Some(0), "{mode:?}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn dropped_log_lines_are_counted_and_reported() {
+    let tocsin = TocsinBuilder::new("route: {receiver: team}\nreceivers: [{name: team}]\n")
+        .flag("--log.level=debug")
+        .launched_by(&UNREAD_LOG)
+        .start()
+        .await;
+    let long = "x".repeat(50_000);
+    let alerts =
+        (0..100).map(|number| json!({ "labels": { "alertname": format!("{long}{number}") } }));
+    assert_eq!(tocsin.push(&alerts.collect()).await, Ok(200));
+    let dropped = tocsin.metric("tocsin_log_lines_dropped_total", &[]).await.expect("a counter");
+    assert!(dropped > 0.0);
+
+    let log = pipe::OpenOptions::new().open_receiver(tocsin.directory().join("log"));
+    let mut lines = BufReader::new(log.expect("a pipe")).lines();
+    let reported = async {
+        while !lines.next_line().await.expect("text").expect("a line").contains("Dropped log") {}
+    };
+    tokio::time::timeout(DEADLINE, reported).await.expect("the log reports the loss");
+}
+
+#[tokio::test]
+async fn a_peer_starts_although_reading_a_state_file_hangs() {
+    let script = "mkdir data; mkfifo data/cluster-contact; exec \"$@\"";
+    let tocsin = TocsinBuilder::new("route: {receiver: team}\nreceivers: [{name: team}]\n")
+        .flag(format!("--cluster.listen-address={}", free_addr()))
+        .launched_by(&["sh", "-ec", script, "sh"])
+        .start()
+        .await;
+    tocsin.wait_for_log(&["Cannot read the time of the last peer contact", "timed out"]).await;
+}
+
+/// It must outlast the minute after which a peer first records its contact.
+#[tokio::test]
+#[ignore = "takes over a minute"]
+async fn long_a_hung_disk_stops_no_page() {
+    let directory = tempfile::tempdir().expect("a directory");
+    std::fs::write(directory.path().join("hung.c"), HUNG_DISK).expect("a file");
+    let mut cc = Command::new("cc");
+    cc.args(["-shared", "-fPIC", "-fno-builtin", "-o", "hung.so", "hung.c"]);
+    let compiled = cc.current_dir(&directory).output().await.expect("a C compiler");
+    assert!(compiled.status.success(), "{compiled:?}");
+    let library = directory.path().join("hung.so").display().to_string();
+    let outage = Duration::from_secs(if full() { 180 } else { 70 });
+
+    in_every_mode(|mode, size| {
+        let library = library.clone();
+        async move {
+            let mut deployment = Deployment::start(mode, size, |builder| {
+                builder.environment("LD_PRELOAD", &library).flag("--data.maintenance-interval=5s")
+            })
+            .await;
+            deployment.page().await;
+            deployment.tocsins.iter().for_each(|tocsin| tocsin.set_file("hung", ""));
+            let began = Instant::now();
+            while began.elapsed() < outage {
+                deployment.page().await;
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            println!("{mode:?} x{size}: {} pages", deployment.pages);
+            for tocsin in &deployment.tocsins {
+                tocsin.wait_for_metric("tocsin_journal_durable", 0.0).await;
+                std::fs::remove_file(tocsin.directory().join("hung")).expect("a file");
+                tocsin.wait_for_metric("tocsin_journal_durable", 1.0).await;
+                assert!(!tocsin.log().contains("Clock gap"), "{}", tocsin.log());
+            }
+        }
+    })
+    .await;
+}
