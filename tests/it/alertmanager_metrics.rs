@@ -227,7 +227,7 @@ async fn the_rules_use_only_exported_metrics_and_labels() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_example_rules_pass_promtool() {
-    let promtool = program("prometheus", "2.42", "promtool");
+    let promtool = program("prometheus", "2.", "promtool");
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
     for arguments in [
         ["check", "rules", "alertmanager.rules.yml"],

@@ -8,7 +8,7 @@ use regex::Regex;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
-use crate::harness::{Alertmanager, TocsinBuilder, program};
+use crate::harness::{Alertmanager, Release, TocsinBuilder};
 
 const CONFIG: &str = "
 global: {resolve_timeout: 1h}
@@ -238,9 +238,9 @@ async fn run_against_tocsin(program: &Program) -> Vec<(String, Outcome)> {
 #[ignore = "needs real peers"]
 async fn tocsin_serves_amtool_and_prints_the_same_output() {
     let home = home();
-    let path = program("prometheus-alertmanager", "0.33", "amtool");
+    let path = Release::Newest.amtool();
     let real = Program { path, prefix: "amtool: error: ", home: home.path().into() };
-    let alertmanager = Alertmanager::start("0.33", CONFIG).await;
+    let alertmanager = Alertmanager::start(Release::Newest, CONFIG).await;
     let (theirs, against_tocsin, printed) = tokio::join!(
         async { real.run(&format!("http://{}/", alertmanager.address())).await },
         run_against_tocsin(&real),
@@ -254,9 +254,9 @@ async fn tocsin_serves_amtool_and_prints_the_same_output() {
 #[ignore = "needs real peers"]
 async fn tocsin_serves_an_older_amtool() {
     let home = home();
-    let path = program("prometheus-alertmanager", "0.28", "amtool");
+    let path = Release::Middle.amtool();
     let real = Program { path, prefix: "amtool: error: ", home: home.path().into() };
-    let alertmanager = Alertmanager::start("0.33", CONFIG).await;
+    let alertmanager = Alertmanager::start(Release::Newest, CONFIG).await;
     let url = format!("http://{}/", alertmanager.address());
     let (theirs, against_tocsin) = tokio::join!(real.run(&url), run_against_tocsin(&real));
     assert_same(&theirs, &against_tocsin, "amtool at tocsin");

@@ -6,7 +6,7 @@ use regex::Regex;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::harness::{Alertmanager, Api, TocsinBuilder, eventually};
+use crate::harness::{Alertmanager, Api, Release, TocsinBuilder, eventually};
 
 const CONFIG: &str = "
 route:
@@ -186,7 +186,7 @@ async fn error_responses_match_alertmanager() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_real_alertmanager_gives_the_expected_responses() {
-    let real = Alertmanager::start("0.33", CONFIG).await;
+    let real = Alertmanager::start(Release::Newest, CONFIG).await;
     assert_responses("Alertmanager", &Api::new(real.port())).await;
 }
 
@@ -301,7 +301,7 @@ async fn queries_filter_alerts_by_state() {
 #[ignore = "needs real peers"]
 async fn query_results_match_alertmanager() {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
-    let real = Alertmanager::start("0.33", CONFIG).await;
+    let real = Alertmanager::start(Release::Newest, CONFIG).await;
     let api = Api::new(real.port());
     fill(&tocsin).await;
     fill(&api).await;

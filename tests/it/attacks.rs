@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::harness::{Alertmanager, Api, Sink, TocsinBuilder, eventually, full};
+use crate::harness::{Alertmanager, Api, Release, Sink, TocsinBuilder, eventually, full};
 use attack::Attack;
 pub(crate) use attack::bomb;
 
@@ -197,7 +197,8 @@ async fn all_at_once_lose_no_push_or_notification() {
 #[ignore = "long"]
 async fn long_side_by_side() {
     let baseline = [None].into_iter();
-    println!("| attack | tocsin | Alertmanager 0.33 |\n|---|---|---|");
+    let version = &Release::Newest.package().version;
+    println!("| attack | tocsin | Alertmanager {version} |\n|---|---|---|");
     for attack in baseline.chain(Attack::ALL.map(Some)) {
         let mut row = Vec::new();
         let (good, other) = (Sink::start().await, Sink::start().await);
@@ -205,7 +206,7 @@ async fn long_side_by_side() {
         let tocsin = TocsinBuilder::new(&yaml).start().await;
         row.push(measure(attack, tocsin.port(), tocsin.id(), &good).await);
         drop(tocsin);
-        let alertmanager = Alertmanager::start("0.33", &yaml).await;
+        let alertmanager = Alertmanager::start(Release::Newest, &yaml).await;
         row.push(measure(attack, alertmanager.port(), alertmanager.id(), &good).await);
         println!("| {} | {} |", attack.map_or("none", Attack::name), row.join(" | "));
     }

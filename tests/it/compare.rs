@@ -8,7 +8,9 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::harness::{Alertmanager, Api, Sink, Tocsin, TocsinBuilder, eventually, free_addr};
+use crate::harness::{
+    Alertmanager, Api, Release, Sink, Tocsin, TocsinBuilder, eventually, free_addr,
+};
 
 struct Trial {
     sink: Sink,
@@ -39,7 +41,7 @@ impl Trial {
             "--cluster.settle-timeout=0s".to_owned(),
         ];
         let config = alertmanager_yml(&sink, group_interval, "b");
-        let alertmanager = Alertmanager::start_with("0.33", &config, &flags).await;
+        let alertmanager = Alertmanager::start_with(Release::Newest, &config, &flags).await;
         let shadow = |team_b| {
             TocsinBuilder::forwarding_to(&[alertmanager.address()])
                 .file("alertmanager.yml", alertmanager_yml(&sink, group_interval, team_b))

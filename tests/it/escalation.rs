@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Alertmanager, Api, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr,
+    Alertmanager, Api, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr,
 };
 use crate::ntfy::start_ntfy;
 
@@ -302,7 +302,8 @@ async fn in_a_mixed_cluster_one_tocsin_escalates() {
             ["gossip-interval=50ms", "peer-timeout=3s"].map(|flag| format!("--cluster.{flag}"));
         peers.chain([own]).chain(timers).collect::<Vec<_>>()
     };
-    let alertmanager = Alertmanager::start_with("0.33", &alertmanager_yml(&sink), &flags(0)).await;
+    let alertmanager =
+        Alertmanager::start_with(Release::Newest, &alertmanager_yml(&sink), &flags(0)).await;
     let mut tocsins = Vec::new();
     for (index, name) in [(1, "x"), (2, "y")] {
         // Alertmanager's names start with a digit, so it comes first.

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Alertmanager, Api, MockServer, TocsinBuilder, ago, eventually, ok};
+use crate::harness::{Alertmanager, Api, MockServer, Release, TocsinBuilder, ago, eventually, ok};
 
 fn alertmanager_yml(sink: &MockServer, more: &str) -> String {
     format!(
@@ -189,7 +189,8 @@ async fn tocsin_and_alertmanager_record_the_same_events() {
     let sink = MockServer::start(|_| ok("")).await;
     let all = events_of_tocsin(&sink).await;
     let flags = ["--cluster.listen-address=", "--enable-feature=event-recorder"].map(str::to_owned);
-    let mut theirs = Alertmanager::start_with("0.33", &alertmanager_yml(&sink, ""), &flags).await;
+    let mut theirs =
+        Alertmanager::start_with(Release::Newest, &alertmanager_yml(&sink, ""), &flags).await;
     run_scenario(&Api::new(theirs.port()), theirs.directory()).await;
     theirs.stop().await;
     let theirs = events(theirs.directory());

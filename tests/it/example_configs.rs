@@ -7,7 +7,7 @@ use tocsin::config::alertmanager::AlertmanagerFile;
 use tocsin::model::MatcherMode;
 use tokio::process::Command;
 
-use crate::harness::program;
+use crate::harness::Release;
 
 fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/examples")
@@ -25,7 +25,7 @@ async fn tocsin(arguments: &[&str]) -> (String, bool) {
 }
 
 fn amtool() -> PathBuf {
-    program("prometheus-alertmanager", "0.33", "amtool")
+    Release::Newest.amtool()
 }
 
 /// The expected output of `check-config`.

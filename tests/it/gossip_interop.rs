@@ -19,10 +19,11 @@ mod tls;
 use std::pin::Pin;
 use std::time::Duration;
 
-use alertmanager::{Binary, binaries};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+
+use crate::harness::{Package, alertmanagers};
 
 /// This and [`PEER_TIMEOUT`] are long enough for a loaded machine to gossip a notification log
 /// entry, and for a test to kill the peer that is next to notify.
@@ -37,13 +38,13 @@ static SLOTS: Semaphore = Semaphore::const_new(10);
 /// A test to run against one version of Alertmanager.
 struct Scenario {
     name: &'static str,
-    run: fn(Binary) -> Pin<Box<dyn Future<Output = ()> + Send>>,
+    run: fn(Package) -> Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
 /// Builds a list of scenarios from function names.
 macro_rules! scenarios {
     ($($name:ident),* $(,)?) => {
-        vec![$($crate::gossip_interop::Scenario { name: stringify!($name), run: |binary| Box::pin($name(binary)) },)*]
+        vec![$($crate::gossip_interop::Scenario { name: stringify!($name), run: |package| Box::pin($name(package)) },)*]
     };
 }
 use scenarios;
@@ -53,15 +54,15 @@ async fn run(scenarios: Vec<Scenario>) {
     let picked = std::env::var("TOCSIN_SCENARIO").unwrap_or_default();
     let mut running = JoinSet::new();
     let mut names = std::collections::HashMap::new();
-    for binary in binaries() {
+    for package in alertmanagers() {
         for scenario in &scenarios {
             if scenario.name.contains(&picked) {
-                let (run, binary) = (scenario.run, binary.clone());
-                let name = format!("{} with {}", scenario.name, binary.version);
+                let (run, package) = (scenario.run, package.clone());
+                let name = format!("{} with {}", scenario.name, package.version);
                 let task = running.spawn(async move {
                     let _slot = SLOTS.acquire().await.expect("the semaphore is never closed");
                     let start = Instant::now();
-                    run(binary).await;
+                    run(package).await;
                     start.elapsed()
                 });
                 names.insert(task.id(), name);
@@ -80,6 +81,6 @@ async fn run(scenarios: Vec<Scenario>) {
 }
 
 /// Prints a measured duration. Nothing is asserted about it.
-fn measured(what: &str, binary: &Binary, took: Duration) {
-    println!("measured: {what}, {}: {}ms", binary.version, took.as_millis());
+fn measured(what: &str, package: &Package, took: Duration) {
+    println!("measured: {what}, {}: {}ms", package.version, took.as_millis());
 }

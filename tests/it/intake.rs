@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use crate::harness::{
-    Alertmanager, Api, DEADLINE, Sink, TocsinBuilder, ago, eventually, firing, numbers,
+    Alertmanager, Api, DEADLINE, Release, Sink, TocsinBuilder, ago, eventually, firing, numbers,
 };
 
 const JSON: &str = "Content-Type: application/json\r\n";
@@ -125,7 +125,8 @@ async fn responses_match_alertmanager() {
 #[ignore = "needs real peers"]
 async fn a_real_alertmanager_gives_the_expected_responses() {
     let peer =
-        Alertmanager::start("0.33", "route: { receiver: x }\nreceivers: [{ name: x }]\n").await;
+        Alertmanager::start(Release::Newest, "route: { receiver: x }\nreceivers: [{ name: x }]\n")
+            .await;
     assert_responses("Alertmanager", &Api::new(peer.port())).await;
 }
 

@@ -13,7 +13,7 @@ use tokio::process::Command;
 use tokio::sync::watch;
 
 use crate::harness::{
-    Alertmanager, Api, MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok,
+    Alertmanager, Api, MockServer, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok,
 };
 
 /// One route for everything, to a webhook at the sink.
@@ -448,7 +448,7 @@ fn copy_state_files(from: &Path, to: &Path) {
 async fn migration_from_a_real_alertmanager_and_back_keeps_the_state() {
     let sink = Sink::start().await;
     let yaml = alertmanager_yml(&sink, "0s", "1s");
-    let mut alertmanager = Alertmanager::start("0.33", &yaml).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &yaml).await;
     let theirs = Api::new(alertmanager.port());
     let silence = json!({
         "startsAt": ago(1), "endsAt": ago(-3600), "createdBy": "alice", "comment": "maintenance",

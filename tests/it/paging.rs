@@ -9,8 +9,8 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Alertmanager, Api, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, eventually_within,
-    free_addr,
+    Alertmanager, Api, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually,
+    eventually_within, free_addr,
 };
 
 const TO_SMS: &str = "{from: [oncall], to: sms, when: undelivered, after: 1s}";
@@ -278,7 +278,7 @@ async fn assert_a_quiet_cutover(tocsin: &Tocsin, sink: &Sink, [starts_at, ends_a
 async fn a_cutover_from_alertmanager_resolves_no_group_that_still_fires() {
     let sink = Sink::start().await;
     let config = alertmanager_yml(&sink);
-    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let times = notify_before_the_cutover(&alertmanager, &sink).await;
     alertmanager.stop().await;
 
@@ -299,7 +299,7 @@ async fn a_new_peer_of_an_alertmanager_resolves_no_group_that_still_fires() {
             ["gossip-interval=50ms", "peer-timeout=1s"].map(|flag| format!("--cluster.{flag}"));
         timers.into_iter().chain([own]).collect::<Vec<_>>()
     };
-    let alertmanager = Alertmanager::start_with("0.33", &config, &flags(gossip)).await;
+    let alertmanager = Alertmanager::start_with(Release::Newest, &config, &flags(gossip)).await;
     let times = notify_before_the_cutover(&alertmanager, &sink).await;
 
     let peer = builder(&config, &[]).flag(format!("--cluster.peer={gossip}"));

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::harness::{Alertmanager, Prometheus, Sink, TocsinBuilder, ago, eventually, full};
+use crate::harness::{
+    Alertmanager, Prometheus, Release, Sink, TocsinBuilder, ago, eventually, full,
+};
 
 /// Two rules on constant series.
 const RULES: &str = r#"
@@ -54,8 +56,8 @@ fn names(alerts: &[Value]) -> BTreeSet<String> {
 #[ignore = "needs real peers"]
 async fn prometheus_fires_and_both_alertmanagers_show_it() {
     let webhook = Sink::start().await;
-    let mut first = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await;
-    let second = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await;
+    let mut first = Alertmanager::start(Release::Newest, &alertmanager_yml(&webhook)).await;
+    let second = Alertmanager::start(Release::Newest, &alertmanager_yml(&webhook)).await;
     let mut tocsin = TocsinBuilder::new(
         "global:\n  external_labels:\n    site: eu1\n    replica: a\nalerting:\n  alert_relabel_configs:\n    \
          - action: labeldrop\n      regex: replica\n  alertmanagers:\n    - file_sd_configs:\n        - files: [alertmanagers.json]\n",
@@ -109,7 +111,7 @@ async fn prometheus_fires_and_both_alertmanagers_show_it() {
 #[ignore = "needs real peers"]
 async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
     let webhook = Sink::start().await;
-    let mut alertmanager = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(&webhook)).await;
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
     let alert = |name: &str, ends_at: &str| alert("shop", name, Some(ends_at));
     let later = "2100-01-01T00:00:00Z";
@@ -179,7 +181,7 @@ async fn restarting_tocsin_causes_no_alertmanager_notification() {
     let webhooks = [Sink::start().await, Sink::start().await];
     let mut alertmanagers = Vec::new();
     for webhook in &webhooks {
-        let alertmanager = Alertmanager::start("0.33", &alertmanager_yml(webhook)).await;
+        let alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(webhook)).await;
         alertmanagers.push(alertmanager);
     }
     let addresses: Vec<_> = alertmanagers.iter().map(Alertmanager::address).collect();

@@ -10,7 +10,7 @@ use tocsin::model::{
     relabel,
 };
 
-use crate::harness::program;
+use crate::harness::{Release, program};
 
 /// A regex, an input, and the first capture group if the regex matches the whole input.
 const EXPRESSIONS: [(&str, &str, Option<&str>); 45] = [
@@ -167,7 +167,7 @@ fn assert_routes_and_templates(amtool: &Path) {
 #[test]
 #[ignore = "needs real peers"]
 fn amtool_interprets_regexes_the_same() {
-    assert_routes_and_templates(&program("prometheus-alertmanager", "0.33", "amtool"));
+    assert_routes_and_templates(&Release::Newest.amtool());
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn relabelled(expression: &str, text: &str) -> Option<String> {
 #[test]
 #[ignore = "needs real peers"]
 fn prometheus_relabels_the_same() {
-    let promtool = program("prometheus", "2.42", "promtool");
+    let promtool = program("prometheus", "2.", "promtool");
     let labels: serde_json::Map<String, Value> = EXPRESSIONS
         .iter()
         .enumerate()

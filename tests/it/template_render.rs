@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
-use crate::harness::program;
+use crate::harness::Release;
 
 const DATA: &str = r##"{
   "Receiver": "team\\.x", "status": "firing", "unknown": [1],
@@ -50,7 +50,7 @@ fn tocsin() -> &'static Path {
 }
 
 fn amtool() -> PathBuf {
-    program("prometheus-alertmanager", "0.33", "amtool")
+    Release::Newest.amtool()
 }
 
 /// The template type, the template and its output for [`DATA`], with the files `*.tmpl` loaded.

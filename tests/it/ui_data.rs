@@ -3,7 +3,9 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::harness::{Alertmanager, Api, Tocsin, TocsinBuilder, ago, eventually, free_port};
+use crate::harness::{
+    Alertmanager, Api, Release, Tocsin, TocsinBuilder, ago, eventually, free_port,
+};
 
 const ALERTMANAGER_YML: &str =
     "route: {receiver: team, group_by: [alertname]}\nreceivers: [{name: team}]\n";
@@ -79,8 +81,8 @@ async fn a_sidecar_lists_an_alert_as_silenced_if_every_responding_alertmanager_h
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_sidecar_shows_the_silences_of_a_real_alertmanager() {
-    for version in ["0.25", "0.33"] {
-        let alertmanager = Alertmanager::start(version, ALERTMANAGER_YML).await;
+    for release in [Release::Oldest, Release::Newest] {
+        let alertmanager = Alertmanager::start(release, ALERTMANAGER_YML).await;
         let sidecar = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
         silence(&Api::new(alertmanager.port()), "Quiet").await;
         let alerts = ["Quiet", "Loud"].map(|name| alert(name, "critical", ""));
@@ -89,7 +91,7 @@ async fn a_sidecar_shows_the_silences_of_a_real_alertmanager() {
             (rows(&sidecar, "state=silenced").await == ["Quiet"]).then_some(())
         })
         .await;
-        assert_eq!(rows(&sidecar, "").await, ["Loud"], "{version}");
+        assert_eq!(rows(&sidecar, "").await, ["Loud"], "{release:?}");
     }
 }
 

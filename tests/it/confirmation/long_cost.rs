@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::{cluster_flags, silence, wait_for_readiness};
-use crate::harness::{Alertmanager, Api, Sink, Tocsin, TocsinBuilder, ago, eventually};
+use crate::harness::{Alertmanager, Api, Release, Sink, Tocsin, TocsinBuilder, ago, eventually};
 
 const GROUP_SIZE: usize = 10;
 const WINDOW: Duration = Duration::from_secs(30);
@@ -59,7 +59,8 @@ async fn cost(alerts: usize) -> [f64; 2] {
          receivers: [{{name: a, webhook_configs: [{{url: 'http://{}/'}}]}}]\n",
         sink.address()
     );
-    let alertmanager = Alertmanager::start_with("0.33", &config, &cluster_flags(&[])).await;
+    let alertmanager =
+        Alertmanager::start_with(Release::Newest, &config, &cluster_flags(&[])).await;
     let api = Api::new(alertmanager.port());
     let (groups, silenced) = (alerts / GROUP_SIZE, alerts / GROUP_SIZE / 20);
     for n in 0..groups {

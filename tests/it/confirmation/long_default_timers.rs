@@ -5,7 +5,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::{Receivers, readiness};
-use crate::harness::{Alertmanager, Prometheus, TocsinBuilder, eventually_within, free_addr};
+use crate::harness::{
+    Alertmanager, Prometheus, Release, TocsinBuilder, eventually_within, free_addr,
+};
 
 const DEADLINE: Duration = Duration::from_secs(450);
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -38,7 +40,8 @@ async fn a_failing_receiver_is_paged_by_the_deadline_and_one_read() {
         )
     };
     let cluster = format!("--cluster.listen-address={}", free_addr());
-    let alertmanager = Alertmanager::start_with("0.33", &config("broken"), &[cluster]).await;
+    let alertmanager =
+        Alertmanager::start_with(Release::Newest, &config("broken"), &[cluster]).await;
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()])
         .file("alertmanager.yml", config("fallback"))
         .flag("--config.file=alertmanager.yml")

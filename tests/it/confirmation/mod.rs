@@ -16,7 +16,8 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Alertmanager, Api, DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr,
+    Alertmanager, Api, DEADLINE, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually,
+    free_addr,
 };
 
 /// Long enough for a healthy Alertmanager on a busy machine.
@@ -71,8 +72,8 @@ receivers:
     }
 
     /// A clustered Alertmanager that notifies these receivers.
-    async fn alertmanager(&self, version: &str, flags: &[String]) -> Alertmanager {
-        Alertmanager::start_with(version, &self.alertmanager_yml(), &cluster_flags(flags)).await
+    async fn alertmanager(&self, release: Release, flags: &[String]) -> Alertmanager {
+        Alertmanager::start_with(release, &self.alertmanager_yml(), &cluster_flags(flags)).await
     }
 
     /// A sidecar with a fallback and `--delivery.confirm`.

@@ -4,15 +4,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::{Receivers, fire, sidecar, silence, wait_for_read_after, wait_for_readiness};
-use crate::harness::{Api, Authority, LOOPBACK, TocsinBuilder, eventually};
+use crate::harness::{Api, Authority, LOOPBACK, Release, TocsinBuilder, eventually};
 
 /// Only the list of groups shows an inhibition, so the filter for this name has to work.
 const INHIBITED: &str = "Inhibited \"é\", {a\\.b}-c";
 
 /// The `shared` flags go to both programs, and the `own` ones only to tocsin.
-async fn reading_changes_nothing(version: &str, shared: &[String], own: &[&str]) {
+async fn reading_changes_nothing(release: Release, shared: &[String], own: &[&str]) {
     let receivers = Receivers::start().await;
-    let alertmanager = receivers.alertmanager(version, shared).await;
+    let alertmanager = receivers.alertmanager(release, shared).await;
     let api = Api::new(alertmanager.port());
     silence(&api, "Silenced", false).await;
     fire(&api, &["Delivered"]).await;
@@ -42,16 +42,16 @@ async fn reading_changes_nothing(version: &str, shared: &[String], own: &[&str])
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn alertmanagers_are_unchanged_by_a_sidecar_or_a_shadow() {
-    reading_changes_nothing("0.25", &[], &[]).await;
-    reading_changes_nothing("0.28", &[], &[]).await;
+    reading_changes_nothing(Release::Oldest, &[], &[]).await;
+    reading_changes_nothing(Release::Middle, &[], &[]).await;
     let shadow = ["--config.file=local.yml", "--delivery.local=shadow"];
-    reading_changes_nothing("0.33", &[], &shadow).await;
+    reading_changes_nothing(Release::Newest, &[], &shadow).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_cluster_with_a_label_is_read() {
-    reading_changes_nothing("0.33", &["--cluster.label=eu".to_owned()], &[]).await;
+    reading_changes_nothing(Release::Newest, &["--cluster.label=eu".to_owned()], &[]).await;
 }
 
 #[tokio::test]
@@ -59,7 +59,7 @@ async fn a_cluster_with_a_label_is_read() {
 async fn a_cluster_with_tls_is_read() {
     let directory = tempfile::tempdir().expect("a directory");
     let flag = write_tls_config(directory.path());
-    reading_changes_nothing("0.33", &[flag, "--cluster.label=eu".to_owned()], &[]).await;
+    reading_changes_nothing(Release::Newest, &[flag, "--cluster.label=eu".to_owned()], &[]).await;
 }
 
 /// Returns the flag that names the file.

@@ -13,7 +13,7 @@ use super::{
     ALERT_DEADLINE, Receivers, cluster_flags, fire, readiness, sidecar, wait_for_read_after,
     wait_for_readiness,
 };
-use crate::harness::{MockServer, Tocsin, TocsinBuilder, eventually, free_addr, ok};
+use crate::harness::{MockServer, Release, Tocsin, TocsinBuilder, eventually, free_addr, ok};
 
 const NO_RECEIVERS: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
 
@@ -49,7 +49,7 @@ async fn without_a_readable_cluster_port_the_fallback_works_as_without_the_flag(
         format!("--cluster.advertise-address={}", free_addr()),
         "--cluster.label=eu".to_owned(),
     ] {
-        peers.push(receivers.alertmanager("0.33", &[flag]).await);
+        peers.push(receivers.alertmanager(Release::Newest, &[flag]).await);
     }
     let addresses: Vec<String> = peers.iter().map(|peer| peer.address()).collect();
     let tocsin = receivers.fallback(&addresses).start().await;
@@ -68,9 +68,12 @@ async fn without_a_readable_cluster_port_the_fallback_works_as_without_the_flag(
 async fn another_instances_log_is_no_evidence() {
     let receivers = Receivers::start().await;
     let port = free_addr();
-    let other = receivers.alertmanager("0.33", &[format!("--cluster.listen-address={port}")]).await;
-    let mapped =
-        receivers.alertmanager("0.33", &[format!("--cluster.advertise-address={port}")]).await;
+    let other = receivers
+        .alertmanager(Release::Newest, &[format!("--cluster.listen-address={port}")])
+        .await;
+    let mapped = receivers
+        .alertmanager(Release::Newest, &[format!("--cluster.advertise-address={port}")])
+        .await;
     let mut forwarders = Vec::new();
     for mode in [None, Some("fallback"), Some("shadow")] {
         let mut flags = cluster_flags(&[]);

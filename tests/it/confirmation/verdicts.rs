@@ -6,7 +6,7 @@ use super::{
     ALERT_DEADLINE, Receivers, cluster_flags, fire, readiness, resolve, silence,
     wait_for_read_after, wait_for_readiness,
 };
-use crate::harness::{Api, TocsinBuilder, eventually, free_addr};
+use crate::harness::{Api, Release, TocsinBuilder, eventually, free_addr};
 
 const ALERTS: [&str; 7] =
     ["Delivered", "Broken", "HalfBroken", "Discarded", "Silenced", "Inhibited", "OffHours"];
@@ -48,29 +48,29 @@ async fn only_undelivered_alerts_are_paged(
     receivers.wait_for_fallback(&["+Broken", "+HalfBroken", "-Broken"]).await;
 }
 
-async fn with_alertmanager(version: &str) {
+async fn with_alertmanager(release: Release) {
     let receivers = Receivers::start().await;
-    let alertmanager = receivers.alertmanager(version, &[]).await;
+    let alertmanager = receivers.alertmanager(release, &[]).await;
     let api = Api::new(alertmanager.port());
-    only_undelivered_alerts_are_paged(&receivers, &api, version != "0.25").await;
+    only_undelivered_alerts_are_paged(&receivers, &api, release.package().is_since(28)).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn the_fallback_pages_what_alertmanager_0_25_does_not_deliver() {
-    with_alertmanager("0.25").await;
+async fn the_fallback_pages_what_the_oldest_alertmanager_does_not_deliver() {
+    with_alertmanager(Release::Oldest).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn the_fallback_pages_what_alertmanager_0_28_does_not_deliver() {
-    with_alertmanager("0.28").await;
+async fn the_fallback_pages_what_the_middle_alertmanager_does_not_deliver() {
+    with_alertmanager(Release::Middle).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn the_fallback_pages_what_alertmanager_0_33_does_not_deliver() {
-    with_alertmanager("0.33").await;
+async fn the_fallback_pages_what_the_newest_alertmanager_does_not_deliver() {
+    with_alertmanager(Release::Newest).await;
 }
 
 #[tokio::test]
@@ -85,7 +85,7 @@ async fn the_fallback_pages_what_another_tocsin_does_not_deliver() {
 #[ignore = "needs real peers"]
 async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag() {
     let receivers = Receivers::start().await;
-    let alertmanager = receivers.alertmanager("0.33", &[]).await;
+    let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
     let fallback = receivers.fallback(&[alertmanager.address()]);
     let mut tocsin = fallback.flag("--delivery.confirm-only=.*/webhook").start().await;
     fire(&tocsin, &["HalfBroken", "Broken"]).await;
@@ -106,7 +106,7 @@ async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag
 #[ignore = "needs real peers"]
 async fn a_selection_that_matches_no_integration_is_reported() {
     let receivers = Receivers::start().await;
-    let alertmanager = receivers.alertmanager("0.33", &[]).await;
+    let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
     let tocsin = receivers.fallback(&[alertmanager.address()]);
     let tocsin = tocsin.flag("--delivery.confirm-only=webhook").start().await;
     fire(&tocsin, &["Broken"]).await;
@@ -125,7 +125,7 @@ async fn other_peers_confirm_while_one_is_dead_or_restarting() {
         let mut flags = ports.map(|peer| format!("--cluster.peer={peer}")).to_vec();
         flags.push(format!("--cluster.listen-address={port}"));
         flags.push("--cluster.peer-timeout=500ms".to_owned());
-        peers.push(receivers.alertmanager("0.33", &flags).await);
+        peers.push(receivers.alertmanager(Release::Newest, &flags).await);
     }
     let addresses: Vec<String> = peers.iter().map(|peer| peer.address()).collect();
     let tocsin = receivers.fallback(&addresses).start().await;
@@ -153,7 +153,7 @@ async fn other_peers_confirm_while_one_is_dead_or_restarting() {
 #[ignore = "needs real peers"]
 async fn a_killed_sidecar_does_not_page_twice_and_resolves_its_incident() {
     let receivers = Receivers::start().await;
-    let alertmanager = receivers.alertmanager("0.33", &[]).await;
+    let alertmanager = receivers.alertmanager(Release::Newest, &[]).await;
     let mut tocsin = receivers.fallback(&[alertmanager.address()]).start().await;
     fire(&tocsin, &["Broken"]).await;
     // A crash may repeat a request in flight. The response to a later push shows that its result

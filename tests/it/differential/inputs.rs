@@ -8,7 +8,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::generator::{Generator, SILENCE_ID};
-use crate::harness::{Alertmanager, Api, TocsinBuilder, scaled};
+use crate::harness::{Alertmanager, Api, Release, TocsinBuilder, scaled};
 
 const SEED: u64 = 1;
 const CONFIG: &str = "route: {receiver: team, group_wait: 1h}\nreceivers: [{name: team}]\n";
@@ -160,7 +160,7 @@ async fn compare_queries(generator: &mut Generator, theirs: &Server, ours: &Serv
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn generated_requests_mean_the_same_as_in_alertmanager() {
-    let alertmanager = Alertmanager::start("0.33", CONFIG).await;
+    let alertmanager = Alertmanager::start(Release::Newest, CONFIG).await;
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     let [mut theirs, mut ours] = [alertmanager.port(), tocsin.port()]
         .map(|port| Server { api: Api::new(port), silences: Vec::new() });

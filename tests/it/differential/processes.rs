@@ -9,9 +9,9 @@ use tokio::time::{Instant, sleep_until};
 use super::player::{EXTERNAL_URL, System, play};
 use super::script::Script;
 use super::transcript::Transcript;
-use crate::harness::{Alertmanager, Api, Sink, Tocsin, TocsinBuilder, eventually, free_port};
-
-pub(super) const ALERTMANAGER_VERSION: &str = "0.33.1";
+use crate::harness::{
+    Alertmanager, Api, Release, Sink, Tocsin, TocsinBuilder, eventually, free_port,
+};
 
 /// A delay this long can move a command past a flush: the scripts leave a margin of 500ms.
 const STALL: Duration = Duration::from_millis(300);
@@ -182,7 +182,7 @@ impl Peer {
         let prefix = script.prefix.as_deref();
         if program == Program::Alertmanager {
             flags.extend(prefix.map(|prefix| format!("--web.route-prefix={prefix}")));
-            let alertmanager = Alertmanager::start_with(ALERTMANAGER_VERSION, config, &flags).await;
+            let alertmanager = Alertmanager::start_with(Release::Newest, config, &flags).await;
             let client = reqwest::Client::builder().no_proxy().build().expect("a client");
             let base = format!("http://{}{}", alertmanager.address(), prefix.unwrap_or_default());
             return Self {

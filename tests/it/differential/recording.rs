@@ -5,16 +5,16 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
-use super::processes::ALERTMANAGER_VERSION;
 use super::script::Script;
 use super::transcript::Transcript;
+use crate::harness::Release;
 
 fn path(script: &Script) -> PathBuf {
     super::directory().join(format!("recorded/{}.jsonl", script.name))
 }
 
 fn header(script: &Script) -> Value {
-    json!({ "alertmanager": ALERTMANAGER_VERSION, "input_hash": script.input_hash })
+    json!({ "alertmanager": Release::Newest.package().version, "input_hash": script.input_hash })
 }
 
 pub(super) fn write(script: &Script, transcript: &Transcript) {
@@ -31,10 +31,9 @@ pub(super) fn read(script: &Script) -> Result<Transcript, String> {
     let text = std::fs::read_to_string(path(script))
         .map_err(|error| format!("{name}: cannot read the recording: {error}. {advice}"))?;
     let mut lines = text.lines();
-    if lines.next() != Some(header(script).to_string().as_str()) {
-        return Err(format!(
-            "{name}: the recording is of another script or Alertmanager version. {advice}"
-        ));
+    let header: Value = serde_json::from_str(lines.next().unwrap_or_default()).unwrap_or_default();
+    if header["input_hash"] != json!(script.input_hash) {
+        return Err(format!("{name}: the recording is of another script. {advice}"));
     }
     let entries = lines.map(serde_json::from_str).collect::<Result<_, _>>();
     let transcript =

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use tokio::process::Command;
 
 use super::markdown::{Block, Page, root};
-use crate::harness::{DEADLINE, program};
+use crate::harness::{DEADLINE, Release, program};
 
 /// Quotes `text` for the shell.
 fn quote(text: &str) -> String {
@@ -61,7 +61,7 @@ async fn follow(name: &str) {
         .args(["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"])
         .args(["bash", "-euo", "pipefail", "-c", &script])
         .env("TOCSIN", env!("CARGO_BIN_EXE_tocsin"))
-        .env("ALERTMANAGER", program("prometheus-alertmanager", "0.33", "prometheus-alertmanager"))
+        .env("ALERTMANAGER", Release::Newest.server())
         .env("PROMETHEUS", program("prometheus", "3.", "prometheus"))
         .current_dir(&directory)
         .stdin(Stdio::null())

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::{Server, alertmanager_yml, fires, push, resolved, sent};
-use crate::harness::{Alertmanager, Api, Tocsin, TocsinBuilder, eventually};
+use crate::harness::{Alertmanager, Api, Release, Tocsin, TocsinBuilder, eventually};
 
 /// Pushes a marker alert and waits until the Alertmanager has it. Everything that was pending
 /// before has then been sent.
@@ -79,7 +79,7 @@ async fn active(alertmanager: &Alertmanager) -> Vec<String> {
 #[ignore = "needs real peers"]
 async fn a_restarted_sidecar_does_not_overwrite_the_other_hosts_alerts() {
     let hook = Server::start().await;
-    let alertmanager = Alertmanager::start("0.33", &alertmanager_yml(&hook)).await;
+    let alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(&hook)).await;
     let other = Api::new(alertmanager.port());
     for is_clean in [true, false] {
         let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;

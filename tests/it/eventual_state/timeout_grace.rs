@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::from_now;
-use crate::harness::{Alertmanager, Prometheus, Sink, Tocsin, TocsinBuilder, eventually};
+use crate::harness::{Alertmanager, Prometheus, Release, Sink, Tocsin, TocsinBuilder, eventually};
 
 const MINUTE: Duration = Duration::from_mins(1);
 
@@ -133,7 +133,7 @@ async fn alertmanager(timers: &Timers) -> (Alertmanager, Sink) {
         timers.group_interval.as_millis(),
         pager.address()
     );
-    (Alertmanager::start("0.33", &config).await, pager)
+    (Alertmanager::start(Release::Newest, &config).await, pager)
 }
 
 /// The names of the alerts that a pager was sent with this status.

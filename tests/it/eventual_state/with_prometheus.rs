@@ -10,7 +10,7 @@ use super::{
     Server, alertmanager_yml, let_groups_flush, notifying, wait_for_notifications,
     wait_until_accepting,
 };
-use crate::harness::{Alertmanager, Prometheus};
+use crate::harness::{Alertmanager, Prometheus, Release};
 
 /// A rule that fires until the Unix time `end`.
 fn rules(end: i64) -> String {
@@ -24,7 +24,7 @@ fn rules(end: i64) -> String {
 #[ignore = "needs real peers"]
 async fn downtime_causes_no_extra_notifications() {
     let control = Server::start().await;
-    let alertmanager = Alertmanager::start("0.33", &alertmanager_yml(&control)).await;
+    let alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(&control)).await;
     let hooks = [Server::start().await, Server::start().await, Server::start().await];
     let mut tocsins = Vec::new();
     for hook in &hooks {

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use super::link::Link;
 use super::pager::{Notification, Pager};
-use crate::harness::{Alertmanager, Prometheus, TocsinBuilder};
+use crate::harness::{Alertmanager, Prometheus, Release, TocsinBuilder};
 
 const ALERTS: [&str; 2] = ["Old", "Young"];
 const MINUTE: Duration = Duration::from_secs(60);
@@ -66,7 +66,7 @@ async fn every_firing_alert_has_an_open_incident_from_minute_2_on() {
          receivers: [{{name: team, webhook_configs: [{{url: '{}'}}]}}]\n",
         pager.url()
     );
-    let alertmanager = Alertmanager::start("0.33", &config).await;
+    let alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let link = Link::to(alertmanager.address()).await;
     let tocsin = TocsinBuilder::forwarding_to(&[link.address()])
         .file("alertmanager.yml", &config)

@@ -9,7 +9,7 @@ use super::{
     AFTER, FALLBACK, Pager, REGULAR, alertmanager_yml, fire, let_groups_flush, push, resolve,
 };
 use super::{sidecar, unnamed_sidecar};
-use crate::harness::{Alertmanager, Api, Reply, Sink, TocsinBuilder, eventually};
+use crate::harness::{Alertmanager, Api, Release, Reply, Sink, TocsinBuilder, eventually};
 
 /// Runs `steps` while resending `A` as a rule engine does, with a validity of 10s.
 async fn while_a_fires(tocsin: &Api, steps: impl Future<Output = ()>) {
@@ -35,7 +35,7 @@ async fn wait_until_accepted(alertmanager: &Alertmanager) {
 async fn a_paged_alert_gets_a_second_incident_and_one_reminder_when_the_alertmanager_dies() {
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
-    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
     while_a_fires(&tocsin, async {
         pager.wait_for_open(&[(REGULAR, "A")]).await;
@@ -56,7 +56,7 @@ async fn a_paged_alert_gets_a_second_incident_and_one_reminder_when_the_alertman
 async fn the_false_resolve_of_a_cut_off_alertmanager_leaves_the_fallback_incident_open() {
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
-    let alertmanager = Alertmanager::start("0.33", &config).await;
+    let alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let link = Link::to(alertmanager.address()).await;
     let tocsin = sidecar(&link.address(), &config, AFTER).start().await;
     while_a_fires(&tocsin, async {
@@ -82,7 +82,7 @@ async fn the_false_resolve_of_a_cut_off_alertmanager_leaves_the_fallback_inciden
 async fn only_the_alertmanager_resolves_its_own_incident() {
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
-    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
     // The second notification shows that the Alertmanager has logged the first.
     for (name, incident) in [("A", "A"), ("B", "A B")] {
@@ -104,7 +104,7 @@ async fn only_the_alertmanager_resolves_its_own_incident() {
 async fn the_fallback_stops_repeating_when_the_alertmanager_returns() {
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager).replace("repeat_interval: 1h", "repeat_interval: 1s");
-    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     alertmanager.stop().await;
     let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
     fire(&tocsin, &["A"]).await;
@@ -127,7 +127,7 @@ async fn a_site_resolves_only_its_own_incident_in_a_shared_group() {
     const OTHER_SITE: &str = r#"{}:{job="shop", tocsin="fallback:b"}"#;
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
-    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let site_a = sidecar(&alertmanager.address(), &config, AFTER).start().await;
     let site_b = unnamed_sidecar(&alertmanager.address(), &config, AFTER);
     let site_b = site_b.flag("--delivery.fallback-name=b").start().await;
@@ -154,8 +154,9 @@ async fn only_the_alerts_of_the_dead_entry_are_notified() {
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
     let mut dying =
-        Alertmanager::start("0.33", &config.replace("group_wait: 0s", "group_wait: 1h")).await;
-    let healthy = Alertmanager::start("0.33", &config).await;
+        Alertmanager::start(Release::Newest, &config.replace("group_wait: 0s", "group_wait: 1h"))
+            .await;
+    let healthy = Alertmanager::start(Release::Newest, &config).await;
     let entries = [(&dying, "A"), (&healthy, "B")].map(|(alertmanager, name)| {
         json!({
             "static_configs": [{ "targets": [alertmanager.address()] }],
@@ -191,7 +192,7 @@ async fn the_fallback_on_alert_strands_what_the_alertmanager_cannot_deliver() {
     broken.set_reply(Reply::Status(503));
     let config = alertmanager_yml(&pager);
     let broken_config = config.replace(&pager.url(), &format!("http://{}/", broken.address()));
-    let alertmanager = Alertmanager::start("0.33", &broken_config).await;
+    let alertmanager = Alertmanager::start(Release::Newest, &broken_config).await;
     let tocsin = sidecar(&alertmanager.address(), &config, "1h");
     let tocsin = tocsin.flag(format!("--delivery.fallback-on={TRIGGER}")).start().await;
     fire(&tocsin, &["A"]).await;
@@ -224,7 +225,7 @@ async fn the_fallback_on_alert_strands_what_the_alertmanager_cannot_deliver() {
 async fn an_alertmanager_that_restarts_between_pushes_receives_the_firing_alerts_again() {
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
-    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let tocsin = sidecar(&alertmanager.address(), &config, "1h").start().await;
     fire(&tocsin, &["A"]).await;
     wait_until_accepted(&alertmanager).await;

@@ -6,7 +6,9 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::{FALLBACK, HOUR, Pager, alertmanager_yml, fire, let_groups_flush, sidecar};
-use crate::harness::{Alertmanager, Prometheus, Reply, Sink, Tocsin, ago, eventually_within};
+use crate::harness::{
+    Alertmanager, Prometheus, Release, Reply, Sink, Tocsin, ago, eventually_within,
+};
 
 const MANUAL: &str = include_str!("../../../docs/high-availability.md");
 const RULES: &str = include_str!("../../../examples/fallback.rules.yml");
@@ -30,7 +32,7 @@ async fn time_to_page(rules: &str, global: &str, flags: &[String], limit: Durati
     broken.set_reply(Reply::Status(403));
     let config =
         alertmanager_yml(&pager).replace(&pager.url(), &format!("http://{}/", broken.address()));
-    let alertmanager = Alertmanager::start("0.33", &config).await;
+    let alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let tocsin = start_sidecar(&alertmanager.address(), &pager).await;
     let recipe = block("job_name: alertmanager")
         .replace("fallback.rules.yml", "rules.yml")

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 
 use super::{AFTER, FALLBACK, HOUR, Pager, REGULAR, alertmanager_yml, alerts, fire};
 use super::{post_silence, resolve, sidecar, silence};
-use crate::harness::{Alertmanager, Api, MockServer, RecordedRequest, Tocsin, ago, eventually, ok};
+use crate::harness::{
+    Alertmanager, Api, MockServer, RecordedRequest, Release, Tocsin, ago, eventually, ok,
+};
 
 /// Waits until exactly one silence is active, and returns it.
 async fn active_silence(at: &Api) -> Value {
@@ -25,7 +27,7 @@ async fn active_silence(at: &Api) -> Value {
 async fn a_silence_from_the_outage_mutes_the_alertmanager_until_it_is_expired_there() {
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
-    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let upstream = Api::new(alertmanager.port());
     alertmanager.stop().await;
     let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
@@ -66,7 +68,7 @@ async fn a_silence_from_the_outage_mutes_the_alertmanager_until_it_is_expired_th
 /// copy.
 async fn with_a_lost_silence(pager: &Pager) -> (Alertmanager, Tocsin, Value) {
     let config = alertmanager_yml(pager);
-    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     silence(&Api::new(alertmanager.port()), "A").await;
     let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
     let copy = active_silence(&tocsin).await;

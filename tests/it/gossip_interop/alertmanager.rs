@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -12,40 +12,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use crate::harness::{free_addr, peers_directory, plain_client};
-
-/// An Alertmanager binary in `TOCSIN_PEERS`.
-#[derive(Debug, Clone)]
-pub(crate) struct Binary {
-    pub version: String,
-    path: PathBuf,
-}
-
-impl Binary {
-    /// Returns true if the version is at least 0.`minor`.
-    pub(crate) fn is_since(&self, minor: u32) -> bool {
-        let found = self.version.split('.').nth(1).and_then(|minor| minor.parse::<u32>().ok());
-        found.is_some_and(|found| found >= minor)
-    }
-}
-
-/// Every Alertmanager among the real peers.
-pub(crate) fn binaries() -> Vec<Binary> {
-    let directory = peers_directory();
-    let mut found = Vec::new();
-    for entry in fs::read_dir(&directory).expect("the directory TOCSIN_PEERS").flatten() {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let path = entry.path().join("usr/bin/prometheus-alertmanager");
-        if let Some(version) = name.strip_prefix("prometheus-alertmanager_")
-            && path.is_file()
-        {
-            found.push(Binary { version: version.to_owned(), path });
-        }
-    }
-    assert!(!found.is_empty(), "no Alertmanager in {}", directory.display());
-    found.sort_by(|a, b| a.version.cmp(&b.version));
-    found
-}
+use crate::harness::{Package, free_addr, plain_client};
 
 /// Polls `condition` for 40s. That is enough for a loaded machine, and less than the 1m after which
 /// a full state sync would hide a gossip failure.
@@ -73,7 +40,7 @@ where
 
 pub(crate) struct Alertmanager {
     child: Child,
-    binary: Binary,
+    package: Package,
     flags: Vec<String>,
     pub web: SocketAddr,
     pub gossip: SocketAddr,
@@ -84,7 +51,7 @@ pub(crate) struct Alertmanager {
 impl Alertmanager {
     /// Starts an Alertmanager that joins `peers` and notifies `webhook`, if given.
     pub(crate) async fn start(
-        binary: &Binary,
+        package: &Package,
         flags: &[&str],
         peers: &[SocketAddr],
         webhook: Option<SocketAddr>,
@@ -95,8 +62,9 @@ impl Alertmanager {
         let mut flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
         flags.extend(peers.iter().map(|peer| format!("--cluster.peer={peer}")));
         let client = plain_client().build().expect("a client");
-        let child = spawn(binary, &flags, directory.path(), web, gossip);
-        let started = Self { child, binary: binary.clone(), flags, web, gossip, directory, client };
+        let child = spawn(package, &flags, directory.path(), web, gossip);
+        let started =
+            Self { child, package: package.clone(), flags, web, gossip, directory, client };
         started.wait_until_up().await;
         started
     }
@@ -126,7 +94,8 @@ impl Alertmanager {
     /// Starts it again on the same addresses and data.
     pub(crate) async fn start_again(&mut self) {
         self.kill();
-        self.child = spawn(&self.binary, &self.flags, self.directory.path(), self.web, self.gossip);
+        self.child =
+            spawn(&self.package, &self.flags, self.directory.path(), self.web, self.gossip);
         self.wait_until_up().await;
     }
 
@@ -212,7 +181,7 @@ impl Drop for Alertmanager {
             let last: Vec<&str> = log.lines().rev().take(40).collect();
             eprintln!(
                 "--- end of the log of Alertmanager {} on {}",
-                self.binary.version, self.gossip
+                self.package.version, self.gossip
             );
             for line in last.iter().rev() {
                 eprintln!("{line}");
@@ -222,14 +191,14 @@ impl Drop for Alertmanager {
 }
 
 fn spawn(
-    binary: &Binary,
+    package: &Package,
     flags: &[String],
     directory: &Path,
     web: SocketAddr,
     gossip: SocketAddr,
 ) -> Child {
     let log = File::options().create(true).append(true).open(directory.join("log")).expect("a log");
-    command(&binary.path)
+    command(&package.program("prometheus-alertmanager"))
         .arg(format!("--config.file={}", directory.join("am.yml").display()))
         .arg(format!("--storage.path={}", directory.join("data").display()))
         .arg(format!("--web.listen-address={web}"))

@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::alertmanager::{Alertmanager, Binary, configuration, eventually};
+use super::alertmanager::{Alertmanager, configuration, eventually};
 use super::sink::Sink;
 use super::{FLAGS, GROUP_WAIT, PEER_TIMEOUT, measured, run, scenarios};
-use crate::harness::{Api, Tocsin, TocsinBuilder, ago, free_addr};
+use crate::harness::{Api, Package, Tocsin, TocsinBuilder, ago, free_addr};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -55,10 +55,10 @@ async fn wait_for_peers(tocsin: &Tocsin, count: usize) {
     .await;
 }
 
-async fn pair(binary: &Binary, name: &str) -> (Tocsin, Alertmanager, Sink) {
+async fn pair(package: &Package, name: &str) -> (Tocsin, Alertmanager, Sink) {
     let sink = Sink::start().await;
     let (ours, addr) = tocsin(name, &sink, &[], &FLAGS).await;
-    let theirs = Alertmanager::start(binary, &FLAGS, &[addr], Some(sink.addr)).await;
+    let theirs = Alertmanager::start(package, &FLAGS, &[addr], Some(sink.addr)).await;
     wait_for_peers(&ours, 2).await;
     eventually("two peers", || async { (theirs.members().await.len() == 2).then_some(()) }).await;
     (ours, theirs, sink)
@@ -91,19 +91,19 @@ async fn one_page(sink: &Sink, name: &str, fired: Instant) -> (Instant, String) 
     pages[0].clone()
 }
 
-async fn tocsin_is_first_and_the_alertmanager_stays_silent(binary: Binary) {
-    let (ours, theirs, sink) = pair(&binary, "0-ours").await;
+async fn tocsin_is_first_and_the_alertmanager_stays_silent(package: Package) {
+    let (ours, theirs, sink) = pair(&package, "0-ours").await;
     let fired = fire(&ours, &theirs, "Ours").await;
     let (at, by) = one_page(&sink, "Ours", fired).await;
-    measured("tocsin is first and pages", &binary, at - fired);
+    measured("tocsin is first and pages", &package, at - fired);
     assert!(is_ours(&ours, &by), "{by}");
     assert_eq!(ours.metric("alertmanager_peer_position", &[]).await, Some(0.0));
     assert_eq!(ours.metric("alertmanager_cluster_members", &[]).await, Some(2.0));
     ours.assert_balance().await;
 }
 
-async fn the_alertmanager_is_first_and_tocsin_stays_silent(binary: Binary) {
-    let (ours, theirs, sink) = pair(&binary, "~ours").await;
+async fn the_alertmanager_is_first_and_tocsin_stays_silent(package: Package) {
+    let (ours, theirs, sink) = pair(&package, "~ours").await;
     let fired = fire(&ours, &theirs, "Theirs").await;
     let (_, by) = one_page(&sink, "Theirs", fired).await;
     assert!(!is_ours(&ours, &by), "{by}");
@@ -111,21 +111,21 @@ async fn the_alertmanager_is_first_and_tocsin_stays_silent(binary: Binary) {
     ours.assert_balance().await;
 }
 
-async fn tocsin_notifies_when_the_first_is_killed(binary: Binary) {
-    let (ours, mut theirs, sink) = pair(&binary, "~ours").await;
+async fn tocsin_notifies_when_the_first_is_killed(package: Package) {
+    let (ours, mut theirs, sink) = pair(&package, "~ours").await;
     let fired = fire(&ours, &theirs, "Killed").await;
     theirs.kill();
     let (at, by) = one_page(&sink, "Killed", fired).await;
-    measured("an Alertmanager is killed and tocsin pages", &binary, at - fired);
+    measured("an Alertmanager is killed and tocsin pages", &package, at - fired);
     assert!(is_ours(&ours, &by) && at - fired >= PEER_TIMEOUT, "{by} after {:?}", at - fired);
 }
 
-async fn the_alertmanager_notifies_when_tocsin_is_killed(binary: Binary) {
-    let (mut ours, theirs, sink) = pair(&binary, "0-ours").await;
+async fn the_alertmanager_notifies_when_tocsin_is_killed(package: Package) {
+    let (mut ours, theirs, sink) = pair(&package, "0-ours").await;
     let fired = fire(&ours, &theirs, "Killed").await;
     ours.kill().await;
     let (at, by) = one_page(&sink, "Killed", fired).await;
-    measured("tocsin is killed and an Alertmanager pages", &binary, at - fired);
+    measured("tocsin is killed and an Alertmanager pages", &package, at - fired);
     assert!(!is_ours(&ours, &by) && at - fired >= PEER_TIMEOUT, "{by} after {:?}", at - fired);
 }
 
@@ -138,13 +138,13 @@ async fn wait_for_silence(ours: &Api) {
 }
 
 /// The silence still applies after the Alertmanager that created it is gone.
-async fn an_alertmanagers_silence_applies_in_tocsin(binary: Binary) {
-    let (ours, mut theirs, sink) = pair(&binary, "0-ours").await;
+async fn an_alertmanagers_silence_applies_in_tocsin(package: Package) {
+    let (ours, mut theirs, sink) = pair(&package, "0-ours").await;
     let made = Instant::now();
     // This silences the alert `Foo`.
     theirs.silence("made there").await;
     wait_for_silence(&ours).await;
-    measured("a silence from Alertmanager applies in tocsin", &binary, made.elapsed());
+    measured("a silence from Alertmanager applies in tocsin", &package, made.elapsed());
     theirs.kill();
     let fired = Instant::now();
     for name in ["Foo", "Loud"] {
@@ -186,14 +186,14 @@ async fn a_silence_with_negative_matchers_applies_on_both_tocsins() {
     silence_all_but_loud(&[&first, &second], &sink).await;
 }
 
-async fn negative_matchers_apply_on_both_peers(binary: Binary) {
-    let (ours, theirs, sink) = pair(&binary, "0-ours").await;
+async fn negative_matchers_apply_on_both_peers(package: Package) {
+    let (ours, theirs, sink) = pair(&package, "0-ours").await;
     silence_all_but_loud(&[&Api::new(theirs.web.port()), &ours], &sink).await;
 }
 
 /// tocsin restores silences and the notification log from disk, and passes them to a new peer.
-async fn shared_state_survives_a_restart(binary: Binary) {
-    let (mut ours, mut theirs, sink) = pair(&binary, "0-ours").await;
+async fn shared_state_survives_a_restart(package: Package) {
+    let (mut ours, mut theirs, sink) = pair(&package, "0-ours").await;
     let id = theirs.silence("shared").await;
     wait_for_silence(&ours).await;
     let fired = fire(&ours, &theirs, "Notified").await;
@@ -207,7 +207,7 @@ async fn shared_state_survives_a_restart(binary: Binary) {
         .as_str()
         .map(str::to_owned);
     let addr = addr.and_then(|addr| addr.parse().ok()).expect("our address");
-    let newcomer = Alertmanager::start(&binary, &FLAGS, &[addr], Some(sink.addr)).await;
+    let newcomer = Alertmanager::start(&package, &FLAGS, &[addr], Some(sink.addr)).await;
     eventually("the silence at the newcomer", || newcomer.get_silence(&id)).await;
     newcomer.alert("Notified").await;
     tokio::time::sleep(GROUP_WAIT + PEER_TIMEOUT + Duration::from_secs(2)).await;
@@ -215,14 +215,14 @@ async fn shared_state_survives_a_restart(binary: Binary) {
 }
 
 /// With the default flags, notifications wait until the set of peers is stable.
-async fn notifications_wait_until_the_cluster_settles(binary: Binary) {
+async fn notifications_wait_until_the_cluster_settles(package: Package) {
     let sink = Sink::start().await;
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let started = Instant::now();
     let (ours, _) = tocsin("0-ours", &sink, &[theirs.gossip], &[]).await;
     ours.push(&alert("Early")).await.expect("accepted");
     let (at, _) = eventually("the page", || async { sink.pages("Early").pop() }).await;
-    measured("the cluster settles and tocsin pages", &binary, at - started);
+    measured("the cluster settles and tocsin pages", &package, at - started);
     assert!(at - started > Duration::from_secs(8), "{:?}", at - started);
     assert_eq!(ours.json("/api/v2/status").await["cluster"]["status"], "ready");
 }

@@ -5,10 +5,11 @@ use std::time::Duration;
 use tocsin::gossip::StateKey;
 use tokio::time::Instant;
 
-use super::alertmanager::{Alertmanager, Binary, eventually};
+use super::alertmanager::{Alertmanager, eventually};
 use super::node::{Node, mesh_entry, options};
 use super::sink::Sink;
 use super::{FLAGS, GROUP_WAIT, PEER_TIMEOUT, measured, run, scenarios};
+use crate::harness::Package;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -44,10 +45,10 @@ async fn deliver(ours: &Node, sink: &Sink, alertname: &str) -> bool {
     true
 }
 
-async fn pair(binary: &Binary, name: &str) -> (Node, Alertmanager, Sink) {
+async fn pair(package: &Package, name: &str) -> (Node, Alertmanager, Sink) {
     let sink = Sink::start().await;
     let ours = Node::start(options(name, &[])).await;
-    let theirs = Alertmanager::start(binary, &FLAGS, &[ours.addr()], Some(sink.addr)).await;
+    let theirs = Alertmanager::start(package, &FLAGS, &[ours.addr()], Some(sink.addr)).await;
     ours.wait_for_peers(2).await;
     eventually("two peers", || async { (theirs.members().await.len() == 2).then_some(()) }).await;
     (ours, theirs, sink)
@@ -59,16 +60,16 @@ async fn received(sink: &Sink, alertname: &str, fired: Instant) -> Vec<String> {
     sink.pages(alertname).into_iter().map(|(_, by)| by).collect()
 }
 
-async fn ours_first_then_the_alertmanager_stays_silent(binary: Binary) {
-    let (ours, theirs, sink) = pair(&binary, "0-ours").await;
+async fn ours_first_then_the_alertmanager_stays_silent(package: Package) {
+    let (ours, theirs, sink) = pair(&package, "0-ours").await;
     let fired = Instant::now();
     theirs.alert("Ours").await;
     assert!(deliver(&ours, &sink, "Ours").await);
-    assert_eq!(received(&sink, "Ours", fired).await, ["tocsin"], "{}", binary.version);
+    assert_eq!(received(&sink, "Ours", fired).await, ["tocsin"], "{}", package.version);
 }
 
-async fn the_alertmanager_first_then_ours_stays_silent(binary: Binary) {
-    let (ours, theirs, sink) = pair(&binary, "~ours").await;
+async fn the_alertmanager_first_then_ours_stays_silent(package: Package) {
+    let (ours, theirs, sink) = pair(&package, "~ours").await;
     let fired = Instant::now();
     theirs.alert("Theirs").await;
     assert!(!deliver(&ours, &sink, "Theirs").await);
@@ -77,26 +78,26 @@ async fn the_alertmanager_first_then_ours_stays_silent(binary: Binary) {
 }
 
 /// The first peer is killed before it notifies, so the second notifies after its peer timeout.
-async fn the_second_notifies_when_the_first_is_killed(binary: Binary) {
-    let (ours, mut theirs, sink) = pair(&binary, "~ours").await;
+async fn the_second_notifies_when_the_first_is_killed(package: Package) {
+    let (ours, mut theirs, sink) = pair(&package, "~ours").await;
     theirs.alert("First").await;
     theirs.kill();
     assert!(deliver(&ours, &sink, "First").await);
 
-    let (ours, theirs, sink) = pair(&binary, "0-ours").await;
+    let (ours, theirs, sink) = pair(&package, "0-ours").await;
     let fired = Instant::now();
     theirs.alert("Second").await;
     drop(ours);
     let page = || async { sink.pages("Second").pop() };
     let (at, _) = eventually("the second notifies", page).await;
-    measured("the first is killed and the second notifies", &binary, at - fired);
+    measured("the first is killed and the second notifies", &package, at - fired);
     assert!(at - fired >= PEER_TIMEOUT, "{:?}", at - fired);
 }
 
-async fn the_third_notifies_when_the_first_two_are_killed(binary: Binary) {
+async fn the_third_notifies_when_the_first_two_are_killed(package: Package) {
     // tocsin is the third peer.
-    let (ours, mut first, sink) = pair(&binary, "~ours").await;
-    let mut second = Alertmanager::start(&binary, &FLAGS, &[ours.addr()], Some(sink.addr)).await;
+    let (ours, mut first, sink) = pair(&package, "~ours").await;
+    let mut second = Alertmanager::start(&package, &FLAGS, &[ours.addr()], Some(sink.addr)).await;
     ours.wait_for_peers(3).await;
     let fired = Instant::now();
     first.kill();
@@ -105,8 +106,8 @@ async fn the_third_notifies_when_the_first_two_are_killed(binary: Binary) {
     assert!(fired.elapsed() >= PEER_TIMEOUT * 2, "{:?}", fired.elapsed());
 
     // An Alertmanager is the third peer: names are ULIDs, so the newer one sorts last.
-    let (ours, mut second, sink) = pair(&binary, "0-ours").await;
-    let third = Alertmanager::start(&binary, &FLAGS, &[ours.addr()], Some(sink.addr)).await;
+    let (ours, mut second, sink) = pair(&package, "0-ours").await;
+    let third = Alertmanager::start(&package, &FLAGS, &[ours.addr()], Some(sink.addr)).await;
     ours.wait_for_peers(3).await;
     eventually("three peers", || async { (third.members().await.len() == 3).then_some(()) }).await;
     let fired = Instant::now();
@@ -115,7 +116,7 @@ async fn the_third_notifies_when_the_first_two_are_killed(binary: Binary) {
     second.kill();
     let page = || async { sink.pages("Theirs").pop() };
     let (at, _) = eventually("the third notifies", page).await;
-    measured("the first two are killed and the third notifies", &binary, at - fired);
+    measured("the first two are killed and the third notifies", &package, at - fired);
     assert!(at - fired >= PEER_TIMEOUT * 2, "{:?}", at - fired);
     assert_eq!(sink.pages("Theirs").len(), 1);
 }

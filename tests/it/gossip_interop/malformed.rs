@@ -6,9 +6,10 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 
-use super::alertmanager::{Alertmanager, Binary, eventually};
+use super::alertmanager::{Alertmanager, eventually};
 use super::node::{Node, mesh_silence, options, silence};
 use super::{run, scenarios};
+use crate::harness::Package;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -50,7 +51,7 @@ fn junk(rng: &mut fastrand::Rng) -> Vec<Vec<u8>> {
     junk
 }
 
-async fn malformed_input_does_not_disturb_the_cluster(binary: Binary) {
+async fn malformed_input_does_not_disturb_the_cluster(package: Package) {
     let ours = Node::start(options("ours", &[])).await;
     let mut rng = fastrand::Rng::with_seed(7);
     let junk = junk(&mut rng);
@@ -58,7 +59,7 @@ async fn malformed_input_does_not_disturb_the_cluster(binary: Binary) {
     // All three transmissions of a broadcast may go to peers that exist only in the corrupted
     // input. A frequent full sync repairs that.
     let often = ["--cluster.pushpull-interval=1s"];
-    let theirs = Alertmanager::start(&binary, &often, &[ours.addr()], None).await;
+    let theirs = Alertmanager::start(&package, &often, &[ours.addr()], None).await;
     ours.wait_for_peers(2).await;
     for bytes in &junk {
         socket.send_to(bytes, ours.addr()).await.expect("sent");

@@ -5,10 +5,10 @@ use std::time::Duration;
 use tocsin::gossip::Status;
 use tokio::time::Instant;
 
-use super::alertmanager::{Alertmanager, Binary, eventually};
+use super::alertmanager::{Alertmanager, eventually};
 use super::node::{Node, options};
 use super::{measured, run, scenarios};
-use crate::harness::DEADLINE;
+use crate::harness::{DEADLINE, Package};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -43,13 +43,13 @@ async fn wait_for_metric(alertmanager: &Alertmanager, name: &str, expected: f64)
     .await;
 }
 
-async fn we_join_an_alertmanager(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn we_join_an_alertmanager(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let ours = Node::start(options("0-ours", &[theirs.gossip])).await;
     ours.wait_for_peers(2).await;
     wait_for_peers(&theirs, 2).await;
     let members = theirs.members().await;
-    assert_eq!(members.get("0-ours"), Some(&ours.addr().to_string()), "{}", binary.version);
+    assert_eq!(members.get("0-ours"), Some(&ours.addr().to_string()), "{}", package.version);
     let view = ours.peer.view();
     assert_eq!(view.members[1], (theirs.own_name().await, theirs.gossip));
     assert_eq!((ours.peer.position(), view.members.len()), (0, 2));
@@ -59,9 +59,9 @@ async fn we_join_an_alertmanager(binary: Binary) {
     wait_for_metric(&theirs, "alertmanager_peer_position", 1.0).await;
 }
 
-async fn an_alertmanager_joins_us_and_settles(binary: Binary) {
+async fn an_alertmanager_joins_us_and_settles(package: Package) {
     let ours = Node::start(options("~ours", &[])).await;
-    let theirs = Alertmanager::start(&binary, &[], &[ours.addr()], None).await;
+    let theirs = Alertmanager::start(&package, &[], &[ours.addr()], None).await;
     let settle = Duration::from_secs(60);
     let (settled, ()) = tokio::join!(ours.peer.settle(settle), async {
         ours.wait_for_peers(2).await;
@@ -81,8 +81,8 @@ async fn an_alertmanager_joins_us_and_settles(binary: Binary) {
     eventually("acks", || async { (theirs.metric(acked).await >= 4.0).then_some(()) }).await;
 }
 
-async fn leaving_is_noticed_immediately_on_both_sides(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn leaving_is_noticed_immediately_on_both_sides(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let ours = Node::start(options("ours", &[theirs.gossip])).await;
     let other = Node::start(options("other", &[theirs.gossip])).await;
     ours.wait_for_peers(3).await;
@@ -100,15 +100,15 @@ async fn leaving_is_noticed_immediately_on_both_sides(binary: Binary) {
 
 /// A killed peer of either kind is declared dead after the suspicion timeout (Alertmanager takes 5s
 /// to 7s), and rejoins after a restart.
-async fn a_killed_peer_is_noticed_and_comes_back(binary: Binary) {
-    let mut theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn a_killed_peer_is_noticed_and_comes_back(package: Package) {
+    let mut theirs = Alertmanager::start(&package, &[], &[], None).await;
     let ours = Node::start(options("ours", &[theirs.gossip])).await;
     ours.wait_for_peers(2).await;
     wait_for_peers(&theirs, 2).await;
     theirs.kill();
     let killed = Instant::now();
     ours.wait_for_peers(1).await;
-    measured("tocsin declares a killed Alertmanager dead", &binary, killed.elapsed());
+    measured("tocsin declares a killed Alertmanager dead", &package, killed.elapsed());
     assert!(killed.elapsed() > Duration::from_secs(4), "{:?}", killed.elapsed());
     theirs.start_again().await;
     ours.wait_for_peers(2).await;
@@ -117,7 +117,7 @@ async fn a_killed_peer_is_noticed_and_comes_back(binary: Binary) {
     let addr = ours.kill().await;
     let killed = Instant::now();
     wait_for_peers(&theirs, 1).await;
-    measured("Alertmanager declares a killed tocsin dead", &binary, killed.elapsed());
+    measured("Alertmanager declares a killed tocsin dead", &package, killed.elapsed());
     assert!(killed.elapsed() > Duration::from_secs(4), "{:?}", killed.elapsed());
     let mut again = options("ours", &[theirs.gossip]);
     again.listen = addr;
@@ -128,8 +128,8 @@ async fn a_killed_peer_is_noticed_and_comes_back(binary: Binary) {
 }
 
 /// A suspended Alertmanager is suspected, declared dead, and rejoins when it resumes.
-async fn a_stopped_alertmanager_is_suspected_and_refutes(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn a_stopped_alertmanager_is_suspected_and_refutes(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let ours = Node::start(options("ours", &[theirs.gossip])).await;
     let helper = Node::start(options("helper", &[theirs.gossip])).await;
     ours.wait_for_peers(3).await;
@@ -137,7 +137,7 @@ async fn a_stopped_alertmanager_is_suspected_and_refutes(binary: Binary) {
     theirs.signal("STOP");
     let stopped = Instant::now();
     ours.wait_for_peers(2).await;
-    measured("tocsin declares a suspended Alertmanager dead", &binary, stopped.elapsed());
+    measured("tocsin declares a suspended Alertmanager dead", &package, stopped.elapsed());
     // One probe, 1s for its acks, and 4s of suspicion.
     assert!(stopped.elapsed() > Duration::from_secs(4), "{:?}", stopped.elapsed());
     helper.wait_for_peers(2).await;
@@ -145,13 +145,13 @@ async fn a_stopped_alertmanager_is_suspected_and_refutes(binary: Binary) {
     let continued = Instant::now();
     ours.wait_for_peers(3).await;
     helper.wait_for_peers(3).await;
-    measured("the resumed Alertmanager rejoins", &binary, continued.elapsed());
+    measured("the resumed Alertmanager rejoins", &package, continued.elapsed());
     wait_for_peers(&theirs, 3).await;
 }
 
 /// No peer is suspected, probes are regular, and their acks are fast.
-async fn five_quiet_minutes(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn five_quiet_minutes(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let ours = Node::start(options("ours", &[theirs.gossip])).await;
     ours.wait_for_peers(2).await;
     let start = Instant::now();
@@ -165,5 +165,5 @@ async fn five_quiet_minutes(binary: Binary) {
     let quick =
         theirs.metric("alertmanager_cluster_pings_seconds_bucket{peer=\"ours\",le=\"0.05\"}").await;
     assert!(quick >= pings * 0.99, "{quick} of {pings}");
-    assert!(!theirs.log().contains("Refuting"), "{}", binary.version);
+    assert!(!theirs.log().contains("Refuting"), "{}", package.version);
 }

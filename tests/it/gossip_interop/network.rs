@@ -5,11 +5,11 @@ use std::time::Duration;
 use tocsin::gossip::Peer;
 use tokio::time::Instant;
 
-use super::alertmanager::{Alertmanager, Binary, eventually, within};
+use super::alertmanager::{Alertmanager, eventually, within};
 use super::node::{Node, mesh_silence, options, silence};
 use super::proxy::Proxy;
 use super::{measured, run, scenarios};
-use crate::harness::free_addr;
+use crate::harness::{Package, free_addr};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -38,8 +38,8 @@ async fn wait_for_peers(alertmanager: &Alertmanager, count: usize) {
 }
 
 /// UDP to tocsin is blocked, but TCP probes keep it in the cluster.
-async fn without_udp_probes_over_tcp_keep_a_node_alive(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn without_udp_probes_over_tcp_keep_a_node_alive(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let mut ours = options("ours", &[theirs.gossip]);
     ours.listen = free_addr();
     let proxy = Proxy::start(free_addr(), ours.listen).await;
@@ -62,10 +62,10 @@ async fn without_udp_probes_over_tcp_keep_a_node_alive(binary: Binary) {
 }
 
 /// Both sides create a silence during the partition, and have both silences after it heals.
-async fn a_partition_heals(binary: Binary) {
+async fn a_partition_heals(package: Package) {
     let (their_address, our_address) = (free_addr(), free_addr());
     let advertise = format!("--cluster.advertise-address={their_address}");
-    let theirs = Alertmanager::start(&binary, &[&advertise], &[], None).await;
+    let theirs = Alertmanager::start(&package, &[&advertise], &[], None).await;
     let to_them = Proxy::start(their_address, theirs.gossip).await;
     let mut ours = options("ours", &[their_address]);
     ours.listen = free_addr();
@@ -90,17 +90,17 @@ async fn a_partition_heals(binary: Binary) {
     let healed = Instant::now();
     eventually("Alertmanager's silence at tocsin", || ours.silence(&made_there)).await;
     eventually("tocsin's silence at Alertmanager", || theirs.get_silence(made_here)).await;
-    measured("a partition heals until both have all silences", &binary, healed.elapsed());
+    measured("a partition heals until both have all silences", &package, healed.elapsed());
     ours.wait_for_peers(2).await;
     wait_for_peers(&theirs, 2).await;
 }
 
 /// Only peers with the same cluster label form a cluster.
-async fn labels_keep_clusters_apart(binary: Binary) {
-    if !binary.is_since(26) {
+async fn labels_keep_clusters_apart(package: Package) {
+    if !package.is_since(26) {
         return;
     }
-    let theirs = Alertmanager::start(&binary, &["--cluster.label=blue"], &[], None).await;
+    let theirs = Alertmanager::start(&package, &["--cluster.label=blue"], &[], None).await;
     let mut stranger = options("stranger", &[theirs.gossip]);
     stranger.cluster.membership.label = "green".into();
     let stranger = Node::start(stranger).await;
@@ -122,8 +122,8 @@ async fn labels_keep_clusters_apart(binary: Binary) {
 
 /// A peer with a fixed name can rejoin at once on the same address. On another address it is a
 /// conflict while the first is alive.
-async fn a_stable_name_comes_back(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn a_stable_name_comes_back(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let first = Node::start(options("stable", &[theirs.gossip])).await;
     first.wait_for_peers(2).await;
     let addr = first.kill().await;
@@ -135,12 +135,17 @@ async fn a_stable_name_comes_back(binary: Binary) {
     let conflicts =
         || async { (elsewhere.peer.snapshot().membership.name_conflicts > 0).then_some(()) };
     eventually("the conflict is noticed", conflicts).await;
-    assert_eq!(theirs.members().await.get("stable"), Some(&addr.to_string()), "{}", binary.version);
+    assert_eq!(
+        theirs.members().await.get("stable"),
+        Some(&addr.to_string()),
+        "{}",
+        package.version
+    );
 }
 
 /// A fixed name on a new address is a conflict until the old address is forgotten.
-async fn a_stable_name_moves(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn a_stable_name_moves(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let first = Node::start(options("stable", &[theirs.gossip])).await;
     first.wait_for_peers(2).await;
     first.kill().await;
@@ -149,14 +154,14 @@ async fn a_stable_name_moves(binary: Binary) {
     let addr = elsewhere.addr().to_string();
     let is_back = || async { (theirs.members().await.get("stable") == Some(&addr)).then_some(()) };
     within(180, "the name has moved", is_back).await;
-    measured("a stable name moves", &binary, moved.elapsed());
+    measured("a stable name moves", &package, moved.elapsed());
     assert!(moved.elapsed() > Duration::from_secs(30), "{:?}", moved.elapsed());
 }
 
 /// After a suspension of 3s, tocsin refutes the suspicion. After one of 9s, it is declared dead and
 /// rejoins.
-async fn we_are_stopped_and_come_back(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn we_are_stopped_and_come_back(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let ours = options("stopped", &[theirs.gossip]);
     let (stop, stops) = std::sync::mpsc::channel::<Duration>();
     let process = std::thread::spawn(move || run_suspendable_node(ours, &stops));
@@ -170,11 +175,11 @@ async fn we_are_stopped_and_come_back(binary: Binary) {
     stop.send(Duration::from_secs(9)).expect("a running process");
     let stopped = Instant::now();
     wait_for_peers(&theirs, 1).await;
-    measured("Alertmanager declares a suspended tocsin dead", &binary, stopped.elapsed());
+    measured("Alertmanager declares a suspended tocsin dead", &package, stopped.elapsed());
     wait_for_peers(&theirs, 2).await;
     measured(
         "tocsin rejoins, counted from the start of a 9s suspension",
-        &binary,
+        &package,
         stopped.elapsed(),
     );
     assert!(theirs.log().contains("Marking stopped as failed"));

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
 use crate::harness::{
-    Api, Sink, ago, eventually, in_own_network, plain_client, program, shell, spawn_logged,
+    Api, Release, Sink, ago, eventually, in_own_network, plain_client, shell, spawn_logged,
 };
 
 /// The container's arguments for an Alertmanager resource `main` with three replicas. It sets
@@ -64,7 +64,7 @@ fn pod_ip(index: usize) -> String {
 }
 
 fn alertmanager() -> PathBuf {
-    program("prometheus-alertmanager", "0.33", "prometheus-alertmanager")
+    Release::Newest.server()
 }
 
 impl Pod {

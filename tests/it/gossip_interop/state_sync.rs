@@ -5,10 +5,10 @@ use std::time::Duration;
 use tocsin::gossip::StateKey;
 use tokio::time::Instant;
 
-use super::alertmanager::{Alertmanager, Binary, eventually};
+use super::alertmanager::{Alertmanager, eventually};
 use super::node::{Node, mesh_silence, options, silence};
 use super::{measured, run, scenarios};
-use crate::harness::DEADLINE;
+use crate::harness::{DEADLINE, Package};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -22,10 +22,10 @@ async fn gossip_with_alertmanagers_state_sync() {
     .await;
 }
 
-async fn silences_of_an_alertmanager_reach_us(binary: Binary) {
+async fn silences_of_an_alertmanager_reach_us(package: Package) {
     // Without periodic full syncs, a later silence can only arrive by gossip.
     let theirs =
-        Alertmanager::start(&binary, &["--cluster.pushpull-interval=1000h"], &[], None).await;
+        Alertmanager::start(&package, &["--cluster.pushpull-interval=1000h"], &[], None).await;
     let early = theirs.silence("before we came").await;
     let mut ours = options("ours", &[theirs.gossip]);
     ours.cluster.membership.push_pull_interval = Duration::from_hours(1000);
@@ -34,7 +34,7 @@ async fn silences_of_an_alertmanager_reach_us(binary: Binary) {
     let made = Instant::now();
     let late = theirs.silence("small").await;
     let found = eventually("a small silence", || ours.silence(&late)).await;
-    measured("a silence from Alertmanager reaches tocsin", &binary, made.elapsed());
+    measured("a silence from Alertmanager reaches tocsin", &package, made.elapsed());
     assert_eq!((found.created_by.as_str(), found.comment.as_str()), ("test", "small"));
     let large = theirs.silence(&"x".repeat(2000)).await;
     eventually("a large silence", || ours.silence(&large)).await;
@@ -48,8 +48,8 @@ async fn silences_of_an_alertmanager_reach_us(binary: Binary) {
     assert_eq!(found.ends_at, found.updated_at);
 }
 
-async fn our_silences_reach_an_alertmanager(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn our_silences_reach_an_alertmanager(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     let ours = Node::start(options("ours", &[theirs.gossip])).await;
     ours.wait_for_peers(2).await;
     let id = "11111111-1111-4111-8111-111111111111";
@@ -60,7 +60,7 @@ async fn our_silences_reach_an_alertmanager(binary: Binary) {
         move || async move { theirs.get_silence(id).await.filter(|found| found["comment"] == expected) }
     };
     let found = eventually("the silence", comment("first")).await;
-    measured("a silence from tocsin reaches Alertmanager", &binary, made.elapsed());
+    measured("a silence from tocsin reaches Alertmanager", &package, made.elapsed());
     assert_eq!(found["status"]["state"], "active");
     ours.silences.broadcast(mesh_silence(silence(id, "second"))).expect("a silence");
     eventually("the update", comment("second")).await;
@@ -82,8 +82,8 @@ async fn our_silences_reach_an_alertmanager(binary: Binary) {
     eventually("the large silence was sent over TCP", sent).await;
 }
 
-async fn two_hundred_silences_come_with_the_join_and_are_not_gossiped_again(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+async fn two_hundred_silences_come_with_the_join_and_are_not_gossiped_again(package: Package) {
+    let theirs = Alertmanager::start(&package, &[], &[], None).await;
     for n in 0..200 {
         theirs.silence(&format!("number {n}")).await;
     }
@@ -97,15 +97,15 @@ async fn two_hundred_silences_come_with_the_join_and_are_not_gossiped_again(bina
 }
 
 /// The author is gone before the reader joins, so every field must pass through tocsin unchanged.
-async fn we_pass_on_what_an_alertmanager_wrote(binary: Binary) {
-    let mut author = Alertmanager::start(&binary, &[], &[], None).await;
+async fn we_pass_on_what_an_alertmanager_wrote(package: Package) {
+    let mut author = Alertmanager::start(&package, &[], &[], None).await;
     let ours = Node::start(options("ours", &[author.gossip])).await;
     ours.wait_for_peers(2).await;
     let id = author.silence("passed on").await;
     let written = author.get_silence(&id).await.expect("the silence");
     eventually("the silence at tocsin", || ours.silence(&id)).await;
     author.kill();
-    let reader = Alertmanager::start(&binary, &[], &[ours.addr()], None).await;
+    let reader = Alertmanager::start(&package, &[], &[ours.addr()], None).await;
     let read = eventually("the silence at the reader", || reader.get_silence(&id)).await;
-    assert_eq!(read, written, "{}", binary.version);
+    assert_eq!(read, written, "{}", package.version);
 }

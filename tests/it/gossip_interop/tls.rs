@@ -7,11 +7,11 @@ use std::time::Duration;
 use tocsin::config::ClusterTls;
 use tocsin::net::PeerTls;
 
-use super::alertmanager::{Alertmanager, Binary, eventually};
+use super::alertmanager::{Alertmanager, eventually};
 use super::node::{Node, mesh_silence, options, silence};
 use super::{run, scenarios};
 use crate::cluster_tls::{certificate, presented_certificate};
-use crate::harness::{Authority, CertifiedKey, LOOPBACK};
+use crate::harness::{Authority, CertifiedKey, LOOPBACK, Package};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -39,7 +39,7 @@ fn peer_tls(file: &Path) -> PeerTls {
 }
 
 /// Both use a renewed certificate for the next handshake, in either direction.
-async fn renewed_certificates_are_used_by_both(binary: Binary) {
+async fn renewed_certificates_are_used_by_both(package: Package) {
     let authority = Authority::new("cluster");
     let directories =
         [tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory")];
@@ -47,7 +47,7 @@ async fn renewed_certificates_are_used_by_both(binary: Binary) {
         directories.each_ref().map(|own| write(own.path(), &authority, &authority.issue(LOOPBACK)));
     let flag = format!("--cluster.tls-config={}", files[0].display());
     let theirs =
-        Alertmanager::start(&binary, &[&flag, "--cluster.pushpull-interval=1s"], &[], None).await;
+        Alertmanager::start(&package, &[&flag, "--cluster.pushpull-interval=1s"], &[], None).await;
     let mut ours = options("ours", &[theirs.gossip]);
     ours.tls = Some(peer_tls(&files[1]));
     ours.cluster.membership.push_pull_interval = Duration::from_secs(1);
@@ -83,13 +83,13 @@ async fn renewed_certificates_are_used_by_both(binary: Binary) {
     ours.wait_for_peers(2).await;
 }
 
-async fn a_cluster_over_tls(binary: Binary) {
+async fn a_cluster_over_tls(package: Package) {
     let authority = Authority::new("cluster");
     let directory = tempfile::tempdir().expect("a directory");
     let file = write(directory.path(), &authority, &authority.issue(LOOPBACK));
     let flag = format!("--cluster.tls-config={}", file.display());
-    let first = Alertmanager::start(&binary, &[&flag], &[], None).await;
-    let second = Alertmanager::start(&binary, &[&flag], &[first.gossip], None).await;
+    let first = Alertmanager::start(&package, &[&flag], &[], None).await;
+    let second = Alertmanager::start(&package, &[&flag], &[first.gossip], None).await;
     let mut ours = options("ours", &[first.gossip]);
     ours.tls = Some(peer_tls(&file));
     let ours = Node::start(ours).await;

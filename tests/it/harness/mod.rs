@@ -11,6 +11,7 @@ mod mail_server;
 mod mock_server;
 mod namespace;
 mod peers;
+mod releases;
 mod sink;
 mod tocsin;
 
@@ -35,7 +36,8 @@ pub(crate) use mock_server::{
     LOOPBACK, MockResponse, MockServer, RecordedRequest, ok, server_config,
 };
 pub(crate) use namespace::{in_own_network, shell, spawn_logged};
-pub(crate) use peers::{Alertmanager, Prometheus, peers_directory, program};
+pub(crate) use peers::{Alertmanager, Prometheus};
+pub(crate) use releases::{Package, Release, alertmanagers, peers_directory, program};
 pub(crate) use sink::{Reply, Sink};
 pub(crate) use tocsin::{Tocsin, TocsinBuilder};
 

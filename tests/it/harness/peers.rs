@@ -7,31 +7,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use super::{Api, eventually, free_port, plain_client};
-
-/// The directory that `tests/peers.sh` has filled.
-pub(crate) fn peers_directory() -> PathBuf {
-    std::env::var_os("TOCSIN_PEERS")
-        .expect("this test needs real peers: set TOCSIN_PEERS=$(tests/peers.sh)")
-        .into()
-}
-
-/// The program `name` of the newest version of `package` that starts with `version`.
-pub(crate) fn program(package: &str, version: &str, name: &str) -> PathBuf {
-    let peers = peers_directory();
-    let wanted = format!("{package}_{version}");
-    let mut found: Vec<PathBuf> = std::fs::read_dir(&peers)
-        .expect("the directory TOCSIN_PEERS")
-        .filter_map(|entry| Some(entry.ok()?.path()))
-        .filter(|path| {
-            path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&wanted))
-        })
-        .map(|path| path.join("usr/bin").join(name))
-        .filter(|path| path.exists())
-        .collect();
-    found.sort();
-    found.pop().unwrap_or_else(|| panic!("no {wanted}* in {}", peers.display()))
-}
+use super::{Api, Release, eventually, free_port, plain_client, program};
 
 /// Debian's builds read their templates and web assets from `/usr/share/prometheus`. The package is
 /// only unpacked, so its copy is bind-mounted there, in a private mount namespace.
@@ -78,18 +54,18 @@ pub(crate) struct Alertmanager {
 }
 
 impl Alertmanager {
-    /// Starts the newest release whose version begins with `version`, such as `0.33`.
-    pub(crate) async fn start(version: &str, alertmanager_yml: &str) -> Self {
-        Self::start_with(version, alertmanager_yml, &["--cluster.listen-address=".to_owned()]).await
+    /// Starts it without clustering.
+    pub(crate) async fn start(release: Release, alertmanager_yml: &str) -> Self {
+        Self::start_with(release, alertmanager_yml, &["--cluster.listen-address=".to_owned()]).await
     }
 
     /// Like [`Self::start`], with custom flags. Clustering is on unless a flag disables it.
     pub(crate) async fn start_with(
-        version: &str,
+        release: Release,
         alertmanager_yml: &str,
         flags: &[String],
     ) -> Self {
-        let program = program("prometheus-alertmanager", version, "prometheus-alertmanager");
+        let program = release.server();
         let directory = tempfile::tempdir().expect("a directory");
         std::fs::write(directory.path().join("alertmanager.yml"), alertmanager_yml)
             .expect("the config file");

@@ -7,7 +7,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{active_silences, alertmanager_yml, fallback, only_silence, silence};
-use crate::harness::{Alertmanager, Api, MockServer, RecordedRequest, Sink, Tocsin};
+use crate::harness::{Alertmanager, Api, MockServer, RecordedRequest, Release, Sink, Tocsin};
 use crate::harness::{ago, eventually, free_addr, ok};
 
 fn prometheus_yml(production: &str, staging: &str, timeout: &str) -> String {
@@ -147,8 +147,8 @@ async fn a_rejected_handover_shows_in_readiness_and_its_silence_can_be_expired()
 #[ignore = "needs real peers"]
 async fn each_entry_takes_over_a_silence_on_its_own() {
     let hook = Sink::start().await;
-    let mut production = Alertmanager::start("0.33", &alertmanager_yml(&hook)).await;
-    let staging = Alertmanager::start("0.33", &alertmanager_yml(&hook)).await;
+    let mut production = Alertmanager::start(Release::Newest, &alertmanager_yml(&hook)).await;
+    let staging = Alertmanager::start(Release::Newest, &alertmanager_yml(&hook)).await;
     let (at_production, at_staging) = (Api::new(production.port()), Api::new(staging.port()));
     production.stop().await;
     let mut tocsin = start(&production.address(), &staging.address(), &hook).await;

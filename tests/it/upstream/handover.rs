@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 use super::{active_silences, alertmanager_yml, fallback, only_silence, push, silence};
-use crate::harness::{Alertmanager, Api, Sink, Tocsin, ago, eventually, free_addr};
+use crate::harness::{Alertmanager, Api, Release, Sink, Tocsin, ago, eventually, free_addr};
 
 const HANDED_OVER: &str = "Handed a silence over";
 
@@ -64,8 +64,12 @@ impl Deployment {
         let (mut alertmanagers, mut tocsins) = (Vec::new(), Vec::new());
         for index in 0..2 {
             alertmanagers.push(
-                Alertmanager::start_with("0.33", &alertmanager_yml(&hook), &cluster_flags(index))
-                    .await,
+                Alertmanager::start_with(
+                    Release::Newest,
+                    &alertmanager_yml(&hook),
+                    &cluster_flags(index),
+                )
+                .await,
             );
         }
         let targets: Vec<String> = alertmanagers.iter().map(Alertmanager::address).collect();
@@ -136,7 +140,7 @@ async fn alertmanagers_that_gossip_with_tocsin_end_up_with_one_copy() {
 
 /// An Alertmanager with a ten-minute silence, and a tocsin that has copied it.
 async fn with_a_copied_silence(hook: &Sink) -> (Alertmanager, Api, Tocsin, Value) {
-    let alertmanager = Alertmanager::start("0.33", &alertmanager_yml(hook)).await;
+    let alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(hook)).await;
     let upstream = Api::new(alertmanager.port());
     set_silence(&upstream, &silence(600)).await;
     let tocsin = fallback(&[alertmanager.address()], "1s", hook).start().await;

@@ -1,13 +1,13 @@
 //! tocsin and a real Alertmanager restart together.
 
 use super::{alertmanager_yml, push};
-use crate::harness::{Alertmanager, Sink, TocsinBuilder};
+use crate::harness::{Alertmanager, Release, Sink, TocsinBuilder};
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_pending_resolve_does_not_close_an_incident_in_which_a_restored_alert_fires() {
     let hook = Sink::start().await;
-    let mut alertmanager = Alertmanager::start("0.33", &alertmanager_yml(&hook)).await;
+    let mut alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(&hook)).await;
     let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
     push(&tocsin, "A", 3600).await;
     push(&tocsin, "B", 3600).await;

@@ -8,7 +8,7 @@ use tokio::process::Command;
 use super::schedule::{Fault, Part};
 use crate::fallback::link::Link;
 use crate::fallback::pager::Pager;
-use crate::harness::{Alertmanager, Prometheus, Tocsin, TocsinBuilder, free_addr};
+use crate::harness::{Alertmanager, Prometheus, Release, Tocsin, TocsinBuilder, free_addr};
 
 /// The recommended 15m.
 const TIMEOUT_GRACE: &str = "--alerts.timeout-grace=150s";
@@ -73,7 +73,8 @@ impl Deployment {
         let gossip = [free_addr(), free_addr()];
         for side in 0..2 {
             let started =
-                Alertmanager::start_with("0.33", &config, &cluster_flags(gossip, side)).await;
+                Alertmanager::start_with(Release::Newest, &config, &cluster_flags(gossip, side))
+                    .await;
             links.push(Link::to(started.address()).await);
             alertmanagers.push(started);
         }
