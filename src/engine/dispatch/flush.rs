@@ -10,6 +10,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::batch::{FlushAlert, FlushBatch};
+use super::group::AggregationGroup;
+use super::nflog::Nflog;
+use super::receipts::Receipts;
 use crate::engine::routing::route::RouteOptions;
 use crate::model::{
     AlertId, DeliveryId, FailureReason, IntegrationId, NotificationReason, ReceiverData, Timestamp,
@@ -135,6 +138,11 @@ impl IntegrationRun {
             logged_at: Timestamp::ZERO,
             unconfirmed_at: None,
         }
+    }
+
+    pub(super) fn receipts(&self, group: &AggregationGroup, nflog: &Nflog) -> Receipts {
+        let entry = nflog.get(&group.key, &self.integration);
+        Receipts::new(self.bit, self.send_resolved, entry.cloned())
     }
 
     pub(crate) fn is_done(&self) -> bool {

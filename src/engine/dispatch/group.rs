@@ -8,7 +8,6 @@ use std::sync::Arc;
 use super::balance::{record_outcome, record_pending};
 use super::batch::{FlushAlert, FlushBatch, sort_alerts};
 use super::flush::{FIRST_ATTEMPT_TIMEOUT, Flush, IntegrationRun};
-use super::last_notification::LastNotification;
 use super::marker::GroupMarker;
 use super::member::GroupMember;
 use super::nflog::Nflog;
@@ -120,7 +119,7 @@ impl AggregationGroup {
         let all = self.receiver.all();
         let is_unknown = |member: &GroupMember| {
             !member.orphaned
-                && !(all - member.notified).is_empty()
+                && !(all - member.told()).is_empty()
                 && !grace.is_restored(&member.alert, now)
                 && grace.is_firing(&member.alert, now)
         };
@@ -228,20 +227,6 @@ impl AggregationGroup {
     /// The log entries of its integrations.
     pub(super) fn entries<'a>(&'a self, nflog: &'a Nflog) -> impl Iterator<Item = &'a LogEntry> {
         self.receiver.integrations.iter().filter_map(|(id, _)| nflog.get(&self.key, id))
-    }
-
-    /// Marks the alerts that the notification log lists as firing: a peer may have notified them.
-    pub(crate) fn mark_logged(&mut self, nflog: &Nflog) {
-        for (bit, (integration, _)) in (0..).zip(&self.receiver.integrations) {
-            let Some(entry) = nflog.get(&self.key, integration) else { continue };
-            let last = LastNotification::of(Some(entry));
-            for member in self.members.iter_mut().filter(|member| last.has_firing(member.hash)) {
-                member.notified.insert(bit);
-                if last.covers(member, bit) {
-                    member.firing.delivered.insert(bit);
-                }
-            }
-        }
     }
 
     /// Copies the alerts for a flush at `at`, in notification order.

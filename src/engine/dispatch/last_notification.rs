@@ -2,7 +2,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::member::GroupMember;
 use crate::model::{Alert, LogEntry, NotifiedBy, Timestamp};
 
 /// When an alert that an entry has only kept from an earlier one counts as notified.
@@ -38,29 +37,14 @@ impl LastNotification {
         }
     }
 
-    /// Returns true if a restored alert counts as firing: the log lists it, whatever its `endsAt`,
-    /// or its first notification is still due.
-    pub(super) fn counts_as_firing(&self, alert: &Alert, hash: u64, now: Timestamp) -> bool {
-        self.firing.contains_key(&hash) || self.needs_first_notification(alert, hash, now)
-    }
-
     /// When the alert was last notified, if the entry lists it as firing.
     pub(crate) fn notified_at(&self, hash: u64) -> Option<Timestamp> {
         self.firing.get(&hash).copied()
     }
 
-    /// Returns true if the entry lists the member as firing, and no page has become due since.
-    pub(super) fn covers(&self, member: &GroupMember, bit: u8) -> bool {
-        self.notified_at(member.hash).is_some_and(|at| member.firing.is_delivered(bit, at))
-    }
-
-    pub(super) fn has_firing(&self, hash: u64) -> bool {
-        self.firing.contains_key(&hash)
-    }
-
     /// Returns true if the entry lists firing alerts besides the `known` hashes.
     pub(super) fn has_others_firing(&self, known: impl Iterator<Item = u64>) -> bool {
-        let known: HashSet<u64> = known.filter(|hash| self.has_firing(*hash)).collect();
+        let known: HashSet<u64> = known.filter(|hash| self.firing.contains_key(hash)).collect();
         known.len() < self.firing.len()
     }
 

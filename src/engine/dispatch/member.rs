@@ -1,9 +1,10 @@
-//! An alert in an aggregation group, and what each integration knows about it.
+//! An alert in an aggregation group, and what each integration knows about it. `receipts` reads
+//! those records.
 
 use std::sync::Arc;
 
 use super::balance::record_outcome;
-use super::firing::Firing;
+use super::firing::GroupFiring;
 use super::marker::AlertState;
 use super::nflog::alert_hash;
 use crate::engine::routing::integration_set::IntegrationSet;
@@ -23,7 +24,7 @@ pub(crate) struct GroupMember {
     /// The integrations that did not respond to a request with this alert. They are sent its
     /// current state, whatever the log says.
     pub(crate) unconfirmed: IntegrationSet,
-    pub(crate) firing: Firing,
+    pub(crate) firing: GroupFiring,
     /// Whether a reload has routed the alert away from this group.
     pub(crate) orphaned: bool,
     pub(crate) state: AlertState,
@@ -41,21 +42,11 @@ impl GroupMember {
             pending: IntegrationSet::EMPTY,
             notified: IntegrationSet::EMPTY,
             unconfirmed: IntegrationSet::EMPTY,
-            firing: Firing::default(),
+            firing: GroupFiring::default(),
             orphaned: false,
             state: AlertState::Unprocessed,
             muted_by: 0,
         }
-    }
-
-    /// The integrations that may consider the alert firing.
-    pub(crate) fn known_to(&self) -> IntegrationSet {
-        self.notified | self.unconfirmed
-    }
-
-    /// Returns true if any integration may consider the alert firing.
-    pub(crate) fn is_known(&self) -> bool {
-        !self.known_to().is_empty()
     }
 
     /// The integrations that must be told about a change. An orphan is only ever sent as resolved.

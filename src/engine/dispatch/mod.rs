@@ -5,7 +5,8 @@
 //! the data of a running flush, which `pipeline` advances.
 //!
 //! Alertmanager has none of the following, and each has a module of its own: `escalation`,
-//! `fallback`, `firing`, `orphans` (alerts that a reload has moved) and `restored` (alerts after a startup).
+//! `fallback`, `firing`, `orphans` (alerts that a reload has moved) and `receipts` (what an
+//! integration has been told).
 
 pub(super) mod balance;
 pub(super) mod batch;
@@ -27,9 +28,9 @@ pub(super) mod nflog;
 mod orphans;
 pub(super) mod outbox;
 pub(super) mod pipeline;
+pub(super) mod receipts;
 pub(super) mod reload;
 pub(super) mod restart;
-mod restored;
 pub(super) mod schedule;
 pub(super) mod send_queue;
 pub(super) mod silences;

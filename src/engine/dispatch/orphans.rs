@@ -12,7 +12,6 @@ use std::collections::HashSet;
 
 use super::batch::FlushBatch;
 use super::group::{AggregationGroup, GroupSlot};
-use super::last_notification::LastNotification;
 use super::local_delivery::LocalDelivery;
 use super::member::GroupMember;
 use crate::engine::store::restart_grace::RestartGrace;
@@ -48,14 +47,6 @@ impl AggregationGroup {
         balance: &mut Balance,
     ) {
         self.remove_unknown(|member| member.orphaned && !sent.contains(&member.id), balance);
-    }
-
-    /// Returns true if a peer must send the group's final resolve. Only the peer knows when the
-    /// other alerts of its notification have resolved.
-    pub(super) fn is_left_to_peer(&self, last: &LastNotification) -> bool {
-        last.is_by_peer()
-            && self.members.iter().all(|member| member.orphaned)
-            && last.has_others_firing(self.members.iter().map(|member| member.hash))
     }
 }
 

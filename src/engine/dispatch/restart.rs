@@ -5,8 +5,9 @@ use std::time::Duration;
 use super::flush::RunState;
 use super::group::{AggregationGroup, GroupSlot};
 use super::local_delivery::LocalDelivery;
+use super::nflog::Nflog;
 use super::pipeline::driver::FlushEvent;
-use super::restored::has_pending;
+use super::receipts::Receipts;
 use crate::engine::cluster::Cluster;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::Timestamp;
@@ -131,4 +132,14 @@ impl LocalDelivery {
         self.inhibitor.change(self.grace, |alert| alert.after_clock_step_back(now, by));
         self.maintenance_at = self.maintenance_at.map(|at| at - by);
     }
+}
+
+/// Returns true if a request is unconfirmed or a change has not been sent. The flush decides
+/// whether it is still worth sending.
+fn has_pending(group: &AggregationGroup, nflog: &Nflog, now: Timestamp) -> bool {
+    group.members.iter().any(|member| !member.in_doubt().is_empty())
+        || (0..).take(group.receiver.integrations.len()).any(|bit| {
+            let receipts = Receipts::of(group, bit, nflog);
+            group.members.iter().any(|member| !member.orphaned && receipts.has_unsent(member, now))
+        })
 }

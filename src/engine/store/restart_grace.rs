@@ -5,7 +5,7 @@
 //! A Prometheus that restarted together with tocsin sends nothing for a rule's `for` duration.
 //!
 //! The notification log decides what an integration is told about a restored alert; see
-//! `LastNotification`. A clock gap counts as a restart.
+//! `Receipts`. A clock gap counts as a restart.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::live_alert::LiveAlert;
 use crate::engine::decision::DecisionReason;
-use crate::engine::dispatch::firing::Firing;
+use crate::engine::dispatch::firing::GroupFiring;
 use crate::engine::dispatch::flush::{IntegrationRun, Phase, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
-use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
+use crate::engine::dispatch::receipts::Receipts;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
@@ -104,7 +104,7 @@ impl LocalDelivery {
     fn live_group(
         &self,
         group: &AggregationGroup,
-        firing: &[(&GroupMember, Firing)],
+        firing: &[(&GroupMember, GroupFiring)],
         now: Timestamp,
     ) -> LiveGroup {
         let due = self.due_ids(group, now);
@@ -126,10 +126,10 @@ impl LocalDelivery {
         });
         let mut members: Vec<LiveMember> = firing
             .iter()
-            .map(|&(&GroupMember { id, notified, .. }, firing)| LiveMember {
-                id,
-                notified,
-                delivered: if is_idle(id) { notified } else { firing.delivered },
+            .map(|(member, firing)| LiveMember {
+                id: member.id,
+                notified: member.told(),
+                delivered: member.paged(firing, is_idle(member.id)),
             })
             .collect();
         self.add_logged(group, firing, &mut members, now);
@@ -154,27 +154,23 @@ impl LocalDelivery {
     fn add_logged(
         &self,
         group: &AggregationGroup,
-        firing: &[(&GroupMember, Firing)],
+        firing: &[(&GroupMember, GroupFiring)],
         members: &mut [LiveMember],
         now: Timestamp,
     ) {
         let is_waiting =
             group.flush.as_ref().is_some_and(|flush| matches!(flush.phase, Phase::Waiting(_)));
         let Some(plan) = self.plan.as_deref().filter(|_| !is_waiting) else { return };
-        for (bit, (id, send_resolved)) in (0..).zip(&group.receiver.integrations) {
+        let state = (plan, &self.silences, self.grace);
+        for bit in (0..).take(group.receiver.integrations.len()) {
             let all = firing.iter().zip(&*members);
             let mut new = all.filter(|(_, member)| !member.delivered.contains(bit)).peekable();
-            let Some(entry) = new.peek().and_then(|_| self.nflog.get(&group.key, id)) else {
+            if new.peek().is_none() {
                 continue;
-            };
-            let (last, state) =
-                (LastNotification::of(Some(entry)), (plan, &self.silences, self.grace));
-            if new.all(|((member, firing), _)| {
-                last.notified_at(member.hash).is_some_and(|at| {
-                    firing.is_delivered(bit, at)
-                        || (!send_resolved && group.is_repeat(member, at, state, now))
-                })
-            }) {
+            }
+            let receipts = Receipts::of(group, bit, &self.nflog);
+            if new.all(|((member, firing), _)| receipts.proves(group, (member, firing), state, now))
+            {
                 members.iter_mut().for_each(|member| member.delivered.insert(bit));
             }
         }

@@ -26,7 +26,7 @@ impl AggregationGroup {
     /// escalate.
     pub(crate) fn was_attempted(&self, member: &GroupMember) -> bool {
         member.firing.was_attempted
-            || !member.firing.delivered.is_empty()
+            || member.has_paged_any()
             || self.receiver.integrations.is_empty()
     }
 
@@ -41,7 +41,7 @@ impl AggregationGroup {
             clocks.deadlines(rule).filter_map(move |(id, at)| {
                 let member = self.member(id).filter(|member| !member.orphaned)?;
                 let is_met = match rule.when {
-                    EscalateWhen::Undelivered => !(all - member.firing.delivered).is_empty(),
+                    EscalateWhen::Undelivered => !member.has_paged(all),
                     EscalateWhen::Unacknowledged => true,
                     // An alert whose clock runs is not acknowledged.
                     EscalateWhen::Acknowledged => false,

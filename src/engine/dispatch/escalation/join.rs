@@ -7,11 +7,12 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use crate::engine::dispatch::firing::Firing;
+use crate::engine::dispatch::firing::GroupFiring;
 use crate::engine::dispatch::flush::Phase;
 use crate::engine::dispatch::group::GroupSlot;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
+use crate::engine::dispatch::receipts::Receipts;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::Route;
 use crate::model::{AlertId, Change, EscalateWhen, Timestamp};
@@ -42,8 +43,7 @@ impl LocalDelivery {
         // These two rule out most rules without a pass over the alerts.
         let oldest = clocks.started.iter().map(|(_, started)| *started).min().unwrap_or(now);
         let all = group.receiver.all();
-        let is_delivered =
-            group.members.iter().all(|member| (all - member.firing.delivered).is_empty());
+        let is_delivered = group.members.iter().all(|member| member.has_paged(all));
         let mut next = Timestamp::MAX;
         if let Some((plan, route_index)) = self.source_route(source)
             && let Some(route) = plan.routes.get(route_index)
@@ -119,7 +119,7 @@ impl LocalDelivery {
         (source, slot): (GroupSlot, GroupSlot),
         id: AlertId,
         now: Timestamp,
-    ) -> Option<Firing> {
+    ) -> Option<GroupFiring> {
         let old = self.dispatcher.group(slot)?.member(id)?.firing;
         self.derived_firing((source, slot), id, now).filter(|new| new.due_since > old.due_since)
     }
@@ -130,7 +130,7 @@ impl LocalDelivery {
         (source, slot): (GroupSlot, GroupSlot),
         id: AlertId,
         now: Timestamp,
-    ) -> Option<Firing> {
+    ) -> Option<GroupFiring> {
         let mut firing = self.dispatcher.group(source)?.member(id)?.firing.escalated();
         if self.dispatcher.group(slot)?.announces_acknowledgements() {
             firing.due_since = self.acknowledged_at(source, id, now).unwrap_or_default();
@@ -211,11 +211,8 @@ impl LocalDelivery {
             .into_iter()
             .flat_map(|receiver| &receiver.integrations);
         let entries = integrations.filter_map(|(id, _)| self.nflog.get(&key, id));
-        // Without `send_resolved`, an entry goes on listing an alert whose escalation has ended.
-        let listed =
-            entries.flat_map(|entry| entry.firing.iter().map(|hash| (*hash, entry.timestamp)));
-        let is_open = |(hash, at): &(u64, Timestamp)| self.firings.end_in(&key, *hash) < Some(*at);
-        let logged: HashSet<u64> = listed.filter(is_open).map(|(hash, _)| hash).collect();
+        let logged: HashSet<u64> =
+            entries.flat_map(|entry| Receipts::open_in(entry, &key, &self.firings)).collect();
         let ids = members
             .filter(|member| logged.contains(&member.hash))
             .map(|member| member.id)

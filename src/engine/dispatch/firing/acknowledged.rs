@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh64::xxh64;
 
-use super::Firing;
+use super::GroupFiring;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::outbox::Outbox;
@@ -57,7 +57,7 @@ impl Outbox {
     /// Reports the acknowledgements that started during a member's firing, even if either has ended.
     pub(in crate::engine::dispatch) fn report_acknowledged(
         &mut self,
-        (member, firing): (&GroupMember, Firing),
+        (member, firing): (&GroupMember, GroupFiring),
         silences: &Silences,
         grace: RestartGrace,
         now: Timestamp,

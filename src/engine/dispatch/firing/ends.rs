@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
-use super::Firing;
+use super::GroupFiring;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::nflog::Nflog;
 use crate::engine::routing::escalation::is_derived;
@@ -102,14 +102,14 @@ impl Firings {
     ) {
         let Some(member) = group.member(id) else { return };
         let (alert, ended_at) = (&member.alert, self.end_in(&group.key, member.hash));
-        let ongoing = Firing::ongoing(alert);
-        let due_since = |at| Firing { began_at: now, due_since: at, ..Firing::default() };
+        let ongoing = GroupFiring::ongoing(alert);
+        let due_since = |at| GroupFiring { began_at: now, due_since: at, ..GroupFiring::default() };
         let firing = match previous {
-            _ if !self.is_tracking() => Firing { began_at: ongoing.began_at, ..member.firing },
+            _ if !self.is_tracking() => GroupFiring { began_at: ongoing.began_at, ..member.firing },
             None if alert.is_resolved_at(now) => due_since(Timestamp::ZERO),
             // A reload has moved it.
             None if change.is_none() => {
-                Firing { due_since: ended_at.unwrap_or_default(), ..ongoing }
+                GroupFiring { due_since: ended_at.unwrap_or_default(), ..ongoing }
             }
             None => {
                 // Whatever was firing at a startup arrived within its grace period.
@@ -155,7 +155,7 @@ impl Firings {
 /// gap shows that the alert had ended.
 fn is_new_after_downtime(previous: &Alert, alert: &Alert, grace: RestartGrace) -> bool {
     previous.updated_at < grace.started_at
-        && Firing::ongoing(alert).began_at > previous.ends_at + GRACE_PERIOD
+        && GroupFiring::ongoing(alert).began_at > previous.ends_at + GRACE_PERIOD
 }
 
 /// Hash order must not affect a snapshot.

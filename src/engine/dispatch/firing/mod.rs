@@ -24,7 +24,7 @@ use crate::model::{Alert, AlertId, Silence, SilenceState, Timestamp};
 /// An alert's current firing in one group. Snapshots store this type, so the order of its fields is
 /// part of the journal format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Firing {
+pub(crate) struct GroupFiring {
     /// An acknowledgement covers the firing if it starts at this time or later.
     pub(crate) began_at: Timestamp,
     /// When its page became due: after the previous firing, or at the end of an acknowledgement.
@@ -37,7 +37,7 @@ pub(crate) struct Firing {
     pub(crate) was_attempted: bool,
 }
 
-impl Firing {
+impl GroupFiring {
     /// A firing whose beginning was not seen. It has nothing due beyond what the log lacks.
     pub(crate) fn ongoing(alert: &Alert) -> Self {
         // An alert that is pushed without `startsAt` starts at its `endsAt`, but fires on arrival.

@@ -1,6 +1,6 @@
 //! Brings a firing up to date with what peers have logged and what users have acknowledged.
 
-use super::{Firing, Firings};
+use super::{Firings, GroupFiring};
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::nflog::Nflog;
@@ -17,7 +17,7 @@ impl Firings {
         silences: &Silences,
         nflog: &Nflog,
         now: Timestamp,
-    ) -> Firing {
+    ) -> GroupFiring {
         let mut firing = member.firing;
         if !self.is_tracking() || !group.kind().is_routed() {
             return firing;
@@ -25,7 +25,7 @@ impl Firings {
         firing.make_due(self.end_in(&group.key, member.hash).unwrap_or_default());
         let acknowledgements = || silences.acknowledgements(member.id, now);
         // A peer that notified the alert before it arrived here vouches for its `startsAt`.
-        let earliest = Firing::ongoing(&member.alert).began_at.max(firing.due_since);
+        let earliest = GroupFiring::ongoing(&member.alert).began_at.max(firing.due_since);
         if acknowledgements()
             .any(|silence| (earliest..firing.began_at).contains(&silence.starts_at))
             && group.entries(nflog).any(|entry| {
@@ -46,14 +46,14 @@ impl Firings {
 
 /// When an acknowledgement stopped applying. One from before the firing may have covered the previous
 /// one, or this one before a new peer received it.
-fn end_for(firing: &Firing, acknowledgement: &Silence) -> Timestamp {
+fn end_for(firing: &GroupFiring, acknowledgement: &Silence) -> Timestamp {
     let covers = firing.began_at <= acknowledgement.starts_at;
     if covers { acknowledgement.ends_at } else { acknowledgement.ends_at.min(firing.began_at) }
 }
 
 impl AggregationGroup {
     /// Replaces a member's firing. Its escalation clock restarts if its page has become due since.
-    pub(crate) fn set_firing(&mut self, id: AlertId, firing: Firing) {
+    pub(crate) fn set_firing(&mut self, id: AlertId, firing: GroupFiring) {
         let Some(member) = self.member_mut(id) else { return };
         let old = std::mem::replace(&mut member.firing, firing);
         if let Some(clocks) = &mut self.clocks

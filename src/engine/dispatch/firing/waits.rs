@@ -47,7 +47,7 @@ impl LocalDelivery {
         if member.orphaned || all.is_empty() || !self.grace.is_firing(&member.alert, now) {
             return;
         }
-        let wait = if (all - member.firing.delivered).is_empty() {
+        let wait = if member.has_paged(all) {
             (DecisionReason::AlreadyNotified, None)
         } else if self.is_covered(id) {
             (DecisionReason::Covered, None)

@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use crate::engine::cluster::Cluster;
 use crate::engine::counts::{IntegrationCounts, PipelineCounts};
+use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::firing::Firings;
 use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::nflog::Nflog;
 use crate::engine::dispatch::outbox::Outbox;
+use crate::engine::dispatch::receipts::Receipts;
 use crate::engine::fallback::coverage::Coverage;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::mute::silence::Silences;
@@ -54,6 +56,28 @@ impl FlushContext<'_> {
         }
         let member = self.group.member(id);
         member.is_some_and(|member| member.firing.is_acknowledged(id, self.silences, self.now))
+    }
+
+    /// Returns true if the alert needs no page from this group at present.
+    pub(crate) fn is_idle(&self, id: AlertId) -> bool {
+        self.is_covered(id) || self.is_not_due(id)
+    }
+
+    /// Returns true if a firing alert causes no repeats.
+    pub(crate) fn is_quiet(&self, id: AlertId) -> bool {
+        self.is_idle(id) || self.is_acknowledged(id)
+    }
+
+    /// Returns true if alerts are firing for an integration and all of them are quiet.
+    pub(super) fn are_all_quiet(&self, bit: u8, batch: &FlushBatch) -> bool {
+        let mut firing = batch.firing(bit).peekable();
+        firing.peek().is_some() && firing.all(|alert| self.is_quiet(alert.id))
+    }
+
+    /// See [`Receipts::awaited`].
+    pub(super) fn awaited(&self, integration: &IntegrationId, batch: &FlushBatch) -> Vec<u64> {
+        let entry = self.nflog.get(&self.group.key, integration);
+        Receipts::awaited(entry, batch, self.group, self.firings, self.now < self.grace.ends_at())
     }
 
     pub(super) fn counts_of(&mut self, integration: &IntegrationId) -> &mut IntegrationCounts {

@@ -3,10 +3,11 @@
 use super::context::FlushContext;
 use crate::engine::decision::{DecisionReason, FiringDecision};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
-use crate::engine::dispatch::firing::Firing;
+use crate::engine::dispatch::firing::GroupFiring;
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, Phase, RunState};
-use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::dispatch::member::GroupMember;
+use crate::engine::dispatch::receipts::Receipts;
+use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::NotificationReason;
 
 /// Reports the due pages of a flush that cannot go on at once.
@@ -25,9 +26,9 @@ pub(super) fn report_held(flush: &Flush, context: &mut FlushContext<'_>) {
         }
     };
     for alert in flush.batch.unmuted().filter(|alert| !alert.resolved) {
-        let is_notified = context.group.member(alert.id).is_some_and(|member| {
-            (context.group.receiver.all() - member.firing.delivered).is_empty()
-        });
+        let all = context.group.receiver.all();
+        let is_notified =
+            context.group.member(alert.id).is_some_and(|member| member.has_paged(all));
         if !alert.pending.is_empty() && !is_notified && !context.is_covered(alert.id) {
             let decision = context.group.decision(context.now, &alert.alert, wait);
             context.outbox.reports.decide(context.now, decision);
@@ -58,9 +59,9 @@ pub(super) fn report_sent(
     if !context.outbox.reports.is_enabled() {
         return;
     }
-    let last = LastNotification::of(context.nflog.get(&context.group.key, &run.integration));
+    let receipts = run.receipts(context.group, context.nflog);
     for alert in batch.firing(run.bit) {
-        let Some(reason) = special_reason(alert, run, &last, batch, context) else { continue };
+        let Some(reason) = special_reason(alert, run, &receipts, batch, context) else { continue };
         let decision = context.group.decision(batch.at, &alert.alert, (reason, None));
         let decision = FiringDecision { integration: Some(run.bit), ..decision };
         context.outbox.reports.decide(context.now, decision);
@@ -70,14 +71,14 @@ pub(super) fn report_sent(
 fn special_reason(
     alert: &FlushAlert,
     run: &IntegrationRun,
-    last: &LastNotification,
+    receipts: &Receipts,
     batch: &FlushBatch,
     context: &FlushContext<'_>,
 ) -> Option<DecisionReason> {
     let member = context.group.member(alert.id)?;
-    if member.unconfirmed.contains(run.bit) {
+    if member.in_doubt().contains(run.bit) {
         Some(DecisionReason::Unconfirmed)
-    } else if !member.firing.delivered.contains(run.bit) {
+    } else if !member.has_paged(IntegrationSet::single(run.bit)) {
         let was_acknowledged = has_lost_acknowledgement(member, run.bit, context);
         let is_forced = context.coverage.is_some_and(|coverage| coverage.forced_until.is_some());
         let forced = is_forced.then_some(DecisionReason::FallbackOn);
@@ -88,7 +89,7 @@ fn special_reason(
     } else if run.logged_at.is_zero() {
         Some(DecisionReason::LogExpired)
     } else {
-        (!last.has_firing(alert.hash)).then_some(DecisionReason::Unmuted)
+        (!receipts.lists(alert.hash)).then_some(DecisionReason::Unmuted)
     }
 }
 
@@ -99,14 +100,15 @@ pub(super) fn is_after_acknowledgement(
     context: &FlushContext<'_>,
 ) -> bool {
     let members = batch.firing(bit).filter_map(|alert| context.group.member(alert.id));
-    let mut due = members.filter(|member| !member.firing.delivered.contains(bit)).peekable();
+    let mut due =
+        members.filter(|member| !member.has_paged(IntegrationSet::single(bit))).peekable();
     due.peek().is_some() && due.all(|member| has_lost_acknowledgement(member, bit, context))
 }
 
 fn has_lost_acknowledgement(member: &GroupMember, bit: u8, context: &FlushContext<'_>) -> bool {
-    let Firing { began_at, due_since, .. } = member.firing;
+    let GroupFiring { began_at, due_since, .. } = member.firing;
     let mut acknowledgements = context.silences.acknowledgements(member.id, context.now);
-    member.notified.contains(bit)
+    member.told().contains(bit)
         && due_since > began_at
         && acknowledgements.any(|silence| silence.ends_at == due_since)
 }

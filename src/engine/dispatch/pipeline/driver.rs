@@ -2,7 +2,7 @@
 
 use super::context::FlushContext;
 use super::decisions::report_held;
-use super::dedup::dedup;
+use super::deduplicate::deduplicate_run;
 use super::escalation::{escalation, has_withdrawn, update_clocks};
 use super::fallback::fallback;
 use super::firings::update_firings;
@@ -123,7 +123,7 @@ fn deduplicate(flush: &mut Flush, context: &mut FlushContext<'_>) {
         stage(&mut flush.batch, context);
     }
     for run in flush.runs.iter_mut().filter(|run| !run.is_done()) {
-        dedup(run, &mut flush.batch, context);
+        deduplicate_run(run, &mut flush.batch, context);
     }
 }
 

@@ -110,7 +110,7 @@ pub(super) fn update_clocks(batch: &FlushBatch, context: &mut FlushContext<'_>) 
 pub(super) fn count_escalated(bit: u8, batch: &FlushBatch, context: &mut FlushContext<'_>) {
     let Some(rule) = &batch.options.escalation else { return };
     let is_first = |alert: &&FlushAlert| {
-        context.group.member(alert.id).is_some_and(|member| member.firing.delivered.is_empty())
+        context.group.member(alert.id).is_some_and(|member| !member.has_paged_any())
     };
     let count = batch.firing(bit).filter(is_first).count() as u64;
     let key = (Arc::clone(&rule.from), Arc::clone(&rule.to), rule.when);

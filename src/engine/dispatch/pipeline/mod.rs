@@ -12,10 +12,10 @@
 //! To add a stage that drops alerts, write a `Stage` function in a file of its own and list it in
 //! `BEFORE_WAIT` or `AFTER_WAIT` in `driver`. `silence` is the smallest example.
 
-mod awaited;
 pub(super) mod context;
 mod decisions;
-pub(crate) mod dedup;
+mod dedup;
+mod deduplicate;
 pub(super) mod driver;
 mod escalation;
 mod fallback;

@@ -14,7 +14,6 @@ use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::{
     FIRST_ATTEMPT_TIMEOUT, Flush, IntegrationRun, Phase, RunState, flush_timeout,
 };
-use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
     Alert, DeliveryId, DeliveryOutcome, FailureReason, Fingerprint, Notification,
@@ -140,9 +139,9 @@ fn newly_firing(
     if run.reason != NotificationReason::NewAlertsAdded {
         return Arc::default();
     }
-    let last = LastNotification::of(context.nflog.get(&context.group.key, &run.integration));
+    let receipts = run.receipts(context.group, context.nflog);
     let new = batch.firing(run.bit).filter(|alert| {
-        context.group.member(alert.id).is_none_or(|member| !last.covers(member, run.bit))
+        context.group.member(alert.id).is_none_or(|member| !receipts.covers(member))
     });
     new.map(|alert| alert.alert.fingerprint()).collect()
 }

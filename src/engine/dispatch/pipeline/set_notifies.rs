@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::awaited::awaited;
 use super::context::FlushContext;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::FlushBatch;
@@ -32,7 +31,7 @@ pub(super) fn set_notifies(
     finish_run(run, false, outcome, batch, context);
     let key = context.log_key(&run.integration);
     let (mut firing, resolved) = batch.hashes(run.bit);
-    firing.extend(awaited(run, batch, context).into_iter().flat_map(kept));
+    firing.extend(context.awaited(&run.integration, batch).into_iter().flat_map(kept));
     // Usually one list is empty, and the default needs no allocation.
     let [firing, resolved] =
         [firing, resolved].map(|all| if all.is_empty() { Arc::default() } else { all.into() });
@@ -79,17 +78,7 @@ pub(super) fn finish_run(
         let is_firing = alert.firing_for.contains(run.bit);
         let is_resolved = alert.resolved_for.contains(run.bit);
         if let Some(member) = context.group.member_mut(alert.id) {
-            if is_firing || is_resolved {
-                member.notified.set(run.bit, is_firing);
-                if was_sent || is_resolved {
-                    member.firing.delivered.set(run.bit, is_firing);
-                }
-            }
-            // An orphan that fires again was not in the notification, so its resolve is still to
-            // come.
-            if !member.orphaned || is_resolved {
-                member.unconfirmed.remove(run.bit);
-            }
+            member.record_told(run.bit, alert, was_sent);
         }
         let outcome = if is_resolved && !run.send_resolved {
             Outcome::Suppressed(Suppression::SendResolved)

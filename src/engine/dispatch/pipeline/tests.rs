@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::context::FlushContext;
-use super::dedup::{Candidate, needs_update};
+use super::dedup::{Decision, dedup};
 use super::driver::BEFORE_WAIT;
 use super::retry;
 use super::set_notifies::set_notifies;
@@ -16,6 +16,7 @@ use crate::engine::dispatch::dispatcher::Dispatcher;
 use crate::engine::dispatch::flush::{Flush, IntegrationRun};
 use crate::engine::dispatch::nflog::{Nflog, alert_hash};
 use crate::engine::dispatch::outbox::Outbox;
+use crate::engine::dispatch::receipts::Receipts;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::mute::silence::Silences;
 use crate::engine::routing::definition::{
@@ -32,24 +33,42 @@ use crate::model::{
 
 const NOW: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
 
-fn entry(firing: &[u64], resolved: &[u64], minutes_ago: u64) -> LogEntry {
-    LogEntry {
-        timestamp: NOW - Duration::from_mins(minutes_ago),
-        expires_at: NOW,
-        firing: firing.into(),
-        resolved: resolved.into(),
-        receiver_data: None,
-        by: NotifiedBy::Us,
-        peer: None,
-    }
+/// The reason to flush alerts after a notification `minutes_ago`. A name that starts with `-` is
+/// resolved, and `repeat_interval` is 1h.
+fn reason(
+    logged: &[&str],
+    flushed: &[&str],
+    send_resolved: bool,
+    minutes_ago: u64,
+) -> NotificationReason {
+    let mut reason = NotificationReason::None;
+    with_context(|context| {
+        let (firing, resolved) = batch(context.plan, logged).hashes(0);
+        let entry = (!logged.is_empty()).then(|| LogEntry {
+            timestamp: NOW - Duration::from_mins(minutes_ago),
+            expires_at: NOW,
+            firing: firing.into(),
+            resolved: resolved.into(),
+            receiver_data: None,
+            by: NotifiedBy::Us,
+            peer: None,
+        });
+        let mut batch = batch(context.plan, flushed);
+        Arc::make_mut(&mut batch.options).repeat_interval = Duration::from_hours(1);
+        let run = IntegrationRun::new(&context.group.receiver.integrations[0].0, send_resolved, 0);
+        if let Decision::Notify(found) =
+            dedup(&run, &Receipts::new(0, send_resolved, entry), &batch, context)
+        {
+            reason = found;
+        }
+    });
+    reason
 }
 
-/// Splits alerts, one per letter, into firing (upper case) and resolved (lower case) hashes.
-fn hashes(alerts: &str) -> [Vec<u64>; 2] {
-    [true, false].map(|is_firing| {
-        let letters = alerts.bytes().filter(|letter| letter.is_ascii_uppercase() == is_firing);
-        letters.map(|letter| u64::from(letter.to_ascii_lowercase())).collect()
-    })
+/// Reads one alert per letter: firing in upper case, resolved in lower case.
+fn names(alerts: &str) -> Vec<&'static str> {
+    let name = |letter| ["a", "b", "c", "-a", "-b", "-c"]["ABCabc".find(letter).unwrap()];
+    alerts.chars().map(name).collect()
 }
 
 #[test]
@@ -81,13 +100,8 @@ fn dedup_compares_with_what_was_notified() {
         ("Ab", "Ab", [NONE, REPEAT, NONE, REPEAT]),
     ];
     for (logged, flushed, reasons) in observed_in_alertmanager_0_33.into_iter().chain(others) {
-        let ([was_firing, was_resolved], [firing, resolved]) = (hashes(logged), hashes(flushed));
         let found = columns.map(|(send_resolved, age)| {
-            let entry = (!logged.is_empty()).then(|| entry(&was_firing, &was_resolved, age));
-            let repeat_interval = Some(Duration::from_hours(1));
-            let candidate =
-                Candidate { firing: &firing, resolved: &resolved, send_resolved, repeat_interval };
-            needs_update(entry.as_ref(), candidate, NOW)
+            reason(&names(logged), &names(flushed), send_resolved, age)
         });
         assert_eq!(found, reasons, "{logged:?}, then {flushed:?}");
     }
@@ -95,18 +109,10 @@ fn dedup_compares_with_what_was_notified() {
 
 #[test]
 fn large_lists_are_compared_as_sets() {
-    let many: Vec<u64> = (0..1000).collect();
-    let candidate = Candidate {
-        firing: &many[1..],
-        resolved: &[],
-        send_resolved: true,
-        repeat_interval: Some(Duration::from_mins(10)),
-    };
-    assert_eq!(needs_update(Some(&entry(&many, &[], 1)), candidate, NOW), NotificationReason::None);
-    assert_eq!(
-        needs_update(Some(&entry(&many[2..], &[], 1)), candidate, NOW),
-        NotificationReason::NewAlertsAdded
-    );
+    let many: Vec<String> = (0..1000).map(|number| number.to_string()).collect();
+    let many: Vec<&str> = many.iter().map(String::as_str).collect();
+    assert_eq!(reason(&many, &many[1..], true, 1), NotificationReason::None);
+    assert_eq!(reason(&many[2..], &many[1..], true, 1), NotificationReason::NewAlertsAdded);
 }
 
 #[test]
@@ -188,15 +194,8 @@ fn each_muting_stage_drops_its_alerts() {
             describe(&mut trace, name, &batch.alerts);
         }
     });
-    let (firing, resolved) = batch.hashes(0);
-    let candidate = Candidate {
-        firing: &firing,
-        resolved: &resolved,
-        send_resolved: true,
-        repeat_interval: Some(batch.options.repeat_interval),
-    };
-    let known = entry(&[alert_hash(&labels("a")), alert_hash(&labels("z"))], &[], 1);
-    assert_eq!(needs_update(Some(&known), candidate, NOW), NotificationReason::NewAlertsAdded);
+    let [a, source, z] = ["a", "source", "z"].map(|name| alert_hash(&labels(name)));
+    assert_eq!(batch.hashes(0), (vec![a, source], vec![z]));
     insta::assert_snapshot!(trace, @r#"
     inhibit: keeps a silenced -silenced-too source -z; drops inhibited (inhibition), inhibited-too (inhibition)
     time active: keeps a silenced -silenced-too source -z; drops inhibited (inhibition), inhibited-too (inhibition)

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::values::{self, alert, at, destination, secs};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
-use crate::engine::dispatch::firing::Firing;
+use crate::engine::dispatch::firing::GroupFiring;
 use crate::engine::dispatch::flush::{Flush, Phase};
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
@@ -167,7 +167,7 @@ fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
         pending: IntegrationSet::from_bits(1),
         notified: IntegrationSet::from_bits(2),
         unconfirmed: IntegrationSet::from_bits(8),
-        firing: Firing {
+        firing: GroupFiring {
             began_at: at(52),
             due_since: at(53),
             paused_at: at(54),

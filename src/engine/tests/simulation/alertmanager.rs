@@ -7,11 +7,9 @@ use std::time::Duration;
 use super::super::sim::{Answer, secs};
 use super::notifier::{Downtime, Message, Notifier, name};
 use crate::engine::dispatch::nflog::NotifiedAlerts;
-use crate::engine::dispatch::pipeline::dedup::{Candidate, needs_update};
 use crate::engine::{Nflog, Plan, PlanDefinition, alert_hash};
 use crate::model::{
-    Alert, IntegrationId, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp,
-    format_label_set,
+    Alert, IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp, format_label_set,
 };
 
 type GroupName = (usize, String);
@@ -171,15 +169,16 @@ impl Alertmanager {
         let hashes = |alerts: &[&Arc<Alert>]| -> Vec<u64> {
             alerts.iter().map(|alert| alert_hash(&alert.labels)).collect()
         };
-        let candidate = Candidate {
-            firing: &hashes(&firing),
-            resolved: &hashes(&resolved),
-            send_resolved: run.send_resolved,
-            repeat_interval: Some(Duration::from_hours(100)),
-        };
-        let entry = self.log.get(key, &run.integration);
         let is_new = run.was_attempted
-            || needs_update(entry, candidate, flush.at) != NotificationReason::None;
+            || match self.log.get(key, &run.integration).filter(|entry| !entry.firing.is_empty()) {
+                None => !firing.is_empty(),
+                Some(entry) => {
+                    firing.is_empty()
+                        || !entry.is_firing_subset(&hashes(&firing))
+                        || (run.send_resolved && !entry.is_resolved_subset(&hashes(&resolved)))
+                        || entry.timestamp < flush.at - Duration::from_hours(100)
+                }
+            };
         if !is_new {
             run.due = None;
             return;

@@ -1,0 +1,70 @@
+//! Prepares one integration's view of a flush for the dedup stage, and acts on its decision.
+
+use super::context::FlushContext;
+use super::decisions::report_pending;
+use super::dedup::{Decision, dedup};
+use super::escalation::hide_unescalated;
+use super::set_notifies::{finish_run, renew_entry};
+use crate::engine::decision::DecisionReason;
+use crate::engine::dispatch::batch::FlushBatch;
+use crate::engine::dispatch::flush::{IntegrationRun, RunState};
+use crate::engine::dispatch::orphans::keep_unlogged_resolves;
+use crate::engine::dispatch::receipts::Receipts;
+use crate::model::{NotificationReason, Outcome, Suppression};
+
+/// Sets `run.reason`, and finishes the run if there is no reason to notify.
+pub(super) fn deduplicate_run(
+    run: &mut IntegrationRun,
+    batch: &mut FlushBatch,
+    context: &mut FlushContext<'_>,
+) {
+    // A stage after the wait or a reload has dropped every alert. That resolves nothing.
+    if !batch.has_unmuted() {
+        run.state = RunState::Done(true);
+        return;
+    }
+    let entry = context.nflog.query(&context.group.key, &run.integration);
+    run.logged_at = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
+    let receipts = Receipts::new(run.bit, run.send_resolved, entry);
+    receipts.classify_restored(batch, context);
+    hide_unescalated(run.bit, batch, context);
+    receipts.record_proven(batch, context);
+    run.reason = NotificationReason::None;
+    match dedup(run, &receipts, batch, context) {
+        Decision::Notify(reason) => {
+            let open = receipts.entry().filter(|_| reason != NotificationReason::FirstNotification);
+            run.receiver_data = open.and_then(|entry| entry.receiver_data.clone());
+            run.reason = reason;
+        }
+        Decision::UpToDate => skip(run, &receipts, batch, context),
+        Decision::LeftToPeer => {
+            keep_unlogged_resolves(run.bit, batch, receipts.entry());
+            skip(run, &receipts, batch, context);
+        }
+        Decision::Incomplete => {
+            // The resolves stay pending, and their alerts stay in the group.
+            context.group.mark_logged(context.nflog);
+            run.state = RunState::Done(true);
+        }
+    }
+}
+
+/// Finishes a run without a request.
+fn skip(
+    run: &mut IntegrationRun,
+    receipts: &Receipts,
+    batch: &mut FlushBatch,
+    context: &mut FlushContext<'_>,
+) {
+    if !receipts.is_by_peer() {
+        report_pending(run, DecisionReason::AlreadyNotified, batch, context);
+    }
+    let nothing_new = Outcome::Suppressed(Suppression::NothingNew);
+    finish_run(run, receipts.is_by_peer(), nothing_new, batch, context);
+    let soon = context.now + batch.options.group_interval * 2;
+    if receipts.entry().is_some_and(|entry| entry.expires_at <= soon)
+        && context.are_all_quiet(run.bit, batch)
+    {
+        renew_entry(run, batch, context);
+    }
+}

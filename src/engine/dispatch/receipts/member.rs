@@ -1,0 +1,43 @@
+//! The answers that need no log entry, for all of a receiver's integrations at once.
+
+use crate::engine::dispatch::firing::GroupFiring;
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::routing::integration_set::IntegrationSet;
+
+impl GroupMember {
+    /// The integrations that consider the alert firing, if only from an earlier firing.
+    pub(crate) fn told(&self) -> IntegrationSet {
+        self.notified
+    }
+
+    /// The integrations that may or may not have received a request with the alert.
+    pub(crate) fn in_doubt(&self) -> IntegrationSet {
+        self.unconfirmed
+    }
+
+    /// The integrations that may consider the alert firing.
+    pub(crate) fn known_to(&self) -> IntegrationSet {
+        self.notified | self.unconfirmed
+    }
+
+    /// Returns true if any integration may consider the alert firing.
+    pub(crate) fn is_known(&self) -> bool {
+        !self.known_to().is_empty()
+    }
+
+    /// The integrations that need no page of this `firing`. An alert `is_idle` while an Alertmanager
+    /// covers it or its escalation is not due, and then an earlier page is enough.
+    pub(crate) fn paged(&self, firing: &GroupFiring, is_idle: bool) -> IntegrationSet {
+        if is_idle { self.notified } else { firing.delivered }
+    }
+
+    /// Returns true if the page of its current firing has reached each of the `integrations`.
+    pub(crate) fn has_paged(&self, integrations: IntegrationSet) -> bool {
+        (integrations - self.firing.delivered).is_empty()
+    }
+
+    /// Returns true if that page has reached any integration.
+    pub(crate) fn has_paged_any(&self) -> bool {
+        !self.firing.delivered.is_empty()
+    }
+}
