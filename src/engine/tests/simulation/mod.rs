@@ -201,10 +201,13 @@ impl Total {
     }
 
     /// Single runs differ by chance, because groups flush at different times. Allows three standard
-    /// deviations.
-    fn assert_no_worse_than_baseline(&self) {
+    /// deviations, but no false resolve unless an Alertmanager could have caused it.
+    fn assert_no_worse_than_baseline(&self, setting: Setting) {
         for (violation, Count { ours, baseline, variance, worse }) in &self.0 {
-            let is_chance = ours.saturating_sub(*baseline).pow(2) <= 9 * variance;
+            let is_chance = match violation {
+                Violation::FalseResolve if !setting.before_alertmanager => *ours == 0,
+                _ => ours.saturating_sub(*baseline).pow(2) <= 9 * variance,
+            };
             assert!(
                 is_chance || matches!(violation, Violation::TradeOff(_) | Violation::Exempted(_)),
                 "{violation:?}, for example\n{}",
@@ -276,7 +279,7 @@ macro_rules! simulations {
             fn $name() {
                 let total = simulate($setting, seeded_config());
                 println!("{}\n{}", stringify!($name), total.table());
-                total.assert_no_worse_than_baseline();
+                total.assert_no_worse_than_baseline($setting);
             })*
         }
     };
