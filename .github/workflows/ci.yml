@@ -1,4 +1,4 @@
-# Runs .ci/run. On a version tag, also builds and publishes a release. See docs/dev/releasing.md.
+# Runs .ci/run and .ci/run --release. On a version tag, also builds and publishes a release. See docs/dev/releasing.md.
 name: CI
 
 on:
@@ -20,6 +20,10 @@ defaults:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        arguments: ["", --release advisories packaging performance fuzzing, --release long]
     runs-on: ubuntu-24.04
     container:
       image: rust:1.95-bookworm
@@ -37,10 +41,7 @@ jobs:
           init-shell: none
       # The checkout belongs to the runner's user, and .ci/lint runs git as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: github.ref_type != 'tag'
-        run: .ci/run
-      - if: github.ref_type == 'tag'
-        run: .ci/run --release
+      - run: .ci/run ${{ matrix.arguments }}
 
   packages:
     if: github.ref_type == 'tag'

@@ -4,7 +4,7 @@
 //!     TOCSIN_BINARY=$PWD/target/packages/tocsin \
 //!         cargo test --bench against_alertmanager -- instructions
 //!
-//! [`LIMITS`] apply to the binary that `.ci/run` builds. If `TOCSIN_BEFORE` names another binary,
+//! [`LIMITS`] apply to the binary of `.ci/run --release`. If `TOCSIN_BEFORE` names another binary,
 //! they are derived from that one's counts instead. `docs/dev/performance.md` describes the method.
 
 use std::ops::Range;
