@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{MockServer, Sink, Tocsin, TocsinBuilder, ago, eventually, ok};
 
-const RELEASES: [&str; 3] = ["e485d82", "dd421ce", "fa136ed"];
+const RELEASES: [&str; 4] = ["e485d82", "dd421ce", "fa136ed", "06d56cfd"];
 
 /// The alerts that fire at the end of the `always` scenario.
 const FIRING: [&str; 7] =
@@ -35,9 +35,12 @@ impl Fixture {
     fn all(scenario: &'static str) -> impl Iterator<Item = Self> {
         let endings =
             move |release| ["clean", "killed"].map(|ending| Self { release, scenario, ending });
-        let all = RELEASES.into_iter().flat_map(endings);
-        all.filter(move |fixture| scenario != "escalation" || !fixture.is_before_0_2())
-            .inspect(|fixture| println!("{fixture:?}"))
+        let first = match scenario {
+            "escalation" => 2,
+            "confirm" => 3,
+            _ => 0,
+        };
+        RELEASES.into_iter().skip(first).flat_map(endings).inspect(|it| println!("{it:?}"))
     }
 
     /// These have no escalation rules and no silence to hand over, and their fallback used the
@@ -70,7 +73,8 @@ impl Fixture {
 
     fn builder(self, alertmanager: String, receiver: &Sink) -> TocsinBuilder {
         let config = include_str!("../fixtures/releases/alertmanager.yml");
-        let mode = if self.scenario == "fallback" { "fallback" } else { "always" };
+        let mode =
+            if matches!(self.scenario, "fallback" | "confirm") { "fallback" } else { "always" };
         let builder = TocsinBuilder::forwarding_to(&[alertmanager])
             .file("alertmanager.yml", config.replace("RECEIVER", &receiver.address().to_string()))
             .flag("--config.file=alertmanager.yml")
@@ -233,5 +237,26 @@ async fn the_binary_ends_a_fallback_and_hands_over_its_silence_before_the_alerts
         // Without its list, tocsin would find the same silence in the journal.
         assert!(!tocsin.log().contains("Cannot read the list"), "{}", tocsin.log());
         assert_eq!(notifications(&receiver), [""; 0]);
+    }
+}
+
+#[tokio::test]
+async fn the_binary_keeps_an_overdue_alert_and_the_schedule_of_receiver_tests() {
+    for fixture in Fixture::all("confirm") {
+        let (alertmanager, receiver) = (Sink::start().await, Sink::start().await);
+        let mut tocsin = fixture
+            .builder(alertmanager.address().to_string(), &receiver)
+            .file("tocsin.yml", include_str!("../fixtures/releases/receiver-tests.yml"))
+            .flag("--config.file=tocsin.yml")
+            .flag("--delivery.confirm")
+            .start()
+            .await;
+        assert_eq!(tocsin.firing("alertname").await, ["Confirmed", "Overdue"]);
+        resend(&tocsin, &["Confirmed", "Overdue"]).await;
+        let resolve = |name| json!({ "labels": { "alertname": name }, "endsAt": ago(0) });
+        assert_eq!(tocsin.push(&json!([resolve("Confirmed"), resolve("Overdue")])).await, Ok(200));
+        receiver.wait_for_body(|body| body["status"] == "resolved").await;
+        assert_eq!(tocsin.stop().await, Some(0));
+        assert_eq!(notifications(&receiver), ["team resolved Overdue"]);
     }
 }

@@ -40,8 +40,9 @@ fn open(storage: &Path) -> History {
 
 #[tokio::test]
 async fn every_row_is_kept_and_every_notification_is_named() {
-    let fixtures = ["always", "fallback", "escalation"].into_iter().flat_map(Fixture::all);
-    let mut named = 0;
+    let fixtures =
+        ["always", "fallback", "escalation", "confirm"].into_iter().flat_map(Fixture::all);
+    let (mut named, mut versions) = (0, Vec::new());
     // The first release had no history.
     for fixture in fixtures.filter(|fixture| fixture.release != "e485d82") {
         let directories = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
@@ -53,16 +54,20 @@ async fn every_row_is_kept_and_every_notification_is_named() {
         .await;
         for entry in &found.entries {
             assert_eq!(entry.names.iter().map(|alerts| alerts.count).sum::<u64>(), entry.count);
-            assert!(entry.names.iter().all(|alerts| alerts.labels.is_some()), "{entry:?}");
+            // The alert of a receiver test is never stored.
+            let has_labels = entry.names.iter().all(|alerts| alerts.labels.is_some());
+            assert_eq!(has_labels, entry.why != "receiver test", "{entry:?}");
             named += 1;
         }
         let [old, new] = [old, new]
             .map(|storage| Connection::open(storage.join("history.db")).expect("a history"));
-        assert_ne!(rows(&old, "PRAGMA user_version"), rows(&new, "PRAGMA user_version"));
+        versions.push(rows(&new, "PRAGMA user_version"));
         for query in queries(&old) {
             assert_eq!(rows(&old, &query), rows(&new, &query), "{query}");
         }
         history.stop();
     }
     assert!(named > 20, "{named}");
+    versions.dedup();
+    assert_eq!(versions.len(), 1, "every history has the current schema: {versions:?}");
 }
