@@ -327,6 +327,12 @@ pub struct Options {
         value_parser = Regex::matcher)]
     pub confirm_only: Option<Regex>,
 
+    /// Alerts that must reach a pager, such as 'severity="critical"'. A pager is an integration that
+    /// --delivery.confirm-only matches. Such an alert is overdue if no route leads to one. Repeatable.
+    #[arg(long = "delivery.must-page", help_heading = DELIVERY, value_name = "MATCHERS",
+        value_parser = parse_one_selector)]
+    pub must_page: Vec<Matchers>,
+
     /// Maximum number of silences, including expired ones. 0 means unlimited.
     #[arg(long = "silences.max-silences", help_heading = NOTIFICATIONS, value_name = "N",
         default_value_t = 0, value_parser = negative_is_zero(str::parse::<usize>))]
