@@ -146,7 +146,7 @@ fn confirmation_lines(confirmation: &Value) -> Vec<String> {
     if confirmation["readAt"].is_null() {
         return vec!["Confirmation: no notification log has been read yet".to_owned()];
     }
-    let counts = ["confirmed", "waiting", "muted", "overdue", "unknown", "excluded"]
+    let counts = ["confirmed", "waiting", "muted", "overdue", "unknown", "excluded", "misrouted"]
         .map(|state| format!("{} {state}", confirmation["alerts"][state]));
     let reasons = confirmation["unknownReasons"].as_array().into_iter().flatten();
     let reasons = reasons.map(|reason| format!("  unknown    {}", text(reason)));

@@ -116,6 +116,8 @@ impl Format {
             None => "not delivered".to_owned(),
         };
         let target = format!("{}/{}", text(&problem["receiver"]), text(&problem["integration"]));
+        // A misrouted alert has no receiver.
+        let target = target.trim_start_matches('/').to_owned();
         let name = self.quote(text(&problem["alertname"]));
         let alerts = match problem["alerts"].as_u64() {
             Some(count @ 2..) => format!("{name} and {} more", count - 1),

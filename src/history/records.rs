@@ -48,11 +48,12 @@ pub enum NotificationOutcome {
     UpstreamMuted,
     UpstreamNoIntegrations,
     UpstreamUnknown,
+    UpstreamMisrouted,
 }
 
 impl NotificationOutcome {
     /// In the order of the discriminants.
-    pub(super) const ALL: [Self; 19] = [
+    pub(super) const ALL: [Self; 20] = [
         Self::Pending,
         Self::Notified,
         Self::Resolved,
@@ -72,6 +73,7 @@ impl NotificationOutcome {
         Self::UpstreamMuted,
         Self::UpstreamNoIntegrations,
         Self::UpstreamUnknown,
+        Self::UpstreamMisrouted,
     ];
 
     #[must_use]
@@ -96,6 +98,7 @@ impl NotificationOutcome {
             Self::UpstreamMuted => "alertmanager_muted",
             Self::UpstreamNoIntegrations => "alertmanager_no_integrations",
             Self::UpstreamUnknown => "alertmanager_unknown",
+            Self::UpstreamMisrouted => "alertmanager_misrouted",
         }
     }
 
@@ -110,7 +113,7 @@ impl NotificationOutcome {
     }
 
     pub(super) const fn is_overdue(self) -> bool {
-        matches!(self, Self::UpstreamOverdue | Self::UpstreamExcluded)
+        matches!(self, Self::UpstreamOverdue | Self::UpstreamExcluded | Self::UpstreamMisrouted)
     }
 
     /// Returns true if this is the state of an alert at an Alertmanager.
@@ -127,6 +130,7 @@ impl NotificationOutcome {
                 | Self::UpstreamMuted
                 | Self::UpstreamNoIntegrations
                 | Self::UpstreamUnknown
+                | Self::UpstreamMisrouted
         )
     }
 

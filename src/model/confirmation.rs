@@ -25,6 +25,8 @@ pub enum ConfirmationSubject {
     /// A receiver without integrations.
     Receiver(Arc<str>),
     Integration(IntegrationId),
+    /// The pager that a must-page alert should reach, and that no route leads to.
+    Pager,
 }
 
 /// `accepted_at` is zero if the acceptance preceded tocsin's startup, and so is a `deadline` that was
@@ -55,6 +57,54 @@ pub enum ConfirmationState {
     NoIntegrations,
     /// There is no evidence. The string says why, and what to change.
     Unknown(Arc<str>),
+    /// As `Overdue`, for [`ConfirmationSubject::Pager`].
+    Misrouted {
+        accepted_at: Timestamp,
+        deadline: Timestamp,
+    },
+}
+
+/// Orders the states of an alert. The first one counts for the whole alert.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Precedence {
+    Misrouted,
+    Overdue,
+    Unknown,
+    Waiting,
+    Confirmed,
+    Excluded,
+    Muted,
+    NoIntegrations,
+}
+
+impl ConfirmationState {
+    pub(crate) const fn precedence(&self) -> Precedence {
+        match self {
+            Self::Misrouted { .. } => Precedence::Misrouted,
+            Self::Overdue { .. } => Precedence::Overdue,
+            Self::Unknown(_) => Precedence::Unknown,
+            Self::Waiting { .. } => Precedence::Waiting,
+            Self::Confirmed { .. } => Precedence::Confirmed,
+            Self::Excluded { .. } => Precedence::Excluded,
+            Self::Muted(_) => Precedence::Muted,
+            Self::NoIntegrations => Precedence::NoIntegrations,
+        }
+    }
+
+    /// The deadline, if it has passed without a notification.
+    pub(crate) const fn missed_deadline(&self) -> Option<Timestamp> {
+        match self {
+            Self::Misrouted { deadline, .. }
+            | Self::Overdue { deadline, .. }
+            | Self::Excluded { deadline, .. } => Some(*deadline),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the fallback notifies an alert in this state.
+    pub(crate) const fn strands(&self) -> bool {
+        matches!(self, Self::Misrouted { .. } | Self::Overdue { .. })
+    }
 }
 
 /// What mutes an alert at an Alertmanager.

@@ -6,7 +6,8 @@ pub use super::change::{
     PendingAlerts, RejectedAlert, Sequence, Suppression,
 };
 pub use super::confirmation::{
-    Confirmation, ConfirmationState, ConfirmationSubject, UpstreamMute, UpstreamNotification,
+    Confirmation, ConfirmationState, ConfirmationSubject, Precedence, UpstreamMute,
+    UpstreamNotification,
 };
 pub use super::duration::{
     DurationError, format_duration, format_go_duration, parse_flag_duration, parse_go_duration,

@@ -46,6 +46,7 @@ export const OUTCOMES = {
   alertmanager_resolved: 'Alertmanager resolved',
   alertmanager_overdue: 'Overdue',
   alertmanager_excluded: 'Overdue, excluded',
+  alertmanager_misrouted: 'Misrouted',
   alertmanager_silenced: 'Alertmanager silenced',
   alertmanager_inhibited: 'Alertmanager inhibited',
   alertmanager_muted: 'Alertmanager muted',
@@ -130,7 +131,7 @@ function entryRow(entry, params, sorted) {
     <li class=${outcome}>
       <a data-row href=${linkTo('history', params, { alert, time })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
-        ${icon(outcome.replace('alertmanager_', '').replace(/overdue|excluded/, 'failed'))}
+        ${icon(outcome.replace('alertmanager_', '').replace(/overdue|excluded|misrouted/, 'failed'))}
         <span class="what">
           <span class=${isMixed ? 'mixed' : null}>${alertNames(entry)}${!isMixed && labels}</span>
           <span class="faint">${isMixed && labels}<bdi>${leadingSummary(entry)}</bdi></span>

@@ -27,12 +27,13 @@ const ICONS = {
   differs: 'warning',
   forwarded: 'sent',
   overdue: 'failed',
+  misrouted: 'failed',
 };
 /**
  * Every other kind is amber.
  * @type {Record<string, string>}
  */
-const TONES = { notified: 'good', failed: 'failed', overdue: 'failed' };
+const TONES = { notified: 'good', failed: 'failed', overdue: 'failed', misrouted: 'failed' };
 
 /**
  * @param {Verdict} verdict

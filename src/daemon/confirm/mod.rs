@@ -21,9 +21,13 @@ use crate::config::{Config, Coordinator};
 /// Rejects flags that cannot work with the configuration.
 pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
     let (is_enabled, is_limited) = (options.confirm, options.confirm_only.is_some());
+    let has_must_page = !options.must_page.is_empty();
     coordinator.subscribe(move |config: &Arc<Config>| {
         if is_limited && !is_enabled {
             return Err("--delivery.confirm-only needs --delivery.confirm".into());
+        }
+        if has_must_page && !is_enabled {
+            return Err("--delivery.must-page needs --delivery.confirm".into());
         }
         if is_enabled && config.prometheus.is_none() {
             return Err("--delivery.confirm has no Alertmanager to read: pass a prometheus.yml \

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::engine::{ConfirmationCounts, ConfirmationStates};
+use crate::engine::{ConfirmationCounts, ConfirmationStates, Plan};
 use crate::model::{Timestamp, printable_line};
 
 const EXCLUDES_ALL: &str = "--delivery.confirm-only matches no integration of the Alertmanagers, so \
@@ -14,18 +14,21 @@ const EXCLUDES_ALL: &str = "--delivery.confirm-only matches no integration of th
 #[derive(Debug, Default)]
 pub(crate) struct Summary {
     /// When the round began. `None` until the first one has ended.
-    pub(super) read_at: Option<Timestamp>,
+    pub(crate) read_at: Option<Timestamp>,
     pub(crate) counts: ConfirmationCounts,
     pub(crate) states: ConfirmationStates,
     /// The Alertmanagers by push URL, each with the reason why it cannot be read.
-    pub(super) logs: BTreeMap<Arc<str>, Option<Arc<str>>>,
+    pub(crate) logs: BTreeMap<Arc<str>, Option<Arc<str>>>,
     /// Why alerts are unknown although a log is readable.
     pub(super) other_reasons: Vec<Arc<str>>,
-    pub(super) excludes_all: bool,
+    pub(crate) excludes_all: bool,
+    /// The distinct configurations of the Alertmanagers, as last read.
+    #[allow(dead_code, reason = "for the audit of routes")]
+    pub(crate) plans: Vec<Arc<Plan>>,
 }
 
 impl Summary {
-    pub(super) fn by_state(&self) -> [(&'static str, usize); 6] {
+    pub(super) fn by_state(&self) -> [(&'static str, usize); 7] {
         let counts = &self.counts;
         [
             ("confirmed", counts.confirmed),
@@ -34,6 +37,7 @@ impl Summary {
             ("overdue", counts.overdue),
             ("unknown", counts.unknown),
             ("excluded", counts.excluded),
+            ("misrouted", counts.misrouted),
         ]
     }
 
@@ -89,6 +93,14 @@ impl Summary {
         }
         if self.excludes_all && !before.excludes_all {
             tracing::warn!(component = "confirmation", "{EXCLUDES_ALL}");
+        }
+        if self.counts.misrouted > before.counts.misrouted {
+            tracing::warn!(
+                component = "confirmation",
+                misrouted = self.counts.misrouted,
+                "Alertmanager routes alerts that match --delivery.must-page to no pager. Check \
+                 their labels and its routes, and see `tocsin explain`"
+            );
         }
         let overdue = self.counts.overdue;
         if overdue > before.counts.overdue {

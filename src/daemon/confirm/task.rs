@@ -57,6 +57,7 @@ impl ConfirmTask {
             settings: ConfirmSettings {
                 fallback_after: options.fallback_after,
                 only: options.confirm_only.clone(),
+                must_page: options.must_page.clone(),
             },
             interval: options.confirm_interval,
             sources: BTreeMap::new(),
@@ -140,6 +141,7 @@ impl ConfirmTask {
             logs: readable.chain(unreadable).collect(),
             other_reasons,
             excludes_all,
+            plans: confirmer.plans(),
         });
         Ok(confirmer)
     }

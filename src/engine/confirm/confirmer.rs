@@ -9,12 +9,14 @@ use smol_str::SmolStr;
 use super::acceptances::Forwarded;
 use super::clock::Clock;
 use super::entry::Entry;
-use super::firing::is_excluded;
+use super::pagers::{Pagers, Routing, excludes_all};
 use super::source::{ListedAlert, Reading};
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::report::Report;
+use crate::engine::routing::plan::Plan;
 use crate::model::{
-    AlertId, Confirmation, ConfirmationState, Destination, LabelSet, Regex, Timestamp,
+    AlertId, Confirmation, ConfirmationState, Destination, LabelSet, Matchers, Precedence, Regex,
+    Timestamp,
 };
 
 #[derive(Debug, Clone)]
@@ -23,6 +25,8 @@ pub struct ConfirmSettings {
     pub fallback_after: Duration,
     /// `--delivery.confirm-only`
     pub only: Option<Regex>,
+    /// `--delivery.must-page`
+    pub must_page: Vec<Matchers>,
 }
 
 /// Decides which alerts the Alertmanagers have delivered. A round calls, in order: [`Self::begin`],
@@ -30,7 +34,10 @@ pub struct ConfirmSettings {
 /// [`Self::questions`], and [`Self::decide`].
 #[derive(Debug)]
 pub struct Confirmer {
-    only: Option<Regex>,
+    settings: ConfirmSettings,
+    /// Of each entry, in this round.
+    routings: Vec<Routing>,
+    excludes_all: bool,
     clock: Clock,
     entries: BTreeMap<EntryHash, Entry>,
     /// What the fallback treated as overdue when the round began.
@@ -62,6 +69,8 @@ pub struct ConfirmationCounts {
     pub unknown: usize,
     /// They would be overdue without `--delivery.confirm-only`, and no integration has notified them.
     pub excluded: usize,
+    /// They must page, and their deadline has passed without a route to a pager.
+    pub misrouted: usize,
 }
 
 /// The states of the firing alerts, by their labels in tocsin.
@@ -88,9 +97,11 @@ impl ConfirmationStates {
 impl Confirmer {
     #[must_use]
     pub fn new(settings: ConfirmSettings, started_at: Timestamp) -> Self {
-        let ConfirmSettings { fallback_after, only } = settings;
+        let fallback_after = settings.fallback_after;
         Self {
-            only,
+            settings,
+            routings: Vec::new(),
+            excludes_all: false,
             clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
@@ -111,8 +122,9 @@ impl Confirmer {
         let mut old = std::mem::take(&mut self.entries);
         for forwarded in forwarded.entries {
             let set = forwarded.rules.set;
+            let new = || Entry::new(Arc::clone(&forwarded.rules));
             let entry =
-                self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_default());
+                self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_else(new));
             entry.begin(now, forwarded);
         }
     }
@@ -134,9 +146,18 @@ impl Confirmer {
 
     /// The `alertname`s whose groups each Alertmanager is to list. An alert without one has `""`.
     pub fn questions(&mut self) -> Vec<(Destination, BTreeSet<SmolStr>)> {
+        let routings = self.entries.values_mut().map(|entry| entry.update_routing(self.clock));
+        let before = std::mem::replace(&mut self.routings, routings.collect());
+        let is_same = |(old, new): (&Routing, &Routing)| {
+            (old.rules.set, &old.plans) == (new.rules.set, &new.plans)
+        };
+        let is_reloaded =
+            before.len() != self.routings.len() || !before.iter().zip(&self.routings).all(is_same);
+        self.excludes_all = excludes_all(self.settings.only.as_ref(), &self.routings);
+        let pagers = self.settings.pagers(&self.routings, self.excludes_all);
         let mut questions = Vec::new();
         for (&set, entry) in &mut self.entries {
-            entry.ask(self.clock);
+            entry.ask(self.clock, pagers, is_reloaded);
             for (url, source) in entry.sources.iter().filter(|(_, source)| !source.asked.is_empty())
             {
                 questions.push((Destination { set, url: Arc::clone(url) }, source.asked.clone()));
@@ -153,11 +174,12 @@ impl Confirmer {
     }
 
     pub fn decide(&mut self) -> Decision {
-        let mut decision = Decision::default();
+        let mut decision = Decision { excludes_all: self.excludes_all, ..Decision::default() };
+        let pagers = self.settings.pagers(&self.routings, self.excludes_all);
         let mut changes = OverdueChanges::default();
         let mut states: HashMap<LabelSet, Vec<Confirmation>> = HashMap::new();
         for (&set, entry) in &mut self.entries {
-            entry.decide(self.clock, self.only.as_ref(), &mut decision);
+            entry.decide(self.clock, pagers, &mut decision);
             for (&id, firing) in &entry.alerts {
                 let Some(sequence) = firing.forwarded.firing else { continue };
                 match (firing.forwarded.is_overdue, firing.is_overdue()) {
@@ -172,9 +194,6 @@ impl Confirmer {
         changes
             .removed
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
-        let mut integrations = self.entries.values().flat_map(Entry::integrations).peekable();
-        decision.excludes_all = integrations.peek().is_some()
-            && integrations.all(|(receiver, kind)| is_excluded(self.only.as_ref(), receiver, kind));
         decision.overdue = changes.into_option();
         states.values().for_each(|states| decision.counts.add(states));
         self.states = ConfirmationStates(Arc::new(states));
@@ -185,25 +204,32 @@ impl Confirmer {
     pub fn states(&self) -> ConfirmationStates {
         self.states.clone()
     }
+
+    /// The configurations of all entries, as last read.
+    #[must_use]
+    pub fn plans(&self) -> Vec<Arc<Plan>> {
+        self.routings.iter().flat_map(|entry| entry.plans.clone()).collect()
+    }
+}
+
+impl ConfirmSettings {
+    /// If `--delivery.confirm-only` excludes all integrations, the flag is wrong and not the routes.
+    fn pagers<'a>(&'a self, entries: &'a [Routing], excludes_all: bool) -> Pagers<'a> {
+        let must_page = if excludes_all { &[] } else { &self.must_page[..] };
+        Pagers { only: self.only.as_ref(), must_page, entries }
+    }
 }
 
 impl ConfirmationCounts {
     fn add(&mut self, states: &[Confirmation]) {
-        let rank = |known: &Confirmation| match known.state {
-            ConfirmationState::Overdue { .. } => 0,
-            ConfirmationState::Unknown(_) => 1,
-            ConfirmationState::Waiting { .. } => 2,
-            ConfirmationState::Confirmed { .. } => 3,
-            ConfirmationState::Excluded { .. } => 4,
-            ConfirmationState::Muted(_) | ConfirmationState::NoIntegrations => 5,
-        };
-        *match states.iter().map(rank).min() {
-            Some(0) => &mut self.overdue,
-            Some(1) => &mut self.unknown,
-            Some(3) => &mut self.confirmed,
-            Some(4) => &mut self.excluded,
-            Some(5) => &mut self.muted,
-            _ => &mut self.waiting,
+        *match states.iter().map(|known| known.state.precedence()).min() {
+            Some(Precedence::Misrouted) => &mut self.misrouted,
+            Some(Precedence::Overdue) => &mut self.overdue,
+            Some(Precedence::Unknown) => &mut self.unknown,
+            Some(Precedence::Waiting) | None => &mut self.waiting,
+            Some(Precedence::Confirmed) => &mut self.confirmed,
+            Some(Precedence::Excluded) => &mut self.excluded,
+            Some(Precedence::Muted | Precedence::NoIntegrations) => &mut self.muted,
         } += 1;
     }
 }

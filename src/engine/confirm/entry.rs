@@ -10,16 +10,17 @@ use super::clock::Clock;
 use super::confirmer::Decision;
 use super::firing::Firing;
 use super::logs::Logs;
+use super::pagers::{Failure, Pagers, Routing};
 use super::source::{Reading, Source, alertname};
 use super::tracked::Round;
 use crate::engine::report::Report;
+use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
-use crate::model::{
-    AlertId, Confirmation, ConfirmationState, Regex, Timestamp, UpstreamNotification,
-};
+use crate::model::{AlertId, Confirmation, ConfirmationState, Timestamp, UpstreamNotification};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Entry {
+    rules: Arc<AlertmanagerEntry>,
     /// By push URL.
     pub(super) sources: BTreeMap<Arc<str>, Source>,
     pub(super) alerts: BTreeMap<AlertId, Firing>,
@@ -30,6 +31,17 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    pub(super) fn new(rules: Arc<AlertmanagerEntry>) -> Self {
+        Self {
+            rules,
+            sources: BTreeMap::new(),
+            alerts: BTreeMap::new(),
+            plans: Vec::new(),
+            logs: Logs::default(),
+            notifications: Vec::new(),
+        }
+    }
+
     pub(super) fn begin(&mut self, now: Timestamp, forwarded: ForwardedEntry) {
         let mut sources = std::mem::take(&mut self.sources);
         for (url, accepted_at) in forwarded.alertmanagers {
@@ -68,25 +80,32 @@ impl Entry {
         }
     }
 
-    /// The receiver and the kind of each integration that its Alertmanagers have.
-    pub(super) fn integrations(&self) -> impl Iterator<Item = (&str, &str)> {
-        let receivers = self.plans.iter().flat_map(|plan| &plan.definition().receivers);
-        receivers.flat_map(|receiver| {
-            receiver.integrations.iter().map(|integration| (&*receiver.name, &*integration.kind))
-        })
+    /// Takes the configurations that were read in this round.
+    pub(super) fn update_routing(&mut self, clock: Clock) -> Routing {
+        let plans = distinct_plans(&round(&self.sources, clock));
+        if !plans.is_empty() {
+            self.plans = plans;
+        }
+        let (rules, plans) = (Arc::clone(&self.rules), self.plans.clone());
+        Routing { rules, plans, failure: self.best_source().1 }
+    }
+
+    /// The push URL that stands for the entry, and its failure if no Alertmanager can be read.
+    fn best_source(&self) -> (Arc<str>, Option<Failure>) {
+        let (url, error) = match self.sources.iter().min_by_key(|(_, it)| it.error.is_some()) {
+            Some((url, source)) => (Arc::clone(url), source.error.clone()),
+            None => ("".into(), Some("no Alertmanager is discovered".into())),
+        };
+        (Arc::clone(&url), error.map(|error| (url, error)))
     }
 
     /// Applies the logs, and notes in each source which `alertname`s it is to be asked about.
-    pub(super) fn ask(&mut self, clock: Clock) {
+    /// `is_reloaded` is true if the configuration of any entry has changed.
+    pub(super) fn ask(&mut self, clock: Clock, pagers: Pagers<'_>, is_reloaded: bool) {
         let round = round(&self.sources, clock);
-        let plans = distinct_plans(&round);
-        let is_changed = !plans.is_empty() && plans != self.plans;
-        if is_changed {
-            self.plans = plans;
-        }
         for firing in self.alerts.values_mut() {
-            if firing.is_firing() && (is_changed || firing.subjects.is_empty()) {
-                firing.route(&self.plans, clock.began_at);
+            if firing.is_firing() && (is_reloaded || firing.subjects.is_empty()) {
+                firing.route(&self.plans, pagers, clock.began_at);
             }
         }
         if round.sources.iter().any(|(_, source)| source.error.is_none()) {
@@ -104,20 +123,16 @@ impl Entry {
         }
     }
 
-    pub(super) fn decide(&mut self, clock: Clock, only: Option<&Regex>, decision: &mut Decision) {
+    pub(super) fn decide(&mut self, clock: Clock, pagers: Pagers<'_>, decision: &mut Decision) {
         let notifications = self.notifications.drain(..).map(Box::new);
         decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
         let failures =
             self.sources.iter().filter_map(|(url, source)| Some((url, source.failure()?)));
         decision.unreadable.extend(failures.map(|(url, why)| (Arc::clone(url), Arc::clone(why))));
         let round = round(&self.sources, clock);
-        let undiscovered = (Arc::from(""), Arc::from("no Alertmanager is discovered"));
-        let best = self.sources.iter().min_by_key(|(_, source)| source.error.is_some());
-        let whole = best.map_or((&undiscovered.0, Some(&undiscovered.1)), |(url, source)| {
-            (url, source.error.as_ref())
-        });
+        let (url, failure) = self.best_source();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
-            let states = firing.conclude(&round, only, whole);
+            let states = firing.conclude(&round, pagers, (&url, failure.as_ref()));
             report_changes(firing, &states, decision);
             firing.states = states;
         }

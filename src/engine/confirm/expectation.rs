@@ -15,10 +15,12 @@ pub(super) struct Timers {
     pub(super) repeat_interval: Duration,
 }
 
-/// The integrations that any of `plans` notifies of an alert, and its receivers without any.
+/// The integrations that any of `plans` notifies of an alert, and its receivers without any. A
+/// misrouted alert also waits for a pager, as long as for the slowest of its routes.
 pub(super) fn expected(
     plans: &[Arc<Plan>],
     labels: &LabelSet,
+    is_misrouted: bool,
 ) -> BTreeMap<ConfirmationSubject, Timers> {
     let mut all: BTreeMap<ConfirmationSubject, Timers> = BTreeMap::new();
     for plan in plans {
@@ -31,8 +33,10 @@ pub(super) fn expected(
             // An alert may just miss a flush that empties its group, and then wait in a new one.
             let flush_within =
                 options.group_wait.saturating_add(options.group_wait.max(options.group_interval));
-            for (id, _) in &receiver.integrations {
-                let timers = all.entry(ConfirmationSubject::Integration(id.clone())).or_default();
+            let ids = receiver.integrations.iter().map(|(id, _)| id.clone());
+            let pager = is_misrouted.then_some(ConfirmationSubject::Pager);
+            for subject in ids.map(ConfirmationSubject::Integration).chain(pager) {
+                let timers = all.entry(subject).or_default();
                 timers.flush_within = timers.flush_within.max(flush_within);
                 timers.repeat_interval = timers.repeat_interval.max(options.repeat_interval);
             }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::acceptances::ForwardedAlert;
 use super::expectation::{Timers, expected};
+use super::pagers::{Failure, Pagers, is_pager};
 use super::tracked::{Round, Tracked};
 use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::routing::plan::Plan;
@@ -55,8 +56,9 @@ impl Firing {
     }
 
     /// Routes the alert. If its integrations or timers have changed, every deadline starts over.
-    pub(super) fn route(&mut self, plans: &[Arc<Plan>], now: Timestamp) {
-        let expected = expected(plans, &self.labels);
+    pub(super) fn route(&mut self, plans: &[Arc<Plan>], pagers: Pagers<'_>, now: Timestamp) {
+        let is_misrouted = pagers.is_misrouted(plans, &self.labels, &self.forwarded.alert.labels);
+        let expected = expected(plans, &self.labels, is_misrouted);
         let known = self.subjects.iter().map(|(subject, tracked)| (subject, &tracked.timers));
         if known.eq(&expected) {
             return;
@@ -82,7 +84,7 @@ impl Firing {
     pub(super) fn has_question(&mut self, round: &Round<'_>) -> bool {
         self.asked.clear();
         for (subject, tracked) in &mut self.subjects {
-            if matches!(subject, ConfirmationSubject::Integration(_))
+            if !matches!(subject, ConfirmationSubject::Receiver(_))
                 && tracked.is_open(round)
                 && tracked.check_silences(&self.labels, round)
             {
@@ -96,56 +98,57 @@ impl Firing {
     pub(super) fn conclude(
         &mut self,
         round: &Round<'_>,
-        only: Option<&Regex>,
-        (url, failure): (&Arc<str>, Option<&Arc<str>>),
+        pagers: Pagers<'_>,
+        (url, failure): (&Arc<str>, Option<&Failure>),
     ) -> Vec<Confirmation> {
         let mut states = Vec::with_capacity(self.subjects.len());
-        let unreadable = || failure.map(|reason| (Arc::clone(url), Arc::clone(reason)));
         for (subject, tracked) in &mut self.subjects {
-            let (source, state) = if let ConfirmationSubject::Integration(id) = subject {
-                let is_asked = self.asked.contains(subject);
-                let unknown = is_asked
-                    .then(|| tracked.check_listings(&self.labels, &id.receiver, round))
-                    .and_then(|unknown| unknown.or_else(unreadable));
-                let (source, state) = tracked.conclude(self.forwarded.accepted_at, unknown, round);
-                (source, exclude(state, id, only))
-            } else {
-                (None, ConfirmationState::NoIntegrations)
+            let (receiver, doubt) = match subject {
+                ConfirmationSubject::Integration(id) => (Some(&*id.receiver), None),
+                ConfirmationSubject::Pager => {
+                    (None, pagers.unknown_entry(&self.forwarded.alert.labels))
+                }
+                ConfirmationSubject::Alert | ConfirmationSubject::Receiver(_) => {
+                    let (subject, state) = (subject.clone(), ConfirmationState::NoIntegrations);
+                    states.push(Confirmation { url: Arc::clone(url), subject, state });
+                    continue;
+                }
             };
+            let unknown = (self.asked.contains(subject))
+                .then(|| tracked.check_listings(&self.labels, receiver, doubt, round))
+                .and_then(|unknown| unknown.or_else(|| failure.cloned()));
+            let (source, state) = tracked.conclude(self.forwarded.accepted_at, unknown, round);
             let url = source.unwrap_or_else(|| Arc::clone(url));
+            let state = refine(state, subject, pagers.only);
             states.push(Confirmation { url, subject: subject.clone(), state });
         }
-        states.extend(unreadable().filter(|_| self.subjects.is_empty()).map(|(url, reason)| {
-            let state = ConfirmationState::Unknown(reason);
-            Confirmation { url, subject: ConfirmationSubject::Alert, state }
-        }));
+        states.extend(failure.filter(|_| self.subjects.is_empty()).cloned().map(
+            |(url, reason)| {
+                let state = ConfirmationState::Unknown(reason);
+                Confirmation { url, subject: ConfirmationSubject::Alert, state }
+            },
+        ));
         states
     }
 
     /// `None` while its receivers are unknown.
     pub(super) fn is_overdue(&self) -> Option<bool> {
-        let is_overdue =
-            |known: &Confirmation| matches!(known.state, ConfirmationState::Overdue { .. });
-        (!self.subjects.is_empty()).then(|| self.states.iter().any(is_overdue))
+        (!self.subjects.is_empty()).then(|| self.states.iter().any(|known| known.state.strands()))
     }
 }
 
-/// Applies `--delivery.confirm-only`.
-fn exclude(
+/// Tells the kinds of overdue apart.
+fn refine(
     state: ConfirmationState,
-    id: &IntegrationId,
+    subject: &ConfirmationSubject,
     only: Option<&Regex>,
 ) -> ConfirmationState {
-    match state {
-        ConfirmationState::Overdue { accepted_at, deadline }
-            if is_excluded(only, &id.receiver, &id.kind) =>
-        {
+    let ConfirmationState::Overdue { accepted_at, deadline } = state else { return state };
+    match subject {
+        ConfirmationSubject::Pager => ConfirmationState::Misrouted { accepted_at, deadline },
+        ConfirmationSubject::Integration(id) if !is_pager(only, &id.receiver, &id.kind) => {
             ConfirmationState::Excluded { accepted_at, deadline }
         }
-        other => other,
+        _ => state,
     }
-}
-
-pub(super) fn is_excluded(only: Option<&Regex>, receiver: &str, kind: &str) -> bool {
-    only.is_some_and(|only| !only.is_match(&format!("{receiver}/{kind}")))
 }

@@ -11,5 +11,6 @@ mod entry;
 mod expectation;
 mod firing;
 mod logs;
+mod pagers;
 pub(super) mod source;
 mod tracked;

@@ -146,8 +146,9 @@ impl Source {
         matching.into_iter().map(StoredSilence::silence).max_by_key(|silence| silence.ends_at)
     }
 
-    /// `None` if it was read, but not asked about the alert.
-    pub(super) fn finding(&self, labels: &LabelSet, receiver: &str) -> Option<Finding> {
+    /// `None` if it was read, but not asked about the alert. Without a `receiver`, the finding is
+    /// about a misrouted alert, which no time interval mutes.
+    pub(super) fn finding(&self, labels: &LabelSet, receiver: Option<&str>) -> Option<Finding> {
         if let Some(error) = &self.error {
             return Some(Finding::Unknown(Arc::clone(error)));
         }
@@ -163,7 +164,7 @@ impl Source {
 
 impl Status {
     /// `listed` has one item for each of the alert's groups.
-    fn judge(&self, labels: &LabelSet, receiver: &str, listed: &[ListedAlert]) -> Finding {
+    fn judge(&self, labels: &LabelSet, receiver: Option<&str>, listed: &[ListedAlert]) -> Finding {
         let routes = self.plan.routes.matching(labels).into_iter();
         let routes: Vec<_> =
             routes.filter_map(|index| Some(&self.plan.routes.get(index)?.options)).collect();
@@ -178,6 +179,11 @@ impl Status {
                     .into(),
             );
         }
+        let Some(receiver) = receiver else {
+            let mut mutes = listed.iter().filter_map(|alert| alert.mute.clone());
+            let mute = mutes.find(|mute| !matches!(mute, UpstreamMute::Time(_)));
+            return mute.map_or(Finding::Unmuted, Finding::Muted);
+        };
         let groups = listed.iter().filter(|alert| &*alert.group_receiver == receiver);
         let mutes: Option<Vec<&UpstreamMute>> = groups.map(|alert| alert.mute.as_ref()).collect();
         if let Some(mute) = mutes.as_ref().and_then(|mutes| mutes.first()) {

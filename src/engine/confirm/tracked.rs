@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::expectation::Timers;
+use super::pagers::Failure;
 use super::source::{Finding, Source};
 use crate::model::{ConfirmationState, LabelSet, Timestamp, UpstreamMute};
 
@@ -149,15 +150,17 @@ impl Tracked {
     }
 
     /// Takes what the Alertmanagers were asked in this round. Returns why that leaves the state
-    /// unknown, with the push URL of the one that gave no evidence.
+    /// unknown, with the push URL of the one that gave no evidence. `doubt` is such a reason from
+    /// another entry.
     pub(super) fn check_listings(
         &mut self,
         labels: &LabelSet,
-        receiver: &str,
+        receiver: Option<&str>,
+        doubt: Option<&Failure>,
         round: &Round<'_>,
-    ) -> Option<(Arc<str>, Arc<str>)> {
+    ) -> Option<Failure> {
         let (now, window) = (round.began_at, self.window(round));
-        let (mut unknown, mut is_absent) = (None, false);
+        let (mut unknown, mut is_absent) = (doubt.cloned(), false);
         self.absent_at.retain(|known, _| round.sources.iter().any(|(url, _)| *url == known));
         for &(url, source) in &round.sources {
             match source.finding(labels, receiver) {
@@ -184,7 +187,10 @@ impl Tracked {
         }
         let deadline = self.deadline(round);
         let has_missed = |url: &Arc<str>| self.absent_at.get(url).is_some_and(|at| *at >= deadline);
-        if !self.is_confirmed(round) && round.sources.iter().all(|(url, _)| has_missed(url)) {
+        if doubt.is_none()
+            && !self.is_confirmed(round)
+            && round.sources.iter().all(|(url, _)| has_missed(url))
+        {
             self.missed.get_or_insert(deadline);
         }
         unknown.filter(|_| deadline <= now)
@@ -198,7 +204,7 @@ impl Tracked {
     pub(super) fn conclude(
         &mut self,
         accepted_at: Timestamp,
-        unknown: Option<(Arc<str>, Arc<str>)>,
+        unknown: Option<Failure>,
         round: &Round<'_>,
     ) -> (Option<Arc<str>>, ConfirmationState) {
         if let Some(evidence) = self.confirmation(round.began_at, self.window(round)).cloned() {

@@ -36,7 +36,15 @@ impl Confirmations {
                 found.add_notified(&record.integration, record.at);
             }
         }
+        let mut misrouted_at = Timestamp::MAX;
         for (at, new) in upstream.states.iter().rev().filter(|(at, _)| counts(*at)) {
+            // Only a reload gives the alert another receiver, and the pager's state ends with it.
+            if new.subject == ConfirmationSubject::Pager {
+                misrouted_at = *at;
+            } else if *at > misrouted_at && found.states.iter().all(|it| it.subject != new.subject)
+            {
+                found.states.retain(|old| old.subject != ConfirmationSubject::Pager);
+            }
             // An alert has either one state for all of it, or one for each integration.
             let is_whole = |one: &Confirmation| one.subject == ConfirmationSubject::Alert;
             found
@@ -56,7 +64,9 @@ impl Confirmations {
     /// Removes what concerns other receivers.
     pub(super) fn restrict_to(&mut self, receiver: &str) {
         self.notified.retain(|(id, _)| *id.receiver == *receiver);
-        self.states.retain(|one| receiver_of(&one.subject).is_none_or(|name| name == receiver));
+        self.states.retain(|one| {
+            one.subject == ConfirmationSubject::Alert || receiver_of(&one.subject) == Some(receiver)
+        });
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -68,9 +78,7 @@ impl Confirmations {
             (ConfirmationSubject::Integration(id), ConfirmationState::Confirmed { at }) => {
                 self.add_notified(id, *at);
             }
-            (_, ConfirmationState::Overdue { .. }) => {
-                self.overdue_at = self.overdue_at.or(Some(at))
-            }
+            (_, state) if state.strands() => self.overdue_at = self.overdue_at.or(Some(at)),
             _ => {}
         }
         self.states.push(new);
@@ -85,10 +93,10 @@ impl Confirmations {
     }
 }
 
-/// Returns `None` if the subject is the whole alert.
+/// Returns `None` if the subject is not a receiver or an integration.
 pub(crate) fn receiver_of(subject: &ConfirmationSubject) -> Option<&str> {
     match subject {
-        ConfirmationSubject::Alert => None,
+        ConfirmationSubject::Alert | ConfirmationSubject::Pager => None,
         ConfirmationSubject::Receiver(name) => Some(name),
         ConfirmationSubject::Integration(id) => Some(&id.receiver),
     }

@@ -23,6 +23,7 @@ fn of(receiver: &str, state: State) -> Confirmation {
     let subject = match state {
         State::NoIntegrations => Subject::Receiver(receiver.into()),
         State::Unknown(_) => Subject::Alert,
+        State::Misrouted { .. } => Subject::Pager,
         _ => Subject::Integration(integration(receiver)),
     };
     Confirmation { url: destination("am").url, subject, state }
@@ -168,6 +169,18 @@ fn one_overdue_receiver_makes_the_verdict_partial() {
 }
 
 #[test]
+fn a_misrouted_alert_is_not_notified_until_it_reaches_a_pager() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(490));
+    notify(&mut tocsin, &alert, "chat", 30);
+    set(&mut tocsin, &alert, "", State::Misrouted { accepted_at: at(0), deadline: at(450) });
+    assert_verdict(&tocsin.explain("Disk"), "misrouted", 1, "has no route to a pager");
+    tocsin.run_until(at(600));
+    notify(&mut tocsin, &alert, "oncall", 590);
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "notified oncall");
+}
+
+#[test]
 fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     let (mut tocsin, alert) = sidecar();
     tocsin.run_until(at(10));
@@ -177,14 +190,12 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     let text = "ended before its deadline and was never confirmed";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
     let mut evidence = tocsin.evidence("Disk");
-    let (url, integration) = (destination("am").url, integration("oncall"));
-    evidence.past.upstream.notifications.push(UpstreamRecord {
-        at: at(20),
-        url,
-        integration,
-        firing: false,
-    });
-    assert_verdict(&rendered(&evidence), "forwarded", 3, "so it had probably notified oncall");
+    for (resolved_to, text) in [("chat", text), ("oncall", "so it had probably notified oncall")] {
+        let (url, integration) = (destination("am").url, integration(resolved_to));
+        let resolve = UpstreamRecord { at: at(20), url, integration, firing: false };
+        evidence.past.upstream.notifications.push(resolve);
+        assert_verdict(&rendered(&evidence), "forwarded", 3, text);
+    }
 
     tocsin.run_until(at(40));
     let alert = forward(&mut tocsin, "Disk");

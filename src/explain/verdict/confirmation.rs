@@ -29,26 +29,23 @@ pub(super) fn unconfirmed(evidence: &Evidence) -> Vec<&Confirmation> {
         _ => true,
     });
     let mut states: Vec<_> = states.collect();
-    states.sort_by_key(|one| (rank(&one.state), &one.subject));
+    states.sort_by_key(|one| {
+        (one.state.missed_deadline().is_none(), one.state.precedence(), &one.subject)
+    });
     states
-}
-
-fn rank(state: &State) -> u8 {
-    match state {
-        State::Overdue { .. } | State::Excluded { .. } => 0,
-        State::Unknown(_) => 1,
-        State::Waiting { .. } => 2,
-        State::Muted(_) => 3,
-        State::NoIntegrations | State::Confirmed { .. } => 4,
-    }
 }
 
 /// Returns the Alertmanagers' side in a word, or `None` if nothing is known about it.
 pub(super) fn kind(evidence: &Evidence) -> Option<Kind> {
-    if !evidence.confirmations.notified.is_empty() {
+    let first = unconfirmed(evidence).first().map(|one| &one.state);
+    // A notification to chat does not make up for a missing pager.
+    if !evidence.confirmations.notified.is_empty()
+        && !matches!(first, Some(State::Misrouted { .. }))
+    {
         return Some(Kind::Notified);
     }
-    Some(match unconfirmed(evidence).first()?.state {
+    Some(match first? {
+        State::Misrouted { .. } => Kind::Misrouted,
         State::Overdue { .. } | State::Excluded { .. } => Kind::Overdue,
         State::Waiting { .. } if evidence.ended().is_some() => Kind::Forwarded,
         State::Waiting { .. } => Kind::Pending,

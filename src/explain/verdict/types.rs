@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::engine::{DecisionReason, RouteOptions};
 use crate::explain::evidence::{Evidence, Mute, MuteKind};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
-use crate::model::{Confirmation, ConfirmationState, Escalation, Matcher, Silence, Timestamp};
+use crate::model::{Confirmation, Escalation, Matcher, Silence, Timestamp};
 
 /// Whether a receiver was notified that the alert fires, and why or why not.
 #[derive(Debug)]
@@ -340,6 +340,8 @@ pub(crate) enum Kind {
     Forwarded,
     /// An Alertmanager accepted the alert and did not notify by the deadline.
     Overdue,
+    /// The alert must page, and no Alertmanager has a route to a pager for it.
+    Misrouted,
     /// A receiver was notified, but this shadow would not have notified it.
     Differs,
     /// No integration is configured to receive the alert.
@@ -380,12 +382,7 @@ impl Verdict<'_> {
 
     /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.
     pub(crate) fn is_overdue_upstream(&self) -> bool {
-        let is_overdue = |one: &&Confirmation| {
-            matches!(
-                one.state,
-                ConfirmationState::Overdue { .. } | ConfirmationState::Excluded { .. }
-            )
-        };
+        let is_overdue = |one: &&Confirmation| one.state.missed_deadline().is_some();
         matches!(self.cause, Cause::Upstream(_)) && self.unconfirmed.iter().any(is_overdue)
     }
 
@@ -395,7 +392,7 @@ impl Verdict<'_> {
         match (self.kind_of_cause(), &self.doubt) {
             _ if self.is_partial() => Kind::Partial,
             _ if self.is_notified() && !self.missed_by_shadow.is_empty() => Kind::Differs,
-            (Kind::Overdue, _) => Kind::Overdue,
+            (kind @ (Kind::Overdue | Kind::Misrouted), _) => kind,
             (kind @ (Kind::Forwarded | Kind::Withheld), Some(doubt))
                 if !doubt.is_about_history() =>
             {
@@ -411,14 +408,15 @@ impl Verdict<'_> {
     }
 
     /// Returns the value of the JSON field `answer`. Its set of values is frozen, so it lacks
-    /// `partial`, `truncated`, `overdue` and `differs`, and most doubts show only in the field `known`.
+    /// `partial`, `truncated`, `overdue`, `misrouted` and `differs`, and most doubts show only in the
+    /// field `known`.
     pub(crate) fn answer(&self) -> Kind {
         let misses_resolve = self.failures.iter().any(|failure| failure.impact == Impact::Resolve);
         match (self.kind_of_cause(), &self.doubt) {
             (Kind::Notified, None) if misses_resolve => Kind::Failed,
             (_, Some(Doubt::Peers)) if !matches!(self.cause, Cause::Withheld(_)) => Kind::Unknown,
             (_, Some(doubt)) if doubt.is_about_history() && !self.is_firing_now => Kind::Unknown,
-            (Kind::Overdue, _) => Kind::Failed,
+            (Kind::Overdue | Kind::Misrouted, _) => Kind::Failed,
             (kind, _) => kind,
         }
     }

@@ -24,8 +24,12 @@ impl Sentences<'_> {
             .iter()
             .map(|(at, names)| format!("Alertmanager notified {} {at}.", list(names)));
         let states = self.verdict.unconfirmed.iter();
-        let states = grouped(states.map(|one| (&one.state, subject(&one.subject))));
-        let states = states.iter().map(|(state, names)| self.state(state, &list(names)));
+        let states = grouped(states.map(|one| {
+            ((&one.state, self.has_upstream_resolve(&one.subject)), subject(&one.subject))
+        }));
+        let states = states
+            .iter()
+            .map(|((state, has_resolve), names)| self.state(state, *has_resolve, &list(names)));
         let mut parts = [limited(notified.collect()), limited(states.collect())];
         if self.verdict.is_overdue_upstream() {
             parts.reverse();
@@ -34,8 +38,11 @@ impl Sentences<'_> {
     }
 
     /// The log keeps only the last notification, and a resolve normally follows a page.
-    fn has_upstream_resolve(&self) -> bool {
-        self.evidence.past.upstream.notifications.iter().any(|record| !record.firing)
+    fn has_upstream_resolve(&self, subject: &Subject) -> bool {
+        let mut records = self.evidence.past.upstream.notifications.iter();
+        records.any(|it| {
+            !it.firing && matches!(subject, Subject::Integration(id) if *id == it.integration)
+        })
     }
 
     fn notified_at(&self, at: Timestamp) -> String {
@@ -46,7 +53,7 @@ impl Sentences<'_> {
         }
     }
 
-    fn state(&self, state: &State, to: &str) -> String {
+    fn state(&self, state: &State, has_resolve: bool, to: &str) -> String {
         let is_now = self.verdict.is_firing_now;
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
         let late = |accepted_at: &Timestamp| {
@@ -65,7 +72,7 @@ impl Sentences<'_> {
             )
         };
         match (state, self.evidence.ended()) {
-            (State::Waiting { .. }, Some(_)) if self.has_upstream_resolve() => format!(
+            (State::Waiting { .. }, Some(_)) if has_resolve => format!(
                 "Alertmanager sent the resolve, so it had probably notified {to} before. tocsin did \
                  not read its log in between."
             ),
@@ -92,6 +99,11 @@ impl Sentences<'_> {
             (State::Overdue { accepted_at, deadline }, _) => {
                 format!("{}. {}.", late(accepted_at), missed(deadline))
             }
+            (State::Misrouted { deadline, .. }, _) => format!(
+                "The alert matches --delivery.must-page, but Alertmanager {has} no route to a pager \
+                 for it. {}.",
+                missed(deadline)
+            ),
             (State::Excluded { accepted_at, deadline }, _) => format!(
                 "{}. {}, but --delivery.confirm-only excludes that from the fallback.",
                 late(accepted_at),
@@ -148,6 +160,7 @@ fn integration(IntegrationId { receiver, kind, index }: &IntegrationId) -> Strin
 fn subject(subject: &Subject) -> String {
     match subject {
         Subject::Integration(id) => integration(id),
+        Subject::Pager => "a pager".to_owned(),
         _ => receiver_of(subject).unwrap_or_default().to_owned(),
     }
 }
@@ -205,6 +218,7 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
                 };
                 state("failed", "Overdue", &format!("not notified by {by}"))
             }
+            (State::Misrouted { .. }, _) => state("failed", "Misrouted", "no route leads to one"),
             (State::Muted(mute), _) => {
                 let kind = state_name(&one.state);
                 state(kind, &capitalize(kind), &muted(evidence, mute))
@@ -227,6 +241,7 @@ fn state_name(state: &State) -> &'static str {
         State::Confirmed { .. } => "confirmed",
         State::Overdue { .. } => "overdue",
         State::Excluded { .. } => "excluded",
+        State::Misrouted { .. } => "misrouted",
         State::Muted(UpstreamMute::Silence(_)) => "silenced",
         State::Muted(UpstreamMute::Inhibition(_)) => "inhibited",
         State::Muted(UpstreamMute::Time(_)) => "muted",
@@ -247,6 +262,7 @@ pub(super) fn to_json(Confirmation { url, subject, state }: &Confirmation) -> Va
     match state {
         State::Waiting { accepted_at, deadline }
         | State::Overdue { accepted_at, deadline }
+        | State::Misrouted { accepted_at, deadline }
         | State::Excluded { accepted_at, deadline } => {
             json["acceptedAt"] =
                 json!((!accepted_at.is_zero()).then(|| accepted_at.to_rfc3339_millis()));

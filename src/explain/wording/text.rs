@@ -52,6 +52,7 @@ pub(super) const fn label(kind: Kind) -> &'static str {
         Kind::Pending => "PENDING",
         Kind::Forwarded => "FORWARDED",
         Kind::Overdue => "OVERDUE",
+        Kind::Misrouted => "MISROUTED",
         Kind::Differs => "DIFFERS",
         Kind::Nobody | Kind::Resolved => "NOT NOTIFIED",
         Kind::Dropped => "DROPPED",

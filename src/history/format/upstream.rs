@@ -15,6 +15,9 @@ use crate::model::{
     Timestamp, UpstreamMute,
 };
 
+/// The column `integration` of [`Subject::Pager`]. A real integration has an index.
+const PAGER: &str = "pager";
+
 /// The outcome under which `state` is stored.
 pub(crate) fn outcome(state: &State) -> Stored {
     match state {
@@ -27,6 +30,7 @@ pub(crate) fn outcome(state: &State) -> Stored {
         State::Muted(UpstreamMute::Time(_)) => Stored::UpstreamMuted,
         State::NoIntegrations => Stored::UpstreamNoIntegrations,
         State::Unknown(_) => Stored::UpstreamUnknown,
+        State::Misrouted { .. } => Stored::UpstreamMisrouted,
     }
 }
 
@@ -40,6 +44,7 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
         Stored::UpstreamWaiting => State::Waiting { accepted_at, deadline: time("failed_at")? },
         Stored::UpstreamOverdue => State::Overdue { accepted_at, deadline: time("failed_at")? },
         Stored::UpstreamExcluded => State::Excluded { accepted_at, deadline: time("failed_at")? },
+        Stored::UpstreamMisrouted => State::Misrouted { accepted_at, deadline: time("failed_at")? },
         Stored::UpstreamConfirmed => State::Confirmed { at: time("answered_at")? },
         Stored::UpstreamSilenced => State::Muted(UpstreamMute::Silence(text("cause")?.into())),
         Stored::UpstreamInhibited => State::Muted(UpstreamMute::Inhibition(text("cause")?.into())),
@@ -70,6 +75,7 @@ pub(crate) fn notification(
 pub(crate) fn columns(subject: &Subject) -> (&str, String) {
     match subject {
         Subject::Alert => ("", String::new()),
+        Subject::Pager => ("", PAGER.to_owned()),
         Subject::Receiver(name) => (name, String::new()),
         Subject::Integration(id) => (&id.receiver, format!("{}[{}]", id.kind, id.index)),
     }
@@ -83,6 +89,7 @@ fn subject(row: &Row<'_>) -> rusqlite::Result<Subject> {
         Some((kind, index)) => {
             Subject::Integration(IntegrationId { receiver, kind: kind.into(), index })
         }
+        None if integration == PAGER => Subject::Pager,
         None if receiver.is_empty() => Subject::Alert,
         None => Subject::Receiver(receiver),
     })

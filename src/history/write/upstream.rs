@@ -145,6 +145,7 @@ fn state_row(Confirmation { url, subject, state }: &Confirmation) -> Notificatio
     match state {
         State::Waiting { accepted_at, deadline }
         | State::Overdue { accepted_at, deadline }
+        | State::Misrouted { accepted_at, deadline }
         | State::Excluded { accepted_at, deadline } => {
             row.unconfirmed_at = (!accepted_at.is_zero()).then(|| millis(*accepted_at));
             row.deadline = Some(millis(*deadline));
@@ -161,6 +162,7 @@ fn state_row(Confirmation { url, subject, state }: &Confirmation) -> Notificatio
         State::Waiting { .. } => "Alertmanager has not notified yet".to_owned(),
         State::Confirmed { .. } => "Alertmanager's log lists the alert".to_owned(),
         State::Overdue { .. } => "Alertmanager did not notify by the deadline".to_owned(),
+        State::Misrouted { .. } => "misrouted: Alertmanager has no route to a pager".to_owned(),
         State::Excluded { .. } => {
             "Alertmanager did not notify by the deadline; excluded by --delivery.confirm-only"
                 .to_owned()

@@ -5,6 +5,7 @@
 
 mod long_cost;
 mod long_default_timers;
+mod lost_pages;
 mod reading;
 mod unknown;
 mod verdicts;

@@ -3,6 +3,7 @@
 
 mod alertmanager;
 mod checker;
+mod must_page;
 mod rules;
 mod scenarios;
 mod simulation;

@@ -11,8 +11,8 @@ use crate::engine::{
     Report,
 };
 use crate::model::{
-    Alert, ConfirmationState, ForwardOutcome, LabelSet, NameValidation, Outcome, Regex,
-    RelabelConfig, Timestamp,
+    Alert, ConfirmationState, Destination, ForwardOutcome, LabelSet, Matchers, NameValidation,
+    Outcome, Regex, RelabelConfig, Timestamp,
 };
 
 pub(super) const STEP: u64 = 5;
@@ -29,6 +29,7 @@ pub(super) struct World {
     /// The second of each minute at which the logs are read.
     pub(super) read_phase: u64,
     pub(super) only: Option<Regex>,
+    pub(super) must_page: Vec<Matchers>,
     pub(super) relabel: Vec<RelabelConfig>,
     pub(super) reports: Vec<Report>,
     /// How many `alertname`s the Alertmanagers were asked about.
@@ -58,8 +59,8 @@ fn sidecar(now: Timestamp) -> Sim {
     )
 }
 
-fn confirmer(only: Option<Regex>, now: Timestamp) -> Confirmer {
-    Confirmer::new(ConfirmSettings { fallback_after: secs(FALLBACK_AFTER), only }, now)
+fn confirmer(only: Option<Regex>, must_page: Vec<Matchers>, now: Timestamp) -> Confirmer {
+    Confirmer::new(ConfirmSettings { fallback_after: secs(FALLBACK_AFTER), only, must_page }, now)
 }
 
 impl World {
@@ -68,11 +69,12 @@ impl World {
             (0..replicas).map(|position| Alertmanager::new(definition.clone(), position, START));
         let mut world = Self {
             sidecar: sidecar(START),
-            confirmer: confirmer(None, START),
+            confirmer: confirmer(None, Vec::new(), START),
             alertmanagers: alertmanagers.collect(),
             firing: BTreeMap::new(),
             read_phase: 0,
             only: None,
+            must_page: Vec::new(),
             relabel: Vec::new(),
             reports: Vec::new(),
             questions: 0,
@@ -83,12 +85,23 @@ impl World {
 
     /// Applies the sidecar's flags and `prometheus.yml`.
     pub(super) fn start(&mut self) {
-        self.confirmer = confirmer(self.only.clone(), self.sidecar.now);
-        let entry = EntryDefinition::new(ENTRY, &self.relabel, NameValidation::Utf8);
-        self.sidecar.engine.track_acceptances(&[entry]);
+        self.confirmer = confirmer(self.only.clone(), self.must_page.clone(), self.sidecar.now);
+        let sets = self.alertmanagers.iter().map(|it| it.destination.set);
+        let entries =
+            sets.map(|set| EntryDefinition::new(set, &self.relabel, NameValidation::Utf8));
+        self.sidecar.engine.track_acceptances(&entries.collect::<Vec<_>>());
         let destinations = self.alertmanagers.iter().map(|it| it.destination.clone());
         self.sidecar.handle(Event::Destinations(destinations.collect()));
         self.forward();
+    }
+
+    /// Adds a second entry with one Alertmanager.
+    pub(super) fn add_entry(&mut self, definition: &PlanDefinition) {
+        let mut other = Alertmanager::new(definition.clone(), 0, self.sidecar.now);
+        other.destination = Destination { set: [2; 16], url: "http://other/api/v2/alerts".into() };
+        other.broken.insert(Link::Gossip);
+        self.alertmanagers.push(other);
+        self.start();
     }
 
     pub(super) fn kill_sidecar(&mut self) {
@@ -263,6 +276,7 @@ impl World {
             ConfirmationState::Confirmed { at } => format!("confirmed at {}", clock(*at)),
             ConfirmationState::Overdue { .. } => "overdue".to_owned(),
             ConfirmationState::Excluded { .. } => "excluded".to_owned(),
+            ConfirmationState::Misrouted { .. } => "misrouted".to_owned(),
             ConfirmationState::Muted(mute) => format!("{mute:?}"),
             ConfirmationState::NoIntegrations => "no integrations".to_owned(),
             ConfirmationState::Unknown(reason) => format!("unknown: {reason}"),
