@@ -51,6 +51,9 @@ impl MissedAlerts {
         if overdue > 0 {
             parts.push(format!("{overdue} overdue: accepted by an Alertmanager, but not notified"));
         }
+        if let Some(count) = confirmation.map(|all| all.misrouted).filter(|count| *count > 0) {
+            parts.push(format!("{count} misrouted: no route leads to a pager"));
+        }
         if self.unnoticed > 0 {
             let count = self.unnoticed;
             parts.push(format!(
