@@ -31,7 +31,7 @@ const DAYS: u64 = 30;
 const ALERTS: u64 = 10_000 * DAYS;
 /// Each query runs seven times. `TIME` is the middle of the month, and `FINGERPRINT` belongs to the
 /// alert that fires then.
-const QUERIES: [(&str, &str); 14] = [
+const QUERIES: [(&str, &str); 13] = [
     ("latest events", "history"),
     ("web UI, last 24h", "history?hours=24"),
     ("by receiver", "history?receiver=team-3"),
@@ -45,7 +45,6 @@ const QUERIES: [(&str, &str); 14] = [
     ("explain the past, verbose", "explain?filter=alertname=%22Alert7%22&at=TIME&verbose=true"),
     ("explain an unknown alert", "explain?filter=alertname=%22Never%22"),
     ("report, 7d", "report?tz=Europe/Berlin"),
-    ("report, everything", "report?tz=Europe/Berlin&since=2000-01-01T00:00:00Z"),
 ];
 
 fn main() {

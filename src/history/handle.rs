@@ -15,12 +15,16 @@ use super::write::writer::Writer;
 
 /// How long shutdown waits for the queued events to be written.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
+/// The memory that a report may take even beside a tiny alert store.
+const MIN_QUERY_BYTES: usize = 16 << 20;
 
 /// The handle for recording and querying the history. Cloning is cheap.
 #[derive(Debug, Clone)]
 pub struct History {
     queue: Arc<Queue>,
     path: Arc<Path>,
+    /// The memory that this process can spare for reading a whole period.
+    pub(super) query_bytes: usize,
 }
 
 impl History {
@@ -34,7 +38,7 @@ impl History {
         let writer =
             Writer::new(Arc::clone(&path), settings.clone(), rules, is_behind, Arc::clone(&queue));
         std::thread::Builder::new().name("history".to_owned()).spawn(move || writer.run())?;
-        Ok(Self { queue, path })
+        Ok(Self { queue, path, query_bytes: settings.rebuild_memory_bytes.max(MIN_QUERY_BYTES) })
     }
 
     /// Queues events for writing. Never waits for the disk.

@@ -1,6 +1,7 @@
 //! Tests the history through its queries.
 
 mod alertmanagers;
+mod memory;
 mod names;
 mod storage;
 

@@ -1,6 +1,8 @@
 //! `tocsin report` against a running server.
 
+use reqwest::Method;
 use serde_json::{Value, json};
+use tokio::task::JoinSet;
 
 use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually};
 
@@ -76,4 +78,21 @@ async fn the_report_counts_pages_and_keeps_labels_as_text() {
     let empty = tocsin.command(&["report", "--since=1h", "--until=1960-01-01"]).await;
     assert_eq!(empty.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&empty.stderr).contains("the period is empty"), "{empty:?}");
+}
+
+#[tokio::test]
+async fn waiting_reports_keep_no_other_reader_out() {
+    let tocsin = TocsinBuilder::new("route: {receiver: team}\nreceivers: [{name: team}]\n")
+        .flag("--web.get-concurrency=1")
+        .start()
+        .await;
+    let mut requests = JoinSet::new();
+    let paths = ["v1/report", "v1/compare", "v1/queues"].repeat(8).into_iter().chain(["v2/alerts"]);
+    for path in paths {
+        let request = tocsin.request(Method::GET, &format!("/api/{path}")).send();
+        requests.spawn(async move { (path, request.await.expect("a response").status()) });
+    }
+    for (path, status) in requests.join_all().await {
+        assert_eq!(status, 200, "{path}");
+    }
 }

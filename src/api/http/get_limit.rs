@@ -1,4 +1,4 @@
-//! The limit on concurrent GET requests (`--web.get-concurrency`), shared by all endpoints.
+//! The limit on concurrent GET requests (`--web.get-concurrency`).
 
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use http::StatusCode;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{AcquireError, Semaphore, SemaphorePermit, oneshot};
 
 use super::response::{self, Response};
 use crate::model::{MatcherMode, Matchers, Regex, RegexBudget, RegexError};
@@ -15,6 +15,10 @@ static REGEX_QUERIES: Semaphore = Semaphore::const_new(2);
 /// Limits the concurrent requests without regexes.
 static PLAIN_QUERIES: Semaphore = Semaphore::const_new(2);
 
+/// Reports and comparisons take seconds and much memory, so they run one at a time, and no other
+/// request waits for them.
+pub(crate) static SUMMARIES: Semaphore = Semaphore::const_new(1);
+
 /// The nice(1) value of worker threads. Under CPU contention they get about a tenth of a normal
 /// thread's share.
 const NICENESS: i32 = 10;
@@ -23,7 +27,7 @@ const NICENESS: i32 = 10;
 pub(crate) async fn run_query<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Box<Response>> + Send + 'static,
 ) -> Result<T, Box<Response>> {
-    run_on_worker(&REGEX_QUERIES, work).await
+    run_with_permit(REGEX_QUERIES.acquire().await, work).await
 }
 
 /// Like [`run_query`], but a request without a regex in `filter` does not queue behind those with
@@ -33,15 +37,15 @@ pub(crate) async fn run_filter_query<T: Send + 'static>(
     work: impl FnOnce(Query) -> Result<T, Box<Response>> + Send + 'static,
 ) -> Result<T, Box<Response>> {
     let has_regex = query.values("filter").any(|filter| filter.contains('~'));
-    run_on_worker(if has_regex { &REGEX_QUERIES } else { &PLAIN_QUERIES }, move || work(query))
-        .await
+    let limit = if has_regex { &REGEX_QUERIES } else { &PLAIN_QUERIES };
+    run_with_permit(limit.acquire().await, move || work(query)).await
 }
 
-async fn run_on_worker<T: Send + 'static>(
-    limit: &'static Semaphore,
+/// Runs `work` on a low-priority thread.
+pub(crate) async fn run_with_permit<T: Send + 'static>(
+    permit: Result<SemaphorePermit<'static>, AcquireError>,
     work: impl FnOnce() -> Result<T, Box<Response>> + Send + 'static,
 ) -> Result<T, Box<Response>> {
-    let permit = limit.acquire().await;
     let (sender, receiver) = oneshot::channel();
     // The thread holds the permit, because the work continues if the client disconnects.
     let job = move || {

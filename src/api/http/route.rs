@@ -84,10 +84,12 @@ pub enum NoRoute {
 
 impl Route {
     /// Returns true if `--web.get-concurrency` does not apply. A rejected probe would make tocsin
-    /// look dead, and one missing file leaves the web UI blank. All these responses are cheap.
+    /// look dead (`tocsin queues` is one), and one missing file leaves the web UI blank. Reports
+    /// wait for their turn, and must not hold slots meanwhile.
     #[must_use]
     pub(crate) const fn is_exempt_from_get_limit(self) -> bool {
         matches!(self, Self::Root | Self::UiFile | Self::Healthy | Self::Ready | Self::Metrics)
+            || matches!(self, Self::Queues | Self::Report | Self::Compare)
     }
 
     /// The value of the `handler` metric label.

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::error::{error_response, history_error, shutting_down};
 use super::params::{has_peers, time};
-use crate::api::http::query::{Query, run_query};
+use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
 use crate::compare::{CompareError, report};
 use crate::daemon::{Handle, clock};
@@ -23,6 +23,8 @@ pub(crate) async fn get(
     margin: Option<Duration>,
     query: Option<&str>,
 ) -> Response {
+    // Wait first, so that waiting requests hold no snapshot.
+    let permit = SUMMARIES.acquire().await;
     let Some(sources) = sources(daemon).await else { return *shutting_down() };
     let is_shadow = sources.rules.plan().is_some_and(|plan| plan.options().shadow);
     let Some(margin) = margin.filter(|_| is_shadow && sources.rules.forwards()) else {
@@ -41,7 +43,7 @@ pub(crate) async fn get(
         return without_evidence("The history is disabled (--history.enabled=false).");
     };
     let query = Query::new(query);
-    let result = run_query(move || {
+    let result = run_with_permit(permit, move || {
         let since = time(&query, "since")?.unwrap_or(sources.now - DEFAULT_PERIOD);
         let zone = Zone::named(query.last("tz"));
         report(&sources, &history, since, margin, &zone).map_err(|error| match &error {

@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 
 use super::error::{error_response, history_disabled, history_error};
 use super::params::{has_peers, time};
-use crate::api::http::query::{Query, run_query};
+use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
 use crate::daemon::{Handle, clock};
 use crate::model::Timestamp;
@@ -19,7 +19,7 @@ const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
 pub(crate) async fn get(daemon: &Handle, confirms: bool, query: Option<&str>) -> Response {
     let Some(history) = daemon.history().cloned() else { return *history_disabled() };
     let (query, rules, has_peers) = (Query::new(query), daemon.rules(), has_peers(daemon));
-    let result = run_query(move || {
+    let result = run_with_permit(SUMMARIES.acquire().await, move || {
         let now = clock::now();
         let until = time(&query, "until")?.map_or(now, |until| until.min(now));
         let since = time(&query, "since")?.unwrap_or(until - DEFAULT_PERIOD);

@@ -20,6 +20,8 @@ const CHANGE_BYTES: usize = 25;
 const MAX_BLOCK_BYTES: (usize, usize) = (PAGE_PAYLOAD_BYTES - CHANGE_BYTES, 160 << 10);
 /// The size at which a written block is closed, because every write rewrites the whole block.
 const CLOSE_BLOCK_BYTES: (usize, usize) = (4 << 10, 16 << 10);
+/// How many changes [`firings_between`] combines at a time, which takes about 10 MiB.
+const CHANGES_PER_PASS: usize = 1 << 17;
 
 /// The discriminants are stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -216,6 +218,31 @@ pub(crate) fn firings(
     Ok(firings)
 }
 
+/// Returns the firings that overlap a period, oldest first. Stops early with more than `max`.
+///
+/// A later change can reopen a firing, so all of an alert's changes are needed. To limit the memory,
+/// each pass reads those of some alerts.
+pub(crate) fn firings_between(
+    connection: &Connection,
+    (since, until): (i64, i64),
+    max: usize,
+) -> rusqlite::Result<Vec<Span>> {
+    let size = "SELECT coalesce(sum(length(changes)), 0) FROM changes";
+    let bytes: i64 = connection.query_row(size, [], |row| row.get(0))?;
+    let passes = bytes.cast_unsigned() / (CHANGES_PER_PASS * CHANGE_BYTES) as u64 + 1;
+    let overlaps = |span: &Span| span.times.resolved_at.is_none_or(|at| millis(at) >= since);
+    let mut found = Vec::new();
+    for pass in 0..passes {
+        let spans = firings(connection, |alert| alert % passes == pass, until)?;
+        found.extend(spans.into_iter().filter(overlaps));
+        if found.len() > max {
+            break;
+        }
+    }
+    found.sort_unstable_by_key(|span| span.texts);
+    Ok(found)
+}
+
 /// Keeps a firing from ending before it starts. Both times come from rule engines: `startsAt` can be
 /// in the future, and a resolve can be backdated.
 fn order_times(times: &mut Firing) {
@@ -380,6 +407,23 @@ mod tests {
             [span.times.starts_at, span.times.resolved_at.unwrap()].map(Timestamp::unix_seconds)
         });
         assert_eq!(Vec::from_iter(times), [[200, 300], [190, 190]]);
+    }
+
+    #[test]
+    fn several_passes_find_the_firings_of_a_period_in_order() {
+        let file = file();
+        let (mut block, mut alert) = (Block::default(), alert(&[], &[], "", 0));
+        for at in (0..CHANGES_PER_PASS as i64 + 10).step_by(2) {
+            alert.starts_at = Timestamp::from_unix(at, 0);
+            push(&mut block, &file, at as u64 % 7, &alert, at, ChangeKind::Firing);
+            push(&mut block, &file, at as u64 % 7, &alert, at + 1, ChangeKind::Resolved);
+        }
+        block.write(&file).unwrap();
+        let found = firings_between(&file, (101_000, 110_000), 6).unwrap();
+        let starts = found.iter().map(|span| span.times.starts_at.unix_seconds());
+        assert_eq!(Vec::from_iter(starts), [100, 102, 104, 106, 108, 110]);
+        let stopped = firings_between(&file, (0, i64::MAX), 6).unwrap().len();
+        assert!((7..CHANGES_PER_PASS / 2).contains(&stopped), "{stopped}");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Reads the notifications, firings and acknowledgements of a period, for `tocsin report`.
 
-use std::collections::hash_map::Entry;
+use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -20,8 +20,11 @@ use crate::history::types::Firing;
 use crate::history::write::receiver_tests::RECEIVER_TEST;
 use crate::model::{EscalateWhen, HashedMap, LabelSet, NotificationReason, Outcome, Timestamp};
 
-/// How much memory the notifications may take.
-const MAX_BYTES: usize = 200 << 20;
+/// The most memory that a report may take, if the process can spare it. A list counts twice while it
+/// grows, because it is then copied.
+const MAX_BYTES: usize = 100 << 20;
+/// The memory of a firing while it is read, and afterwards. Both include an entry in `labels`.
+const FIRING_BYTES: (usize, usize) = (250, 140);
 /// How far outside the period events are read. They decide what is late and what flaps.
 const MARGIN: Duration = Duration::from_hours(24);
 /// How long an Alertmanager may take to respond to a push.
@@ -36,6 +39,7 @@ pub struct Activity {
     pub notifications: Vec<ActivityRecord>,
     /// Oldest first.
     pub firings: Vec<(u64, Firing)>,
+    /// Only `alertname`, unless the alert has fired more than once.
     pub labels: HashedMap<LabelSet>,
     /// When each acknowledged firing began, and when it was first acknowledged.
     pub acknowledgements: Vec<(Timestamp, Timestamp)>,
@@ -45,6 +49,8 @@ pub struct Activity {
     pub confirmed_since: Option<Timestamp>,
     /// True if confirmation could not tell the state of some alert in the period.
     pub has_unconfirmed: bool,
+    /// An estimate of the memory that all this takes.
+    bytes: usize,
 }
 
 /// A notification that was delivered with firing alerts, failed, or is overdue at an Alertmanager.
@@ -78,7 +84,7 @@ pub struct Trouble {
 }
 
 impl History {
-    /// Returns `None` if the period has too many notifications. A delivery that took longer than
+    /// Returns `None` if the period needs too much memory. A delivery that took longer than
     /// `slow` gets a [`Trouble`]. Blocks on I/O.
     pub fn activity(
         &self,
@@ -88,11 +94,12 @@ impl History {
         let connection = self.open()?;
         // One snapshot for all queries. Closing the connection ends it.
         connection.execute_batch("BEGIN")?;
-        let mut activity = Activity::default();
-        if !activity.read_notifications(&connection, period, slow)? {
+        let (mut activity, limit) = (Activity::default(), self.query_bytes.min(MAX_BYTES));
+        if !activity.read_firings(&connection, period, limit)?
+            || !activity.read_notifications(&connection, period, slow, limit)?
+        {
             return Ok(None);
         }
-        activity.read_firings(&connection, period)?;
         let began = "SELECT min(at) FROM (SELECT min(at) AS at FROM plans UNION ALL \
                      SELECT min(at) FROM configurations UNION ALL SELECT min(until) FROM changes)";
         let began: Option<i64> = connection.query_row(began, [], |row| row.get(0))?;
@@ -107,20 +114,21 @@ impl History {
 }
 
 impl Activity {
-    /// Scans the index once, and reads only the rows that can count. Returns false if they exceed
-    /// [`MAX_BYTES`].
+    /// Scans the index once, and reads only the rows that can count. Returns false if the memory
+    /// exceeds `limit`.
     fn read_notifications(
         &mut self,
         connection: &Connection,
         period: &RangeInclusive<Timestamp>,
         slow: Duration,
+        limit: usize,
     ) -> rusqlite::Result<bool> {
         use NotificationOutcome::{Failed, Notified, UpstreamNotified, UpstreamUnknown};
         let mut query = connection.prepare(
             "SELECT why, escalated_when, answered_at, receiver, integration, omitted \
              FROM notifications WHERE id = ?",
         )?;
-        let (mut bytes, mut error) = (0, None);
+        let (mut bytes, mut error) = (self.bytes, None);
         notified::visit(connection, millis(*period.start() - MARGIN), |entry, alerts| {
             let (at, outcome) = (timestamp(entry.at), entry.outcome);
             if outcome == UpstreamUnknown {
@@ -130,14 +138,14 @@ impl Activity {
             }
             let is_wanted =
                 matches!(outcome, Notified | Failed | UpstreamNotified) || outcome.is_overdue();
-            if !is_wanted || at > *period.end() + MARGIN || bytes > MAX_BYTES || error.is_some() {
+            if !is_wanted || at > *period.end() + MARGIN || bytes > limit || error.is_some() {
                 return;
             }
             let read = |row: &Row<'_>| record(connection, row, entry, alerts, slow);
             match query.query_row([entry.id], read).optional() {
                 Ok(Some(Some(record))) => {
                     let trouble = record.trouble.as_ref();
-                    bytes += size_of_val(&record)
+                    bytes += 2 * size_of_val(&record)
                         + size_of_val(&*record.firing)
                         + trouble.map_or(0, |one| one.error.len() + 8 * one.new_alerts.len());
                     self.notifications.push(record);
@@ -148,25 +156,36 @@ impl Activity {
         })?;
         self.notifications.reverse();
         self.notifications.sort_by_key(|record| record.at);
-        error.map_or(Ok(bytes <= MAX_BYTES), Err)
+        error.map_or(Ok(bytes <= limit), Err)
     }
 
+    /// Returns false if the memory exceeds `limit`.
     fn read_firings(
         &mut self,
         connection: &Connection,
         period: &RangeInclusive<Timestamp>,
-    ) -> rusqlite::Result<()> {
-        let since = *period.start() - MARGIN;
-        let forwarded = forwarded(connection, since)?;
-        let mut texts = ContentReader::new(connection);
-        for span in blocks::firings(connection, |_| true, millis(*period.end() + MARGIN))? {
-            if span.times.resolved_at.is_some_and(|at| at < since) {
-                continue;
-            }
-            if let Entry::Vacant(slot) = self.labels.entry(span.alert)
+        limit: usize,
+    ) -> rusqlite::Result<bool> {
+        let (since, until) = (*period.start() - MARGIN, *period.end() + MARGIN);
+        let max = limit / FIRING_BYTES.0;
+        let spans = blocks::firings_between(connection, (millis(since), millis(until)), max)?;
+        if spans.len() > max {
+            return Ok(false);
+        }
+        let forwarded = forwarded(connection, since, until + PUSH_TIME)?;
+        let (mut texts, mut names) = (ContentReader::new(connection), HashSet::new());
+        let transient =
+            spans.len() * (FIRING_BYTES.0 - FIRING_BYTES.1) + size_of_val(&forwarded[..]);
+        self.bytes = spans.len() * FIRING_BYTES.1;
+        self.firings.reserve_exact(spans.len());
+        for span in spans {
+            if self.labels.get(&span.alert).is_none_or(|known| names.contains(known))
                 && let Some(labels) = texts.labels(span.texts)?.and_then(LabelSet::from_packed)
             {
-                slot.insert(labels);
+                self.add_labels(span.alert, labels, &mut names);
+            }
+            if self.bytes + transient > limit {
+                return Ok(false);
             }
             let Firing { accepted_at, resolved_at, .. } = span.times;
             let next = forwarded.partition_point(|one| *one < (span.alert, millis(accepted_at)));
@@ -180,17 +199,37 @@ impl Activity {
             }
             self.firings.push((span.alert, span.times));
         }
-        Ok(())
+        Ok(true)
+    }
+
+    /// Only an alert that fires again can flap and be listed in full. The others share `names`.
+    fn add_labels(&mut self, alert: u64, mut labels: LabelSet, names: &mut HashSet<LabelSet>) {
+        if !self.labels.contains_key(&alert) {
+            labels = labels.only(|name| name == "alertname");
+            if let Some(shared) = names.get(&labels) {
+                self.labels.insert(alert, shared.clone());
+                return;
+            }
+            names.insert(labels.clone());
+        }
+        self.bytes += labels.as_packed().len() + 2 * size_of::<LabelSet>();
+        self.labels.insert(alert, labels);
     }
 }
 
 /// Returns each time at which an Alertmanager accepted a firing alert, or relabelling dropped it,
 /// sorted by alert and time.
-fn forwarded(connection: &Connection, since: Timestamp) -> rusqlite::Result<Vec<(u64, i64)>> {
+fn forwarded(
+    connection: &Connection,
+    since: Timestamp,
+    until: Timestamp,
+) -> rusqlite::Result<Vec<(u64, i64)>> {
     let mut found = Vec::new();
     lists::visit(connection, forwarded::TABLE, millis(since), |item, alerts| {
         let outcome = Outcome::ALL.get(usize::from(item.outcome));
-        if let Some(Outcome::Delivered | Outcome::Suppressed(_)) = outcome {
+        if let Some(Outcome::Delivered | Outcome::Suppressed(_)) = outcome
+            && item.at <= millis(until)
+        {
             found.extend(firing(&alerts).map(|alert| (alert, item.at)));
         }
     })?;

@@ -155,19 +155,12 @@ impl HistoryReader {
         since: Timestamp,
         until: Timestamp,
     ) -> Result<Vec<(LabelSet, Firing)>, HistoryError> {
-        let since = millis(since);
-        let until = millis(until);
+        let period = (millis(since), millis(until));
         let mut firings = if self.is_copy {
-            self.copied_firings(since, until)?
+            self.copied_firings(period.0, period.1)?
         } else {
-            let mut spans = blocks::firings(&self.connection, |_| true, until)?;
-            spans.retain(|span| span.times.resolved_at.is_none_or(|at| millis(at) >= since));
-            let mut texts = ContentReader::new(&self.connection);
-            let firings = spans.into_iter().map(|span| {
-                let labels = texts.labels(span.texts)?.and_then(LabelSet::from_packed);
-                Ok((labels.unwrap_or_default(), span.times))
-            });
-            firings.collect::<rusqlite::Result<_>>()?
+            let spans = blocks::firings_between(&self.connection, period, usize::MAX)?;
+            with_labels(&self.connection, spans).collect::<rusqlite::Result<_>>()?
         };
         firings.sort_by_key(|(_, times)| times.received_at[0]);
         Ok(firings)
@@ -270,4 +263,16 @@ impl HistoryReader {
         }
         Ok(alerts)
     }
+}
+
+/// Reads the labels of each firing.
+pub(super) fn with_labels(
+    connection: &Connection,
+    spans: Vec<blocks::Span>,
+) -> impl Iterator<Item = rusqlite::Result<(LabelSet, Firing)>> {
+    let mut texts = ContentReader::new(connection);
+    spans.into_iter().map(move |span| {
+        let labels = texts.labels(span.texts)?.and_then(LabelSet::from_packed);
+        Ok((labels.unwrap_or_default(), span.times))
+    })
 }

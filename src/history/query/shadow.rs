@@ -4,18 +4,23 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
-use super::recorded::HistoryReader;
+use super::recorded::{HistoryReader, with_labels};
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
-use crate::history::format::{details, notified, upstream};
+use crate::history::format::{blocks, details, notified, upstream};
 use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::history::rules::Rules;
 use crate::history::types::Firing;
 use crate::model::{ConfirmationState, HashedMap, LabelSet, Silence, Timestamp};
 
-/// How many records are read. This limits the memory to about 200 MB.
-const MAX_RECORDS: usize = 500_000;
+/// The most memory that a comparison may take, if the process can spare it.
+const MAX_BYTES: usize = 200 << 20;
+/// Estimates of the memory that comparing takes for a firing without its labels, for a record, and
+/// for each alert that a record lists.
+const FIRING_BYTES: usize = 800;
+const RECORD_BYTES: usize = 350;
+const LISTED_BYTES: usize = 48;
 
 /// A period in which tocsin was a shadow.
 #[derive(Debug, Default)]
@@ -47,7 +52,7 @@ pub struct ShadowRecord {
 }
 
 impl History {
-    /// Returns the period from `since`, or `None` if it has too many records. Blocks on I/O.
+    /// Returns the period from `since`, or `None` if it needs too much memory. Blocks on I/O.
     pub fn shadow_period(
         &self,
         since: Timestamp,
@@ -57,9 +62,23 @@ impl History {
         // One snapshot for all queries. Closing the connection ends it.
         connection.execute_batch("BEGIN")?;
         let started_at = started_at(&connection, since)?.unwrap_or(now);
-        let Some(records) = records(&connection, since)? else { return Ok(None) };
-        let reader = HistoryReader::of(connection);
-        let (firings, silences) = (reader.firings(since, now)?, reader.silences()?);
+        let (limit, mut bytes) = (self.query_bytes.min(MAX_BYTES), 0);
+        let Some(records) = records(&connection, since, limit, &mut bytes)? else {
+            return Ok(None);
+        };
+        let period = (millis(since), millis(now));
+        let spans = blocks::firings_between(&connection, period, (limit - bytes) / FIRING_BYTES)?;
+        let mut firings = Vec::new();
+        for firing in with_labels(&connection, spans) {
+            let firing = firing?;
+            bytes += FIRING_BYTES + firing.0.as_packed().len();
+            if bytes > limit {
+                return Ok(None);
+            }
+            firings.push(firing);
+        }
+        firings.sort_by_key(|(_, times)| times.received_at[0]);
+        let silences = HistoryReader::of(connection).silences()?;
         Ok(Some(ShadowPeriod { started_at, firings, records, silences }))
     }
 }
@@ -81,15 +100,21 @@ fn started_at(connection: &Connection, since: Timestamp) -> rusqlite::Result<Opt
 
 type Records = HashedMap<Vec<(Arc<ShadowRecord>, bool)>>;
 
-fn records(connection: &Connection, since: Timestamp) -> rusqlite::Result<Option<Records>> {
-    let (mut listed, mut count) = (Vec::new(), 0);
+/// Adds the records' memory to `bytes`. Returns `None` if that exceeds `limit`.
+fn records(
+    connection: &Connection,
+    since: Timestamp,
+    limit: usize,
+    bytes: &mut usize,
+) -> rusqlite::Result<Option<Records>> {
+    let mut listed = Vec::new();
     notified::visit(connection, millis(since), |entry, alerts| {
-        count += 1;
-        if count <= MAX_RECORDS {
+        *bytes += RECORD_BYTES + LISTED_BYTES * alerts.iter().count();
+        if *bytes <= limit {
             listed.push((entry.at, entry.id, alerts.iter().collect::<Vec<_>>()));
         }
     })?;
-    if count > MAX_RECORDS {
+    if *bytes > limit {
         return Ok(None);
     }
     listed.sort_unstable_by_key(|(at, id, _)| (*at, *id));
