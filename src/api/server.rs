@@ -24,6 +24,7 @@ use super::http::compress;
 use super::http::cors::{self, Origins};
 use super::http::get_limit::{self, GetLimit};
 use super::http::min_rate::SendMonitor;
+use super::http::refusals;
 use super::http::request_body::BodyLimits;
 use super::http::response::{self, Response};
 use super::http::route::{NoRoute, Route, is_push, push_path, redirect, route, strip_route_prefix};
@@ -105,8 +106,10 @@ impl Api {
         let accepts_gzip = accepts_gzip(&request);
         let rejection = found.ok().and_then(|_route| self.config.origins.check(&request));
         let mut response = match found {
-            Ok(_) if rejection.is_some() => {
-                response::json_string(StatusCode::FORBIDDEN, &rejection.unwrap_or_default())
+            Ok(_) if let Some(err) = &rejection => {
+                let client = request.extensions().get().copied();
+                refusals::log("Rejected a browser's request", client, err);
+                response::json_string(StatusCode::FORBIDDEN, err)
             }
             Ok(route) => self.run_handler(route, request).await,
             Err(NoRoute::Method(allowed)) if in_api_v2 => {
@@ -402,6 +405,10 @@ async fn serve_connection(
     };
     metrics.connections.dec();
     if let Err(error) = ended {
+        if error.downcast_ref().is_some_and(hyper::Error::is_parse) {
+            let err = format!("{error}; does the client use HTTPS on a port without TLS?");
+            refusals::log("Rejected a request that is not valid HTTP", Some(peer), &err);
+        }
         // Only a debug message: each request on the connection was either handled or never started.
         tracing::debug!(component = "web", remote = %peer, err = %error, "Connection ended");
     }

@@ -15,6 +15,7 @@ pub use super::listen::{
 };
 pub use super::peer_tls::PeerTls;
 pub use super::redact::Redactor;
+pub(crate) use super::reread::Rereader;
 pub(crate) use super::sigv4::element as xml_element;
 #[cfg(feature = "internals")]
 pub use super::smtp::deliver_over;
@@ -23,4 +24,4 @@ pub use super::smtp::{
     Accepted, Credentials, Envelope, RejectedRecipient, SmtpError, SmtpServer, SmtpTimeouts,
     deliver,
 };
-pub use super::web::{UserSource, WebError, WebSettings};
+pub use super::web::{HandshakeError, UserSource, WebError, WebSettings};

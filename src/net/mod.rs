@@ -14,6 +14,7 @@ mod listen;
 mod peer_tls;
 mod pem;
 mod redact;
+mod reread;
 mod sigv4;
 mod smtp;
 #[cfg(test)]

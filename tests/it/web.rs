@@ -55,8 +55,13 @@ async fn client_certificates_are_required_and_the_server_certificate_is_reloaded
     {
         assert!(rejected.get(&url).send().await.is_err());
     }
-    let plain = reqwest::get(url.replace("https", "http")).await;
-    assert!(plain.is_err_and(|error| !error.is_timeout()), "plain HTTP is rejected");
+    tocsin.wait_for_log(&["level=WARN", "TLS handshake failed", "client=127.0.0.1:"]).await;
+    let plain = Client::builder().no_proxy().build().expect("a client");
+    let plain = plain.post(url.replace("https", "http")).json(&firing(0..1000)).send().await;
+    let plain = plain.expect("a response");
+    assert_eq!(plain.status(), 400);
+    assert_eq!(plain.text().await.expect("a body"), "This tocsin requires HTTPS.\n");
+    tocsin.wait_for_log(&["level=WARN", "plain HTTP", "client=127.0.0.1:"]).await;
 
     let others = Authority::new("other servers");
     let pair = others.issue(LOOPBACK);
@@ -91,6 +96,7 @@ async fn basic_auth_is_enforced_and_every_response_has_the_configured_headers() 
         assert_eq!(rejected.headers()["www-authenticate"], "Basic");
         assert_eq!(rejected.headers()["x-frame-options"], "deny");
     }
+    tocsin.wait_for_log(&["level=WARN", "unauthorized POST", "basic_auth_users"]).await;
     for path in ["/metrics", "/-/healthy", "/-/ready", "/api/v2/status", "/nothing"] {
         let rejected = tocsin.request(Method::GET, path).send().await.expect("a response");
         assert_eq!(rejected.status(), 401, "{path}");
@@ -100,6 +106,46 @@ async fn basic_auth_is_enforced_and_every_response_has_the_configured_headers() 
     assert!(stranger.contains("401 Unauthorized: add credentials to --tocsin.url"), "{stranger}");
     assert_eq!(allowed.headers()["x-frame-options"], "deny");
     assert_eq!(allowed.headers()["strict-transport-security"], "max-age=60");
+}
+
+#[tokio::test]
+async fn foreign_origins_and_https_on_a_plain_port_are_logged() {
+    let tocsin = TocsinBuilder::new(NO_ALERTMANAGERS).start().await;
+    for (method, message) in [(Method::OPTIONS, "CORS preflight"), (Method::POST, "browser's")] {
+        let request = tocsin.request(method, "/api/v2/silences");
+        let request = request.header("origin", "https://dashboard.example.org");
+        request.header("access-control-request-method", "POST").send().await.expect("a response");
+        let words = ["level=WARN", message, "https://dashboard.example.org", "--web.cors.origin"];
+        tocsin.wait_for_log(&words).await;
+    }
+    let url = tocsin.url("/api/v2/alerts").replace("http", "https");
+    assert!(client(&Authority::new("servers"), None).post(url).send().await.is_err());
+    tocsin.wait_for_log(&["level=WARN", "HTTPS on a port without TLS", "client=127.0.0.1:"]).await;
+}
+
+#[tokio::test]
+async fn requests_are_served_while_the_web_config_and_the_key_hang() {
+    let servers = Authority::new("servers");
+    let pair = servers.issue(LOOPBACK);
+    let config = "tls_server_config: {cert_file: server.pem, key_file: server.key}";
+    let tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)
+        .file("web.yml", config)
+        .file("server.pem", &pair.cert)
+        .file("server.key", &pair.key)
+        .flag("--web.config.file=web.yml")
+        .with_client(client(&servers, None), "https")
+        .start()
+        .await;
+    for (file, name) in [("server.key", "the TLS files"), ("web.yml", "--web.config.file")] {
+        // Opening a pipe without a writer blocks.
+        let mut replace = tokio::process::Command::new("sh");
+        replace.args(["-ec", "mkfifo pipe; mv pipe $0", file]).current_dir(tocsin.directory());
+        assert!(replace.status().await.expect("a shell").success());
+        for _ in 0..3 {
+            assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+        }
+        tocsin.wait_for_log(&[name, "hangs"]).await;
+    }
 }
 
 /// Asserts that startup fails, and returns the log.

@@ -17,6 +17,7 @@ use http::header::{
 };
 use http::{Method, Request, StatusCode};
 
+use super::refusals;
 use super::response::{self, Response};
 use crate::daemon::UiMode;
 use crate::model::Regex;
@@ -121,6 +122,9 @@ impl Origins {
             if let Some(wanted) = headers.get(ACCESS_CONTROL_REQUEST_HEADERS) {
                 response.headers_mut().insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
             }
+        } else if let Some(origin) = origin {
+            let err = format!("--web.cors.origin does not allow {origin:?}");
+            refusals::log("Rejected a CORS preflight", None, &err);
         }
         self.allow(response, origin)
     }

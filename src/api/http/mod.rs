@@ -9,6 +9,7 @@ pub mod etag;
 pub mod get_limit;
 pub mod min_rate;
 pub mod query;
+pub(super) mod refusals;
 pub mod request_body;
 pub mod response;
 pub mod route;

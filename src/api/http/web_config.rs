@@ -4,21 +4,22 @@
 //! The file is checked for changes on every connection and request, so a removed user is rejected
 //! immediately. If the file is invalid, tocsin logs an error and keeps the last valid settings.
 
-use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
-use http::{Request, StatusCode};
+use http::{Method, Request, StatusCode};
 use tokio::time::Instant;
 
+use super::refusals;
 use super::response::{self, Response};
-use crate::net::{Connection, Peer, WebError, WebSettings};
+use crate::net::{Connection, HandshakeError, Peer, Rereader, WebError, WebSettings};
 
 /// How long a file must stay unchanged before it may relax security. It could be half written.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
+const FLAG: &str = "--web.config.file";
 
 /// The web configuration (`--web.config.file`).
 #[derive(Debug)]
@@ -26,6 +27,7 @@ pub struct WebConfig {
     file: Option<PathBuf>,
     /// Locked only to read or swap the value.
     current: Mutex<Current>,
+    rereader: Rereader,
 }
 
 #[derive(Debug)]
@@ -45,12 +47,12 @@ impl WebConfig {
     ///
     /// Fails if the file, or a file that it refers to, is unreadable or invalid.
     pub fn load(file: Option<&Path>) -> Result<Self, WebError> {
-        let version =
-            file.and_then(|file| std::fs::metadata(file).ok()).map(|metadata| version(&metadata));
+        let version = file.and_then(version);
         let settings = Arc::new(WebSettings::read(file)?);
         Ok(Self {
             file: file.map(Path::to_owned),
             current: Mutex::new(Current { settings, version }),
+            rereader: Rereader::default(),
         })
     }
 
@@ -63,49 +65,54 @@ impl WebConfig {
     async fn settings(&self) -> Arc<WebSettings> {
         let current = || self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(file) = &self.file else { return Arc::clone(&current().settings) };
-        let version = tokio::fs::metadata(file).await.ok().map(|metadata| version(&metadata));
-        {
-            let current = current();
-            if current.version == version {
-                return Arc::clone(&current.settings);
-            }
-        }
+        let check = || {
+            let path = file.clone();
+            self.rereader.run(FLAG, move || version(&path))
+        };
+        let Some(version) = check().await.filter(|version| *version != current().version) else {
+            return Arc::clone(&current().settings);
+        };
         let path = file.clone();
-        let read = tokio::task::spawn_blocking(move || WebSettings::read(Some(&path))).await;
-        if let Ok(Ok(settings)) = &read {
-            let before = Arc::clone(&current().settings);
-            if settings.is_less_secure_than(&before) {
-                tokio::time::sleep(SETTLE_TIME).await;
-                if version
-                    != tokio::fs::metadata(file).await.ok().map(|metadata| self::version(&metadata))
-                {
-                    return before;
-                }
+        let read = self.rereader.run(FLAG, move || WebSettings::read(Some(&path))).await;
+        let before = Arc::clone(&current().settings);
+        let Some(read) = read else { return before };
+        if read.as_ref().is_ok_and(|settings| settings.is_less_secure_than(&before)) {
+            tokio::time::sleep(SETTLE_TIME).await;
+            if check().await != Some(version) {
+                return before;
             }
         }
         let mut current = current();
         let is_new = std::mem::replace(&mut current.version, version) != version;
         match read {
-            Ok(Ok(settings)) => {
+            Ok(settings) => {
                 current.settings = Arc::new(settings);
                 if is_new {
                     tracing::info!(component = "web", file = %file.display(), "Web configuration changed");
                 }
             }
-            Ok(Err(error)) if is_new => {
+            Err(error) if is_new => {
                 tracing::error!(component = "web", err = %error, "Invalid web configuration; keeping the last valid one");
             }
-            Ok(Err(_)) | Err(_) => {}
+            Err(_) => {}
         }
         Arc::clone(&current.settings)
     }
 
     /// Performs the TLS handshake if TLS is configured.
-    pub(crate) async fn handshake(&self, connection: Connection) -> io::Result<Connection> {
-        match &self.settings().await.tls {
-            Some(tls) => tls.handshake(connection).await.map_err(io::Error::other),
-            None => Ok(connection),
-        }
+    pub(crate) async fn handshake(
+        &self,
+        connection: Connection,
+    ) -> Result<Connection, HandshakeError> {
+        let (settings, peer) = (self.settings().await, Some(connection.peer()));
+        let Some(tls) = &settings.tls else { return Ok(connection) };
+        tls.handshake(connection).await.inspect_err(|error| match error {
+            HandshakeError::Unused => {}
+            HandshakeError::PlainHttp => {
+                refusals::log("Rejected a request without TLS", peer, error)
+            }
+            _ => refusals::log("TLS handshake failed", peer, error),
+        })
     }
 
     /// Passes a request to `handler` if it is allowed. As in exporter-toolkit, the rate limit comes
@@ -121,6 +128,8 @@ impl WebConfig {
     {
         let settings = self.settings().await;
         if settings.limiter.as_ref().is_some_and(|limiter| !limiter.allow(Instant::now())) {
+            let err = "rate_limit in --web.config.file is reached";
+            refusals::log("Rejected a request over the rate limit", Some(peer), &err);
             return response::text(StatusCode::TOO_MANY_REQUESTS, "Too Many Requests\n");
         }
         let from = match peer {
@@ -130,11 +139,15 @@ impl WebConfig {
         let mut response =
             match settings.auth.check(request.headers().get(AUTHORIZATION), &from).await {
                 Ok(()) => handler(request).await,
-                Err(error) => response::with_header(
-                    response::text(StatusCode::UNAUTHORIZED, format!("{error}\n")),
-                    WWW_AUTHENTICATE,
-                    "Basic",
-                ),
+                Err(error) => {
+                    // A browser's first GET never has credentials.
+                    if request.method() == Method::POST {
+                        let err = "its credentials match no basic_auth_users in --web.config.file";
+                        refusals::log("Rejected an unauthorized POST", Some(peer), &err);
+                    }
+                    let response = response::text(StatusCode::UNAUTHORIZED, format!("{error}\n"));
+                    response::with_header(response, WWW_AUTHENTICATE, "Basic")
+                }
             };
         for (name, value) in &settings.headers {
             response.headers_mut().insert(name, value.clone());
@@ -143,8 +156,9 @@ impl WebConfig {
     }
 }
 
-fn version(metadata: &std::fs::Metadata) -> FileVersion {
+fn version(file: &Path) -> Option<FileVersion> {
+    let metadata = std::fs::metadata(file).ok()?;
     let times =
         ((metadata.mtime(), metadata.mtime_nsec()), (metadata.ctime(), metadata.ctime_nsec()));
-    (metadata.dev(), metadata.ino(), metadata.size(), times.0, times.1)
+    Some((metadata.dev(), metadata.ino(), metadata.size(), times.0, times.1))
 }

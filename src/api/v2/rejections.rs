@@ -1,20 +1,17 @@
 //! Makes rejected pushes visible in the log, the metrics and the history. Rule engines log the
 //! response, but their logs are rarely where anyone looks for a missing page.
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use http::StatusCode;
 use serde::Deserialize;
 use tokio::time::Instant;
 
+use crate::api::http::refusals::LogLimit;
 use crate::api::metrics::ApiMetrics;
 use crate::daemon::{Handle, clock};
 use crate::model::{LabelSet, truncate_for_display};
 
-/// Each status is logged at most this often.
-const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// How many alerts of one push the history records. This is Prometheus's batch size.
 const MAX_RECORDED_ALERTS: usize = 256;
 /// The labels of a larger body are not salvaged.
@@ -55,9 +52,8 @@ impl Rejection {
     }
 }
 
-/// For each status: when it was last logged, and how many rejections have not been logged since.
 #[derive(Default)]
-pub(super) struct RejectionLog(Mutex<HashMap<StatusCode, (Instant, u64)>>);
+pub(super) struct RejectionLog(LogLimit<StatusCode>);
 
 impl RejectionLog {
     pub(super) fn record(
@@ -70,7 +66,7 @@ impl RejectionLog {
         let Rejection { status, alerts } = rejection;
         let Some((labels, reason)) = alerts.first() else { return };
         metrics.rejected.with_label_values(&[status.as_str()]).inc();
-        if let Some(suppressed) = self.admit(status, Instant::now()) {
+        if let Some(suppressed) = self.0.admit(status, Instant::now()) {
             tracing::warn!(
                 component = "intake",
                 status = status.as_u16(),
@@ -83,31 +79,5 @@ impl RejectionLog {
         }
         let alerts = alerts.into_iter().take(MAX_RECORDED_ALERTS);
         daemon.record_rejected(alerts, status.as_u16(), clock::now());
-    }
-
-    /// Returns how many lines were suppressed, or `None` if this one is too.
-    fn admit(&self, status: StatusCode, now: Instant) -> Option<u64> {
-        let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match logged.get_mut(&status) {
-            Some((at, suppressed)) if now < *at + LOG_INTERVAL => {
-                *suppressed += 1;
-                None
-            }
-            _ => Some(logged.insert(status, (now, 0)).map_or(0, |(_, suppressed)| suppressed)),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_status_is_logged_once_per_interval() {
-        let (log, start) = (RejectionLog::default(), Instant::now());
-        let admit = |status, seconds| log.admit(status, start + Duration::from_secs(seconds));
-        let bad = [0, 1, 9, 10].map(|seconds| admit(StatusCode::BAD_REQUEST, seconds));
-        assert_eq!(bad, [Some(0), None, None, Some(2)]);
-        assert_eq!(admit(StatusCode::GONE, 11), Some(0));
     }
 }

@@ -12,5 +12,5 @@ mod tls;
 mod user;
 
 pub use settings::{WebError, WebSettings};
-pub use tls::TlsServer;
+pub use tls::{HandshakeError, TlsServer};
 pub use user::UserSource;

@@ -6,15 +6,19 @@ use std::time::Duration;
 
 use rustls::ServerConfig;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::TlsAcceptor;
 
 use super::client_auth;
 use crate::config::{ClientAuth, Position, Secret, ServerTls, Source, TlsVersion, text_file};
-use crate::net::listen::Connection;
+use crate::net::listen::{Connection, Stream};
 use crate::net::tls_versions::{self, VersionError};
-use crate::net::{NetError, pem};
+use crate::net::{NetError, Rereader, pem};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+const PLAIN_HTTP_RESPONSE: &[u8] = b"HTTP/1.0 400 Bad Request\r\n\r\nThis tocsin requires HTTPS.\n";
+/// How much of a plain HTTP request is read and discarded.
+const MAX_DISCARDED_BYTES: u64 = 1 << 20;
 
 /// Server-side TLS. Files are reread for every handshake, so a renewed certificate applies
 /// immediately. While a file is missing or invalid, an error is logged and the last valid
@@ -30,6 +34,7 @@ struct Inner {
     component: &'static str,
     /// Never held across an await.
     current: Mutex<Current>,
+    rereader: Rereader,
 }
 
 struct Current {
@@ -53,6 +58,12 @@ pub enum HandshakeError {
     /// The client took over 10 seconds.
     #[error("TLS handshake not finished within 10s")]
     Timeout,
+    /// The client has been told so.
+    #[error("the client sent plain HTTP; set its scheme to https")]
+    PlainHttp,
+    /// The client left without sending anything, as a TCP health check does.
+    #[error("closed before the TLS handshake")]
+    Unused,
     /// The client does not speak a supported TLS version, or its certificate was rejected.
     #[error("TLS handshake: {0}")]
     Failed(#[from] io::Error),
@@ -83,7 +94,8 @@ impl TlsServer {
         let server = server_config(config, &material, protocols)
             .map_err(|message| NetError::Setup { position: config.position.clone(), message })?;
         let current = Mutex::new(Current { material, server, last_error: None });
-        Ok(Self(Arc::new(Inner { config: config.clone(), protocols, component, current })))
+        let (config, rereader) = (config.clone(), Rereader::default());
+        Ok(Self(Arc::new(Inner { config, protocols, component, current, rereader })))
     }
 
     /// Performs the handshake. It waits for the client, so run it in the connection's own task.
@@ -93,30 +105,36 @@ impl TlsServer {
     /// The handshake fails or times out.
     pub async fn handshake(&self, connection: Connection) -> Result<Connection, HandshakeError> {
         let server = self.current().await;
-        let Connection { stream, peer, slot } = connection;
-        let handshake =
-            tokio::time::timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(server).accept(stream)).await;
+        let Connection { mut stream, peer, slot } = connection;
+        let handshake = async {
+            expect_tls(&mut stream).await?;
+            Ok::<_, HandshakeError>(TlsAcceptor::from(server).accept(stream).await?)
+        };
+        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
         let stream = handshake.map_err(|_elapsed| HandshakeError::Timeout)??;
-        Ok(Connection { stream: crate::net::listen::Stream::Tls(Box::new(stream)), peer, slot })
+        Ok(Connection { stream: Stream::Tls(Box::new(stream)), peer, slot })
     }
 
     /// Rereads the files and returns the config for a new connection.
     pub(in crate::net) async fn current(&self) -> Arc<ServerConfig> {
         let inner = Arc::clone(&self.0);
-        let read = tokio::task::spawn_blocking(move || TlsMaterial::read(&inner.config)).await;
+        let read =
+            self.0.rereader.run("the TLS files", move || TlsMaterial::read(&inner.config)).await;
         let mut current = self.0.current.lock().unwrap_or_else(PoisonError::into_inner);
         let last_error = match read {
-            Ok(Ok(material)) if material == current.material => None,
-            Ok(Ok(material)) => match server_config(&self.0.config, &material, self.0.protocols) {
-                Ok(server) => {
-                    tracing::info!(component = self.0.component, "TLS certificate changed");
-                    *current = Current { material, server, last_error: None };
-                    None
+            Some(Ok(material)) if material == current.material => None,
+            Some(Ok(material)) => {
+                match server_config(&self.0.config, &material, self.0.protocols) {
+                    Ok(server) => {
+                        tracing::info!(component = self.0.component, "TLS certificate changed");
+                        *current = Current { material, server, last_error: None };
+                        None
+                    }
+                    Err(error) => Some(error),
                 }
-                Err(error) => Some(error),
-            },
-            Ok(Err(error)) => Some(error.to_string()),
-            Err(error) => Some(error.to_string()),
+            }
+            Some(Err(error)) => Some(error.to_string()),
+            None => return Arc::clone(&current.server),
         };
         if current.last_error != last_error {
             if let Some(error) = &last_error {
@@ -126,6 +144,22 @@ impl TlsServer {
         }
         Arc::clone(&current.server)
     }
+}
+
+/// Responds in HTTP to a client that starts with a method. It could not read a TLS alert.
+async fn expect_tls(stream: &mut Stream) -> Result<(), HandshakeError> {
+    let (Stream::Tcp(stream), mut first) = (stream, [0]) else { return Ok(()) };
+    if stream.peek(&mut first).await.unwrap_or(0) == 0 {
+        return Err(HandshakeError::Unused);
+    }
+    if !first[0].is_ascii_alphabetic() {
+        return Ok(());
+    }
+    if stream.write_all(PLAIN_HTTP_RESPONSE).await.is_ok() && stream.shutdown().await.is_ok() {
+        // Closing with unread data would reset the connection, and could discard the response.
+        drop(tokio::io::copy(&mut stream.take(MAX_DISCARDED_BYTES), &mut tokio::io::sink()).await);
+    }
+    Err(HandshakeError::PlainHttp)
 }
 
 impl std::fmt::Debug for Current {
