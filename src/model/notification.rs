@@ -206,6 +206,25 @@ pub enum DeliveryOutcome {
 }
 
 impl DeliveryOutcome {
+    /// Starts the error of a 2xx response that is not in the service's format.
+    pub(crate) const UNRECOGNIZED: &str = "unrecognized response: ";
+
+    /// Returns true for such a response. The service may have delivered the message.
+    pub(crate) fn is_unrecognized(&self) -> bool {
+        self.error().is_some_and(|error| error.starts_with(Self::UNRECOGNIZED))
+    }
+
+    /// For a 429, or a 503 with `Retry-After`, how long the service asks to wait.
+    pub(crate) fn rate_limit(&self) -> Option<Duration> {
+        match self {
+            Self::Retry { reason: FailureReason::RateLimited, after, .. } => {
+                Some(after.unwrap_or_default())
+            }
+            Self::Retry { error, after, .. } if error.contains("status code 503") => *after,
+            _ => None,
+        }
+    }
+
     /// The error message of a failed attempt.
     #[must_use]
     pub fn error(&self) -> Option<&str> {

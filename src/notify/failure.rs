@@ -81,7 +81,10 @@ impl Failure {
 }
 
 impl From<Failure> for DeliveryOutcome {
-    fn from(failure: Failure) -> Self {
+    fn from(mut failure: Failure) -> Self {
+        if failure.cause == Cause::Unreadable {
+            failure = failure.prefixed(Self::UNRECOGNIZED);
+        }
         let Failure { retry, reason, unconfirmed, error, retry_after: after, .. } = failure;
         if retry {
             Self::Retry { error, reason, unconfirmed, after }

@@ -57,11 +57,12 @@ impl ResponsePolicy {
     fn check_success(&self, response: &Response) -> Result<(), Failure> {
         // `Content-Type` says nothing here: services also send `ok` and XML as `text/html`.
         if !self.allows_web_page && response.has_html_body() {
-            return Err(Failure::retryable(format!(
+            let error = format!(
                 "status code {} came with a web page, not the service's response; check the URL \
                  and any proxy",
                 response.status.as_u16()
-            )));
+            );
+            return Err(Failure { cause: Cause::Unreadable, ..Failure::retryable(error) });
         }
         (self.check_body)(response).map_err(|failure| match failure.cause {
             Cause::Unreadable if is_incomplete(response) => {

@@ -13,7 +13,7 @@ use foldhash::fast::RandomState;
 
 use super::group::{AggregationGroup, GroupSlot};
 use super::marker::GroupMarker;
-use super::send_queue::SendQueue;
+use super::scheduler::Scheduler;
 use super::timer::{Timer, group_timers};
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
@@ -34,7 +34,7 @@ pub struct Dispatcher {
     /// groups, and those in which it is an orphan.
     pub(crate) unrouted: HashMap<AlertId, Vec<GroupSlot>>,
     pub(in crate::engine) timers: BTreeSet<Timer>,
-    pub(super) send_queue: SendQueue,
+    pub(in crate::engine) scheduler: Scheduler,
     /// The groups that exceed the group limit, by serial.
     pub(in crate::engine) waiting: BTreeSet<(u64, GroupSlot)>,
     admitted: usize,
@@ -127,8 +127,7 @@ impl Dispatcher {
             labels,
             members: Vec::new(),
             failing: IntegrationSet::EMPTY,
-            slow: IntegrationSet::EMPTY,
-            queued_since: None,
+            tickets: Box::default(),
             unconfirmed_at: Timestamp::ZERO,
             marker: GroupMarker::default(),
             admitted: limit == 0 || self.len() < limit || route.source.is_some(),

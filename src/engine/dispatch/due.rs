@@ -3,7 +3,6 @@
 use super::flush::Phase;
 use super::local_delivery::LocalDelivery;
 use super::pipeline::driver::FlushEvent;
-use super::send_queue::QueuedRun;
 use super::timer::{Timer, TimerKind};
 use crate::engine::mute::budget::WorkSlice;
 use crate::model::Timestamp;
@@ -11,6 +10,7 @@ use crate::model::Timestamp;
 enum Due {
     Maintenance(Timestamp),
     Timer(Timer),
+    Scheduler(Timestamp),
 }
 
 impl LocalDelivery {
@@ -18,13 +18,16 @@ impl LocalDelivery {
     #[must_use]
     pub fn next_timeout(&self) -> Option<Timestamp> {
         let timer = self.dispatcher.first_timer().map(|timer| timer.at);
-        timer.into_iter().chain(self.maintenance_at).min()
+        timer.into_iter().chain(self.maintenance_at).chain(self.dispatcher.scheduler.wake_at).min()
     }
 
     fn first_due(&self, now: Timestamp) -> Option<Due> {
-        let timer = self.dispatcher.first_timer().filter(|timer| timer.at <= now);
-        let is_first = |at: &Timestamp| *at <= now && timer.is_none_or(|timer| *at < timer.at);
-        self.maintenance_at.filter(is_first).map(Due::Maintenance).or_else(|| timer.map(Due::Timer))
+        let at = self.next_timeout().filter(|at| *at <= now)?;
+        Some(match self.dispatcher.first_timer().filter(|timer| timer.at == at) {
+            Some(timer) => Due::Timer(timer),
+            None if self.maintenance_at == Some(at) => Due::Maintenance(at),
+            None => Due::Scheduler(at),
+        })
     }
 
     /// Fires the earliest timer that is due at `now`, as of that timer's own time. Returns false if
@@ -35,14 +38,13 @@ impl LocalDelivery {
             // Remove it first: a timer that its handler left in place would fire forever.
             self.dispatcher.timers.remove(timer);
         }
+        let (Due::Maintenance(at) | Due::Scheduler(at) | Due::Timer(Timer { at, .. })) = due;
         match due {
-            Due::Maintenance(at) => self.maintain(at),
-            Due::Timer(Timer { at, kind, slot, .. }) => match kind {
+            Due::Maintenance(_) => self.maintain(at),
+            Due::Scheduler(_) => {}
+            Due::Timer(Timer { kind, slot, .. }) => match kind {
                 TimerKind::Tick => self.tick(slot, at),
-                TimerKind::Deadline => {
-                    self.on_flush(slot, FlushEvent::TimedOut, at);
-                    self.drain_send_queue(at);
-                }
+                TimerKind::Deadline => self.on_flush(slot, FlushEvent::TimedOut, at),
                 TimerKind::Settled => self.on_flush(slot, FlushEvent::Start, at),
                 TimerKind::Waited => {
                     self.adopt_for(slot, at);
@@ -54,6 +56,7 @@ impl LocalDelivery {
                 }
             },
         }
+        self.run_scheduler(at);
         true
     }
 
@@ -102,20 +105,5 @@ impl LocalDelivery {
                 .change_flush(timer.slot, |flush| flush.phase = Phase::Settled(until)),
         }
         true
-    }
-}
-
-impl LocalDelivery {
-    /// Starts queued runs while there is capacity.
-    pub(super) fn drain_send_queue(&mut self, now: Timestamp) {
-        while let Some(queued) = self.next_queued() {
-            self.on_flush(queued.slot, FlushEvent::Retry(queued.run_index), now);
-        }
-    }
-
-    /// The longest-queued run among the integrations that have capacity.
-    fn next_queued(&self) -> Option<QueuedRun> {
-        let limit = self.plan.as_ref()?.options().max_requests;
-        self.dispatcher.send_queue.first(|integration| self.outbox.has_capacity(integration, limit))
     }
 }

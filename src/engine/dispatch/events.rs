@@ -11,8 +11,10 @@ use crate::model::{DeliveryId, LogEntry, LogKey, Timestamp};
 impl LocalDelivery {
     /// Applies an event. Returns true if durable state changed.
     pub fn handle(&mut self, now: Timestamp, event: DeliveryEvent) -> bool {
-        match event {
-            DeliveryEvent::Finished { delivery, outcome } => self.finished(now, delivery, outcome),
+        let changed = match event {
+            DeliveryEvent::Finished { delivery, outcome } => {
+                return self.finished(now, delivery, outcome);
+            }
             DeliveryEvent::PeerSilence { silence, expires_at } => {
                 self.merge_silence(*silence, expires_at, now)
             }
@@ -36,7 +38,11 @@ impl LocalDelivery {
                 self.start(now, stopped_at, cluster);
                 true
             }
+        };
+        if changed {
+            self.run_scheduler(now);
         }
+        changed
     }
 
     pub(in crate::engine) fn key_of(&self, delivery: DeliveryId) -> Option<LogKey> {

@@ -12,15 +12,15 @@ use serde::{Deserialize, Serialize};
 use super::batch::{FlushAlert, FlushBatch};
 use super::group::AggregationGroup;
 use super::nflog::Nflog;
+use super::pipeline::context::FlushContext;
 use super::receipts::Receipts;
+use super::scheduler::Ticket;
 use crate::engine::routing::route::RouteOptions;
 use crate::model::{
     AlertId, DeliveryId, FailureReason, IntegrationId, NotificationReason, ReceiverData, Timestamp,
 };
 
 const MIN_FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
-/// When a request is first considered hung, for an integration without a `timeout`.
-pub(super) const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How long the integrations have to deliver a flush, after the wait for peers.
 pub(super) fn flush_timeout(options: &RouteOptions) -> Duration {
@@ -74,6 +74,19 @@ impl Flush {
             && self.runs.iter().all(IntegrationRun::succeeded)
     }
 
+    /// The tickets that the next flush takes over.
+    pub(super) fn tickets(&self) -> Box<[(IntegrationId, Ticket)]> {
+        let ticket = |run: &IntegrationRun| {
+            let mut ticket = run.ticket.clone();
+            if run.state != RunState::New {
+                ticket.known = self.batch.firing(run.bit).map(|alert| alert.hash).collect();
+                ticket.known.sort_unstable();
+            }
+            (run.integration.clone(), ticket)
+        };
+        self.runs.iter().filter(|run| !run.succeeded()).map(ticket).collect()
+    }
+
     /// The alerts in requests that may have arrived but got no response.
     pub(super) fn unconfirmed_alerts(&self) -> HashSet<AlertId> {
         let runs: Vec<&IntegrationRun> =
@@ -104,8 +117,14 @@ pub(crate) struct IntegrationRun {
     /// The timestamp of the log entry that the dedup stage compared against.
     pub(crate) logged_at: Timestamp,
     /// When the last attempt began that ended unconfirmed. Journals before version 4 lack it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub(crate) unconfirmed_at: Option<Timestamp>,
+    /// Journals before version 5 lack this field and the next.
+    #[serde(default)]
+    pub(crate) ticket: Ticket,
+    /// Whether the scheduler may abandon the request in flight.
+    #[serde(default)]
+    pub(crate) is_watched: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,7 +136,7 @@ pub(crate) enum RunState {
     BackOff(Timestamp),
     /// Finished, with true for success.
     Done(bool),
-    /// In the send queue, which is ordered by this time.
+    /// Waiting for the scheduler, with this place in its lane.
     Queued(Timestamp),
 }
 
@@ -137,6 +156,8 @@ impl IntegrationRun {
             unconfirmed: false,
             logged_at: Timestamp::ZERO,
             unconfirmed_at: None,
+            ticket: Ticket::default(),
+            is_watched: false,
         }
     }
 
@@ -177,6 +198,25 @@ impl IntegrationRun {
     /// The alerts in the integration's notification.
     pub(super) fn alerts<'a>(&self, batch: &'a FlushBatch) -> impl Iterator<Item = &'a FlushAlert> {
         batch.unmuted().filter(|alert| self.includes(alert))
+    }
+
+    /// The firing alerts whose page the notification carries.
+    pub(super) fn due<'a>(
+        &self,
+        batch: &'a FlushBatch,
+        context: &FlushContext<'_>,
+    ) -> Vec<&'a FlushAlert> {
+        match self.reason {
+            NotificationReason::FirstNotification => batch.firing(self.bit).collect(),
+            NotificationReason::NewAlertsAdded => {
+                let receipts = self.receipts(context.group, context.nflog);
+                let is_due = |alert: &&FlushAlert| {
+                    context.group.member(alert.id).is_none_or(|member| !receipts.covers(member))
+                };
+                batch.firing(self.bit).filter(is_due).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     /// The error that a failed flush logs for this integration.

@@ -6,11 +6,12 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::balance::{record_outcome, record_pending};
-use super::batch::{FlushAlert, FlushBatch, sort_alerts};
-use super::flush::{FIRST_ATTEMPT_TIMEOUT, Flush, IntegrationRun};
+use super::batch::{FlushAlert, sort_alerts};
+use super::flush::Flush;
 use super::marker::GroupMarker;
 use super::member::GroupMember;
 use super::nflog::Nflog;
+use super::scheduler::Ticket;
 use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::mute::silence::Silences;
 use crate::engine::report::GroupOrigin;
@@ -18,7 +19,9 @@ use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Alert, AlertId, Balance, Change, LabelSet, LogEntry, Outcome, Timestamp};
+use crate::model::{
+    Alert, AlertId, Balance, Change, IntegrationId, LabelSet, LogEntry, Outcome, Timestamp,
+};
 
 /// A group's index in the dispatcher's table. It is reused after the group is removed.
 pub(crate) type GroupSlot = u32;
@@ -63,11 +66,8 @@ pub struct AggregationGroup {
     pub(crate) members: Vec<GroupMember>,
     /// The integrations that failed in the last flush, or are queued in the current one.
     pub(crate) failing: IntegrationSet,
-    /// The integrations that have let a request run into `FIRST_ATTEMPT_TIMEOUT` since their last
-    /// success. Not stored, because a startup clears it.
-    pub(crate) slow: IntegrationSet,
-    /// Its position in the send queue, if its last flush ended while queued.
-    pub(crate) queued_since: Option<Timestamp>,
+    /// The tickets of the runs that failed in the last flush.
+    pub(crate) tickets: Box<[(IntegrationId, Ticket)]>,
     /// When the last unconfirmed request was sent. A later notification by a peer supersedes that
     /// request.
     pub(crate) unconfirmed_at: Timestamp,
@@ -246,15 +246,6 @@ impl AggregationGroup {
         alerts
     }
 
-    /// When a run's last attempt is abandoned. A slow service may take the rest of the flush, so
-    /// that it still succeeds.
-    pub(crate) fn attempt_deadline(&self, run: &IntegrationRun, batch: &FlushBatch) -> Timestamp {
-        if (self.receiver.with_timeout | self.slow).contains(run.bit) {
-            return batch.deadline;
-        }
-        batch.deadline.min(run.started + FIRST_ATTEMPT_TIMEOUT)
-    }
-
     /// Takes back a flush's undelivered changes, and records its failed and unconfirmed requests. A
     /// change that arrived during the flush supersedes the older one.
     pub(crate) fn absorb_flush(&mut self, flush: &Flush, balance: &mut Balance) {
@@ -264,7 +255,9 @@ impl AggregationGroup {
             self.failing.set(run.bit, !run.succeeded());
         }
         let failing = self.failing;
-        self.slow = self.slow & failing;
+        if !flush.runs.is_empty() || flush.succeeded() {
+            self.tickets = flush.tickets();
+        }
         for run in flush.runs.iter().filter(|run| run.is_unconfirmed()) {
             self.unconfirmed_at = self.unconfirmed_at.max(run.last_unconfirmed());
             for alert in run.alerts(&flush.batch) {

@@ -2,7 +2,7 @@
 //!
 //! `LocalDelivery` owns the state, and several files extend it, one subject each. `grouping` adds
 //! alerts to groups. `due` fires their timers, and `tick` starts a flush. `flush` and `batch` hold
-//! the data of a running flush, which `pipeline` advances.
+//! the data of a running flush, which `pipeline` advances. `scheduler` decides when its requests start.
 //!
 //! Alertmanager has none of the following, and each has a module of its own: `escalation`,
 //! `fallback`, `firing`, `orphans` (alerts that a reload has moved) and `receipts` (what an
@@ -32,7 +32,7 @@ pub(super) mod receipts;
 pub(super) mod reload;
 pub(super) mod restart;
 pub(super) mod schedule;
-pub(super) mod send_queue;
+pub(super) mod scheduler;
 pub(super) mod silences;
 pub(super) mod tick;
 pub(super) mod timer;

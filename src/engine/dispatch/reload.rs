@@ -91,7 +91,7 @@ impl LocalDelivery {
             self.sweep_group(slot, now);
         }
         self.admit(now);
-        self.drain_send_queue(now);
+        self.run_scheduler(now);
     }
 
     fn end_suspension(&mut self, now: Timestamp) {
@@ -325,7 +325,6 @@ impl AggregationGroup {
             remap(&mut member.firing.delivered);
         }
         remap(&mut self.failing);
-        remap(&mut self.slow);
         if let Some(flush) = &mut self.flush {
             for alert in &mut flush.batch.alerts {
                 expired += remap(&mut alert.pending);

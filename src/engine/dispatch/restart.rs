@@ -9,7 +9,6 @@ use super::nflog::Nflog;
 use super::pipeline::driver::FlushEvent;
 use super::receipts::Receipts;
 use crate::engine::cluster::Cluster;
-use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::Timestamp;
 
 /// How long rule engines take to resend every firing alert.
@@ -38,12 +37,14 @@ impl LocalDelivery {
         self.outbox.is_closed = false;
         self.outbox.forget_all();
         self.outbox.clear_actions();
-        for group in self.dispatcher.groups.iter_mut().flatten() {
-            group.slow = IntegrationSet::EMPTY;
-        }
+        self.dispatcher.scheduler.is_suspended = false;
         let has_acknowledgements = self.has_acknowledgements();
         for slot in self.dispatcher.slots() {
             self.restart_flush(slot, has_acknowledgements, now);
+        }
+        // The receivers may have recovered, so every page is new again.
+        for group in self.dispatcher.groups.iter_mut().flatten() {
+            group.tickets = Box::default();
         }
         self.maintenance_at = self.maintenance_at.map(|at| at.max(now));
     }
@@ -87,6 +88,7 @@ impl LocalDelivery {
 
     fn begin_grace(&mut self, stopped_at: Timestamp, now: Timestamp) {
         self.firings.stop(self.grace, stopped_at);
+        self.dispatcher.scheduler.reset(now);
         self.grace = self.grace.after(stopped_at, now);
         self.coverage.iter_mut().for_each(|coverage| coverage.resume(stopped_at, now));
         self.inhibitor.set_grace(self.grace);

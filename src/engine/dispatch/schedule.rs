@@ -44,24 +44,24 @@ impl Dispatcher {
         }
     }
 
-    /// Stores a running flush in its group, and registers its timers and queued runs.
+    /// Stores a running flush in its group, and registers its timers and runs.
     pub(crate) fn put_flush(&mut self, slot: GroupSlot, flush: Box<Flush>) {
         let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
             return;
         };
         self.timers.extend(flush_timers(group.serial, slot, &flush));
-        self.send_queue.add(group.serial, slot, &flush);
+        self.scheduler.add(group.serial, slot, &flush);
         group.flush = Some(flush);
     }
 
-    /// Takes the running flush out of its group, and unregisters its timers and queued runs.
+    /// Takes the running flush out of its group, and unregisters its timers and runs.
     pub(crate) fn take_flush(&mut self, slot: GroupSlot) -> Option<Box<Flush>> {
         let group = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut)?;
         let flush = group.flush.take()?;
         for timer in flush_timers(group.serial, slot, &flush) {
             self.timers.remove(&timer);
         }
-        self.send_queue.remove(group.serial, slot, &flush);
+        self.scheduler.remove(group.serial, slot, &flush);
         Some(flush)
     }
 
@@ -86,13 +86,14 @@ impl Dispatcher {
 
     /// Moves all times back with the clock.
     pub(crate) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
+        self.scheduler.reset(now);
         for group in self.groups.iter_mut().flatten() {
             for member in &mut group.members {
                 member.alert = member.alert.after_clock_step_back(now, by);
                 member.firing.set_clock_back(now);
             }
             group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
-            group.queued_since = group.queued_since.map(|since| since - by);
+            group.tickets.iter_mut().for_each(|(_, ticket)| ticket.set_clock_back(by));
             group.clocks.iter_mut().for_each(|clocks| clocks.set_back(by));
         }
         for slot in self.slots() {
@@ -113,6 +114,7 @@ impl Dispatcher {
                 }
                 for run in &mut flush.runs {
                     run.started = run.started - by;
+                    run.ticket.set_clock_back(by);
                     run.unconfirmed_at = run.unconfirmed_at.map(|at| at - by);
                     if let RunState::BackOff(at) | RunState::Queued(at) = &mut run.state {
                         *at = *at - by;

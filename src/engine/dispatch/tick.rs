@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::batch::FlushBatch;
+use super::dispatcher::Dispatcher;
 use super::flush::{Flush, IntegrationRun, RunState, flush_timeout};
 use super::group::GroupSlot;
 use super::local_delivery::LocalDelivery;
@@ -89,7 +90,7 @@ impl LocalDelivery {
     /// Passes an event to a group's flush, if it has one.
     pub(super) fn on_flush(&mut self, slot: GroupSlot, event: FlushEvent, now: Timestamp) {
         let is_outdated =
-            matches!(event, FlushEvent::Retry(_)) && self.is_resolve_postponed(slot, now);
+            matches!(event, FlushEvent::Turn(_)) && self.is_resolve_postponed(slot, now);
         let event = if is_outdated { FlushEvent::Outdated } else { event };
         if let Some(flush) = self.dispatcher.take_flush(slot) {
             self.advance_flush(slot, flush, event, now);
@@ -105,9 +106,9 @@ impl LocalDelivery {
     ) {
         let is_start = matches!(event, FlushEvent::Start | FlushEvent::WaitEnded);
         let due = self.due_for(slot, now);
-        let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(slot)) else {
-            return;
-        };
+        let Dispatcher { groups, scheduler, .. } = &mut self.dispatcher;
+        let group = groups.get_mut(slot as usize).and_then(Option::as_deref_mut);
+        let (Some(plan), Some(group)) = (&self.plan, group) else { return };
         driver::advance(
             &mut flush,
             event,
@@ -118,6 +119,7 @@ impl LocalDelivery {
                 grace: self.grace,
                 slot,
                 group,
+                scheduler,
                 inhibitor: &self.inhibitor,
                 silences: &mut self.silences,
                 nflog: &mut self.nflog,
@@ -148,7 +150,7 @@ impl LocalDelivery {
     ) -> bool {
         let Some((slot, index)) = self.outbox.forget(delivery) else { return false };
         self.on_flush(slot, FlushEvent::Finished(index, outcome), now);
-        self.drain_send_queue(now);
+        self.run_scheduler(now);
         true
     }
 
@@ -156,7 +158,6 @@ impl LocalDelivery {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         group.absorb_flush(flush, &mut self.balance);
         if flush.succeeded() {
-            group.queued_since = None;
             let alerts = group.remove_resolved(flush, &self.silences, now);
             // A restored alert that has timed out leaves without having been found resolved.
             let restored = alerts.iter().filter(|alert| self.grace.is_restored(alert, now));

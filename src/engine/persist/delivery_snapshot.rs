@@ -10,6 +10,7 @@
 //! | 9 | only in version 2, and ignored |
 //! | 10 coverage | a value; absent unless tocsin is a fallback |
 //! | 11 firings | a value: their ends, and until when inhibitors may be missing |
+//! | 12 scheduler | a value: when it wakes, and what each lane has learned |
 
 use std::sync::Arc;
 
@@ -32,6 +33,7 @@ pub(super) const LOG: u8 = 7;
 pub(super) const GROUPS: u8 = 8;
 const COVERAGE: u8 = 10;
 pub(super) const FIRINGS: u8 = 11;
+const SCHEDULER: u8 = 12;
 pub(super) const SILENCE_OWNERS: u8 = 16;
 
 /// Returns each section's number and content. They are encoded at once, because an encoded group is
@@ -73,6 +75,9 @@ pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
     let mut firings = Writer::default();
     firings.value(&(&delivery.firings, delivery.filled_at));
     sections.push((FIRINGS, firings.bytes));
+    let (scheduler, mut lanes) = (&delivery.dispatcher.scheduler, Writer::default());
+    lanes.value(&scheduler.stored());
+    sections.push((SCHEDULER, lanes.bytes));
     let owners = &delivery.silences.table().owners().by_id;
     if !owners.is_empty() {
         let mut writer = Writer::default();
@@ -112,6 +117,7 @@ pub(crate) fn restore(
             GROUPS => read_groups(version, &mut delivery, &mut reader, alerts)?,
             COVERAGE => delivery.coverage = Some(reader.value("coverage")?),
             FIRINGS => (delivery.firings, delivery.filled_at) = reader.value("firings")?,
+            SCHEDULER => delivery.dispatcher.scheduler.restore(reader.value("scheduler")?),
             SILENCE_OWNERS => delivery.silences.restore_owners(reader.value("silence owners")?),
             _ => {}
         }

@@ -11,6 +11,7 @@ use crate::engine::dispatch::flush::{Flush, IntegrationRun, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
+use crate::engine::dispatch::scheduler::Ticket;
 use crate::engine::routing::integration_set::{IntegrationSet, MAX_INTEGRATIONS};
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
@@ -60,7 +61,13 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
         group.admitted,
         (group.has_flushed, group.awaits_change),
         group.next_flush,
-        FlushResidue(group.failing, group.unconfirmed_at, group.queued_since, group.clocks.clone()),
+        FlushResidue(
+            group.failing,
+            group.unconfirmed_at,
+            None,
+            group.clocks.clone(),
+            group.tickets.clone(),
+        ),
         &group.marker,
     ));
     writer.number(group.members.len() as u64);
@@ -78,13 +85,15 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
 /// The key, id and options of a route that a reload has removed.
 type RemovedRoute = (Arc<str>, Arc<str>, Arc<RouteOptions>);
 
-/// A group's `failing`, `unconfirmed_at`, `queued_since` and `clocks`.
+/// A group's `failing` and `unconfirmed_at`, a time that is unused since version 5, its `clocks` and
+/// its `tickets`.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct FlushResidue(
     IntegrationSet,
     Timestamp,
     #[serde(default)] Option<Timestamp>,
-    #[serde(default, skip_serializing_if = "Option::is_none")] Option<Box<Clocks>>,
+    #[serde(default)] Option<Box<Clocks>>,
+    #[serde(default)] Box<[(IntegrationId, Ticket)]>,
 );
 
 fn read_group(
@@ -100,7 +109,7 @@ fn read_group(
         admitted,
         flags,
         next_flush,
-        FlushResidue(failing, unconfirmed_at, queued_since, clocks),
+        FlushResidue(failing, unconfirmed_at, _, clocks, tickets),
         marker,
     ) = reader.value::<(u64, Result<usize, RemovedRoute>, bool, (bool, bool), _, _, _)>("group")?;
     let (has_flushed, awaits_change) = flags;
@@ -134,8 +143,7 @@ fn read_group(
         labels,
         members,
         failing,
-        slow: IntegrationSet::EMPTY,
-        queued_since,
+        tickets,
         unconfirmed_at,
         marker,
         admitted,

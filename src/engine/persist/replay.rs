@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::alerts_record::AlertEntry;
 use super::codec::DecodeError;
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3};
+use super::legacy::{v2, v3, v4};
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -44,6 +44,8 @@ impl Engine {
         } else {
             self.delivery.firings.resume(self.polled_at);
         }
+        self.delivery.dispatcher.scheduler.is_suspended =
+            record.first().is_some_and(|version| *version <= v4::VERSION);
         match &decoded {
             Record::Delivery(DeliveryRecord::Event(event)) => {
                 Self::due_before(now, event).into_iter().for_each(|due| self.replay_poll(due));

@@ -11,7 +11,7 @@
 //!   changed, newest, tag (1: resolved, 2: pushed without endsAt, 4: followed by the milliseconds that
 //!   `--alerts.timeout-grace` has added), path, labels, annotations, generator URL, startsAt,
 //!   endsAt, updatedAt, and one byte of durable flags per destination.
-//! - 4 to 11: local delivery, including silences, the notification log and groups. See
+//! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 //! - 21 timeouts and 23 overdue alerts: see `fallback_snapshot`.

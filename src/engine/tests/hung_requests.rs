@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::sim::{Answer, START, Sent, Sim, plan, root, secs};
+use super::sim::{Answer, START, Sim, plan, root, secs};
 use crate::engine::{DeliveryEvent, Event, PlanDefinition, VirtualRun as _};
 use crate::model::{DeliveryOutcome, FailureReason};
 
@@ -32,33 +32,38 @@ fn no_response() -> DeliveryOutcome {
     DeliveryOutcome::Retry { error, reason, unconfirmed: true, after: None }
 }
 
-/// Each request's start and deadline, in seconds.
-fn requests(sim: &Sim) -> Vec<[u64; 2]> {
-    let times =
-        |sent: &Sent| [sent.at, sent.notification.deadline].map(|at| at.since(START).as_secs());
-    sim.sent.iter().map(times).collect()
+/// When each request started, in seconds. The scheduler's cancellations end them.
+fn requests_until(sim: &mut Sim, end: u64) -> Vec<u64> {
+    while sim.now < START + secs(end) {
+        sim.advance(secs(1));
+        for delivery in std::mem::take(&mut sim.cancelled) {
+            sim.handle(Event::Delivery(DeliveryEvent::Finished {
+                delivery,
+                outcome: no_response(),
+            }));
+        }
+    }
+    sim.sent.iter().map(|sent| sent.at.since(START).as_secs()).collect()
 }
 
 #[test]
 fn a_hung_request_is_abandoned_after_a_minute_and_the_next_may_take_longer() {
     let mut sim = hanging(definition());
-    end_request(&mut sim, 90, no_response());
-    end_request(&mut sim, 330, no_response());
-    assert_eq!(requests(&sim), [[30, 90], [90, 330], [330, 630]]);
+    assert_eq!(requests_until(&mut sim, 600), [30, 90, 330]);
 }
 
 #[test]
 fn a_configured_timeout_replaces_the_default() {
     let mut definition = definition();
     definition.receivers[0].integrations[0].has_timeout = true;
-    assert_eq!(requests(&hanging(definition)), [[30, 330]]);
+    assert_eq!(requests_until(&mut hanging(definition), 400), [30, 330]);
 }
 
 #[test]
 fn the_limit_applies_after_a_broken_connection() {
     let mut sim = hanging(definition());
     end_request(&mut sim, 34, no_response());
-    assert_eq!(requests(&sim), [[30, 90], [34, 94]]);
+    assert_eq!(requests_until(&mut sim, 200), [30, 34, 94]);
 }
 
 #[test]
@@ -68,26 +73,25 @@ fn the_limit_applies_after_a_reload_has_cancelled_a_request() {
     changed.receivers[0].integrations[0].send_resolved = false;
     sim.apply(changed);
     end_request(&mut sim, 34, no_response());
-    assert_eq!(requests(&sim), [[30, 90], [34, 94]]);
+    assert_eq!(requests_until(&mut sim, 200), [30, 34, 94]);
 }
 
 #[test]
 fn the_limit_applies_after_a_restart() {
     let mut sim = hanging(definition());
     for at in [34, 100] {
-        sim.run_until(START + secs(at));
+        requests_until(&mut sim, at);
         sim.kill();
-        end_request(&mut sim, at + 60, no_response());
     }
-    assert_eq!(requests(&sim)[1..], [[34, 94], [94, 334], [100, 160], [160, 400]]);
+    // A flush starts just after the startup, so its minute ends within the next second.
+    assert_eq!(requests_until(&mut sim, 300), [30, 34, 95, 100, 161]);
 }
 
 #[test]
 fn the_limit_applies_again_after_a_success() {
     let mut sim = hanging(definition());
-    end_request(&mut sim, 90, no_response());
+    requests_until(&mut sim, 95);
     end_request(&mut sim, 100, DeliveryOutcome::Delivered(None));
     sim.fire(&[("name", "b")]);
-    sim.run_until(START + secs(331));
-    assert_eq!(requests(&sim)[2..], [[330, 390]]);
+    assert_eq!(requests_until(&mut sim, 400), [30, 90, 330, 390]);
 }

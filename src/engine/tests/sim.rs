@@ -13,8 +13,8 @@ use crate::engine::{
     WorkBudget,
 };
 use crate::model::{
-    Accepted, Alert, DeliveryOutcome, FailureReason, LabelSet, Notification, SilenceMatcher,
-    Timestamp,
+    Accepted, Alert, DeliveryId, DeliveryOutcome, FailureReason, LabelSet, Notification,
+    SilenceMatcher, Timestamp,
 };
 
 /// The start of every test: Tuesday, 2026-01-06T12:00:00Z.
@@ -134,6 +134,7 @@ pub(super) struct Sim {
     pub(super) records: Vec<Vec<u8>>,
     pub(super) gossip: Vec<Action>,
     pub(super) attempts: usize,
+    pub(super) cancelled: Vec<DeliveryId>,
     /// The cluster state at startup.
     pub(super) cluster: Cluster,
     /// How many requests failed unconfirmed: the receiver may have processed them.
@@ -164,6 +165,7 @@ impl Sim {
             records: Vec::new(),
             gossip: Vec::new(),
             attempts: 0,
+            cancelled: Vec::new(),
             cluster,
             ambiguous: 0,
             budget: None,
@@ -351,6 +353,7 @@ impl VirtualRun for Sim {
     fn act(&mut self, action: Action) {
         match action {
             Action::Cancel(cancelled) => {
+                self.cancelled.push(cancelled);
                 let late = self.responses.0.iter_mut().filter(|(at, _)| *at > self.now + secs(4));
                 for (_, event) in late {
                     if let DeliveryEvent::Finished { delivery, outcome } = event

@@ -39,7 +39,7 @@ fn hanging_requests_leave_capacity_for_another_receiver() {
 }
 
 #[test]
-fn a_queued_notification_uses_current_state_and_gets_a_full_timeout() {
+fn a_queued_page_outlasts_its_alert_and_gets_a_full_timeout() {
     let mut sim = storm(&["a", "b", "c", "d"]);
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(30, &["b"])]);
     sim.advance(secs(60));
@@ -47,19 +47,19 @@ fn a_queued_notification_uses_current_state_and_gets_a_full_timeout() {
     sim.checkpoint();
     // The first two get their responses at 230s.
     sim.advance(secs(150));
-    let [last] = &sim.sent[..] else { panic!("{:?}", sim.take_sent()) };
-    assert_eq!(last.names(), ["d"]);
+    let [first, last] = &sim.sent[..] else { panic!("{:?}", sim.take_sent()) };
+    assert_eq!([first.names(), last.names()], [["c"], ["d"]]);
     assert!(last.notification.deadline >= last.at + secs(300));
     let mut recovered = sim.recovered();
     recovered.poll(sim.now);
     assert!(recovered.snapshot().into_bytes() == sim.engine.snapshot().into_bytes());
     let balance = sim.engine.delivery().balance();
-    assert_eq!((balance.count(Outcome::Unnoticed), balance.count(Outcome::Superseded)), (1, 0));
+    assert_eq!((balance.count(Outcome::Unnoticed), balance.count(Outcome::Superseded)), (0, 0));
     assert!(sim.notices.is_empty(), "{:?}", sim.notices);
 }
 
 #[test]
-fn the_oldest_queued_notification_starts_when_a_request_ends() {
+fn the_newest_queued_page_starts_when_a_request_ends() {
     let mut sim = storm(&[]);
     sim.latency = secs(12);
     for name in ["a", "b", "c", "d", "e", "f"] {
@@ -67,7 +67,7 @@ fn the_oldest_queued_notification_starts_when_a_request_ends() {
         sim.advance(secs(1));
     }
     sim.advance(secs(60));
-    let turns = [(60, "a"), (61, "b"), (72, "c"), (73, "d"), (84, "e"), (85, "f")];
+    let turns = [(60, "a"), (61, "b"), (72, "f"), (73, "e"), (84, "d"), (85, "c")];
     assert_eq!(sim.take_sent(), turns.map(|(at, name)| sent(at, &[name])));
 }
 

@@ -74,7 +74,7 @@ pub enum NotifyStatus {
     Pending { next: Option<Timestamp> },
     /// Peers have until `next` to notify before this instance does.
     PeersFirst { next: Option<Timestamp> },
-    /// Waiting in the send queue.
+    /// Waiting for the scheduler.
     Queued,
     /// The notification failed, and is retried at `next`.
     Failed { next: Option<Timestamp>, attempts: u32, error: Option<Arc<str>> },
@@ -199,9 +199,10 @@ impl LocalDelivery {
         match run.filter(|run| !run.is_done() && wait_ends_at.is_none()).zip(flush) {
             Some((run, flush)) => {
                 // An integration's own `timeout` is not part of the plan.
-                let is_timed = group.receiver.with_timeout.contains(bit);
-                let abandoned_at =
-                    if is_timed { now } else { group.attempt_deadline(run, &flush.batch) };
+                let abandoned_at = match group.receiver.with_timeout.contains(bit) {
+                    true => now,
+                    false => self.dispatcher.scheduler.abandons_at(run).min(flush.batch.deadline),
+                };
                 LiveIntegration::running(run, notified_at, error, (now, abandoned_at))
             }
             None => LiveIntegration {

@@ -31,7 +31,7 @@ pub(super) fn phrase(
         Reason::PreviousFlush => "the group's previous notification to end".into(),
         Reason::Settling => "the cluster to settle".into(),
         Reason::Peers => "the cluster peers that notify first".into(),
-        Reason::SendQueue => "other requests to end (limit on open files)".into(),
+        Reason::SendQueue => "other requests (rate limit or limit on open files)".into(),
         Reason::AcknowledgementEnded => "the acknowledgement ended".into(),
         Reason::Unconfirmed => "the previous request got no response".into(),
         Reason::Unmuted => "the alert was muted during the last notification".into(),

@@ -84,3 +84,54 @@ async fn a_hanging_receiver_does_not_exhaust_file_descriptors() {
     assert!(hook.accepted().len() < 128, "the requests in flight are limited");
     assert_each_once(&tocsin, &hook, 201).await;
 }
+
+/// A backlog of retries would otherwise use up a rate limit, even under a silence.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_page_passes_a_rate_limited_storm_which_a_silence_ends() {
+    let hook = Server::start().await;
+    hook.set_handler(|_| Reply::Status(429, 0));
+    let tocsin = notifying(&with_long_interval(&routes_yml(&hook, ""))).start().await;
+    push(&tocsin, &storm(50)).await;
+    let failed = || tocsin.metric("alertmanager_notification_requests_failed_total", &["webhook"]);
+    eventually("each group is rejected", || async {
+        failed().await.filter(|count| *count >= 50.0)
+    })
+    .await;
+    let silence = serde_json::json!({
+        "matchers": [{ "name": "alertname", "value": "Critical", "isEqual": false, "isRegex": false }],
+        "startsAt": "2000-01-01T00:00:00Z", "endsAt": "2100-01-01T00:00:00Z",
+        "createdBy": "ops", "comment": "storm",
+    });
+    let created = tocsin.request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send();
+    assert_eq!(created.await.expect("a response").status(), 200);
+    hook.set_handler(|_| Reply::Ok);
+    push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;
+    eventually("every flush has ended", || async {
+        let log = tocsin.log();
+        (log.matches("notify failed after").count() >= 50 && !hook.accepted().is_empty())
+            .then_some(())
+    })
+    .await;
+    assert_eq!(hook.messages("/team"), ["Critical firing"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pages_that_resolve_while_they_wait_for_open_files_are_sent() {
+    let hook = Server::start().await;
+    hook.set_handler(|_| Reply::Hold);
+    let tocsin = notifying(&with_long_interval(&routes_yml(&hook, "")))
+        .launched_by(&["sh", "-c", r#"ulimit -n 128; exec "$@""#, "sh"])
+        .start()
+        .await;
+    push(&tocsin, &storm(60)).await;
+    eventually("every group has flushed", || async {
+        let started = tocsin.metric("alertmanager_notifications_total", &["webhook"]).await;
+        started.filter(|count| *count >= 60.0)
+    })
+    .await;
+    let mut resolved = storm(60);
+    resolved.iter_mut().for_each(|alert| alert["endsAt"] = crate::harness::ago(0).into());
+    push(&tocsin, &resolved).await;
+    hook.set_handler(|_| Reply::Ok);
+    assert_each_once(&tocsin, &hook, 60).await;
+}

@@ -10,6 +10,7 @@ use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::nflog::Nflog;
 use crate::engine::dispatch::outbox::Outbox;
 use crate::engine::dispatch::receipts::Receipts;
+use crate::engine::dispatch::scheduler::Scheduler;
 use crate::engine::fallback::coverage::Coverage;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::mute::silence::Silences;
@@ -24,6 +25,7 @@ pub(crate) struct FlushContext<'a> {
     pub(crate) grace: RestartGrace,
     pub(crate) slot: GroupSlot,
     pub(crate) group: &'a mut AggregationGroup,
+    pub(crate) scheduler: &'a mut Scheduler,
     pub(crate) inhibitor: &'a Inhibitor,
     pub(crate) silences: &'a mut Silences,
     pub(crate) nflog: &'a mut Nflog,

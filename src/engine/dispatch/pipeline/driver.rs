@@ -3,7 +3,7 @@
 use super::context::FlushContext;
 use super::decisions::report_held;
 use super::deduplicate::deduplicate_run;
-use super::escalation::{escalation, has_withdrawn, update_clocks};
+use super::escalation::{escalation, update_clocks};
 use super::fallback::fallback;
 use super::firings::update_firings;
 use super::inhibit::inhibit;
@@ -14,6 +14,7 @@ use super::silence::silence;
 use super::time_active::time_active;
 use super::time_mute::time_mute;
 use super::wait::{refresh_batch, wait};
+use super::waiting::{due_pages, is_outdated, leave_out_muted};
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, Phase, RunState};
@@ -31,15 +32,19 @@ pub(super) const BEFORE_WAIT: &[Stage] = &[inhibit, time_active, time_mute, sile
 /// the outcome of the alerts that it drops.
 const AFTER_WAIT: &[Stage] = &[fallback, escalation];
 
-/// `Retry` and `Finished` carry an index into `Flush::runs`.
+/// A number is an index into `Flush::runs`.
 #[derive(Debug)]
 pub(crate) enum FlushEvent {
     /// The flush begins, or the cluster has settled.
     Start,
     /// The wait for peers has ended.
     WaitEnded,
-    /// A run's backoff has ended, or it has reached the front of the send queue.
+    /// A run's backoff has ended.
     Retry(u8),
+    /// The scheduler lets a queued run start.
+    Turn(u8),
+    /// The scheduler abandons a run's request.
+    Hung(u8),
     /// A run's attempt has ended.
     Finished(u8, DeliveryOutcome),
     TimedOut,
@@ -53,7 +58,9 @@ pub(crate) fn advance(flush: &mut Flush, event: FlushEvent, context: &mut FlushC
     match event {
         FlushEvent::Start => start(flush, context),
         FlushEvent::WaitEnded => notify(flush, context),
-        FlushEvent::Retry(index) => resume(flush, index, context),
+        FlushEvent::Retry(index) => retry::queue(&mut flush.runs[usize::from(index)], context),
+        FlushEvent::Turn(index) => take_turn(flush, index, context),
+        FlushEvent::Hung(index) => retry::abandon(&mut flush.runs[usize::from(index)], context),
         FlushEvent::Finished(index, outcome) => {
             let may_retry = flush.phase == Phase::Notifying
                 && context.now < flush.batch.deadline
@@ -89,6 +96,10 @@ fn start(flush: &mut Flush, context: &mut FlushContext<'_>) {
         flush.runs = integrations
             .map(|(bit, (id, send_resolved))| IntegrationRun::new(id, *send_resolved, bit))
             .collect();
+        for (id, ticket) in &context.group.tickets {
+            let run = flush.runs.iter_mut().find(|run| run.integration == *id);
+            run.into_iter().for_each(|run| run.ticket = ticket.clone());
+        }
     }
     if wait(flush, context).is_continue() {
         notify(flush, context);
@@ -96,25 +107,30 @@ fn start(flush: &mut Flush, context: &mut FlushContext<'_>) {
 }
 
 /// Runs the stages after the wait for peers.
+fn notify(flush: &mut Flush, context: &mut FlushContext<'_>) {
+    flush.phase = Phase::Notifying;
+    decide(flush, &[], context);
+    for (index, run) in (0..).zip(&mut flush.runs).filter(|(_, run)| !run.is_done()) {
+        retry::start(run, index, &mut flush.batch, context);
+    }
+}
+
+/// Finishes the runs that have nothing to send.
 ///
 /// An integration that a peer has notified of this batch is done. Later changes are left to the
 /// next tick, at which the peers come first again. For the other integrations the batch is
-/// refreshed first.
-fn notify(flush: &mut Flush, context: &mut FlushContext<'_>) {
-    flush.phase = Phase::Notifying;
+/// refreshed first, apart from the `kept` alerts.
+fn decide(flush: &mut Flush, kept: &[u64], context: &mut FlushContext<'_>) {
     for alert in flush.batch.unmuted() {
         context.silences.compare_acknowledgements(alert.id, &alert.alert.labels, context.now);
     }
     deduplicate(flush, context);
     if context.now > flush.batch.at && flush.runs.iter().any(|run| !run.is_done()) {
-        refresh_batch(&mut flush.batch, context);
+        refresh_batch(&mut flush.batch, kept, context);
         if flush.batch.at == context.now {
             update_firings(&flush.batch, context);
             deduplicate(flush, context);
         }
-    }
-    for (index, run) in (0..).zip(&mut flush.runs).filter(|(_, run)| !run.is_done()) {
-        retry::start(run, index, &mut flush.batch, context);
     }
 }
 
@@ -127,22 +143,28 @@ fn deduplicate(flush: &mut Flush, context: &mut FlushContext<'_>) {
     }
 }
 
-/// Continues the run at `index` after its backoff or its time in the send queue.
-fn resume(flush: &mut Flush, index: u8, context: &mut FlushContext<'_>) {
+/// Sends what is still true of the run at `index`, which has waited for the scheduler.
+fn take_turn(flush: &mut Flush, index: u8, context: &mut FlushContext<'_>) {
     // While no request is unconfirmed, the batch can still be brought up to date.
-    if flush.runs.iter().all(|run| run.attempts == 0 || run.succeeded()) {
-        notify(flush, context);
-        // If nothing was left to send, alerts that joined in the meantime have waited long enough.
-        flush.is_stale |= flush.is_done()
-            && context.group.members.iter().any(|member| !member.pending.is_empty());
-    } else if let Some(run) = flush.runs.get_mut(usize::from(index)) {
-        if retry::is_overtaken(run, &flush.batch, context) || has_withdrawn(&flush.batch, context) {
-            retry::cancel(run, context);
-            flush.is_stale = true;
-        } else {
-            retry::attempt(run, index, &mut flush.batch, context);
-        }
+    let is_untried = flush.runs.iter().all(|run| run.attempts == 0 || run.succeeded());
+    if is_untried {
+        decide(flush, &due_pages(&flush.runs, &flush.batch, context), context);
     }
+    let (run, batch) = (&mut flush.runs[usize::from(index)], &mut flush.batch);
+    if run.is_done() {
+        // The dedup stage has finished it.
+    } else if !is_untried && is_outdated(run, batch, context) {
+        retry::cancel(run);
+        flush.is_stale = true;
+    } else if leave_out_muted(run, batch, context) {
+        retry::attempt(run, index, batch, context);
+    } else {
+        retry::cancel(run);
+    }
+    // If nothing was left to send, alerts that joined in the meantime have waited long enough.
+    flush.is_stale |= is_untried
+        && flush.succeeded()
+        && context.group.members.iter().any(|member| !member.pending.is_empty());
 }
 
 fn invalidate(flush: &mut Flush, context: &mut FlushContext<'_>) {
@@ -160,7 +182,7 @@ fn invalidate(flush: &mut Flush, context: &mut FlushContext<'_>) {
     if is_sending {
         for run in &mut flush.runs {
             if matches!(run.state, RunState::BackOff(_) | RunState::Queued(_)) {
-                retry::cancel(run, context);
+                retry::cancel(run);
             }
         }
         flush.is_stale = true;

@@ -29,6 +29,7 @@ mod silence;
 mod time_active;
 mod time_mute;
 pub(crate) mod wait;
+mod waiting;
 
 #[cfg(test)]
 mod tests;

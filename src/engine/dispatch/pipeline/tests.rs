@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::context::FlushContext;
 use super::dedup::{Decision, dedup};
 use super::driver::BEFORE_WAIT;
-use super::retry;
 use super::set_notifies::set_notifies;
 use super::settle::settle;
 use super::wait::peer_wait;
@@ -26,9 +25,8 @@ use crate::engine::routing::definition::{
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
-    Alert, AlertId, Balance, DeliveryId, IntegrationId, LabelSet, LogEntry, MatchType,
-    NamedTimeInterval, NotificationReason, NotifiedBy, ReceiverValue, Silence, SilenceMatcher,
-    TimeInterval, TimeRange, Timestamp,
+    Alert, AlertId, Balance, LabelSet, LogEntry, MatchType, NamedTimeInterval, NotificationReason,
+    NotifiedBy, ReceiverValue, Silence, SilenceMatcher, TimeInterval, TimeRange, Timestamp,
 };
 
 const NOW: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
@@ -113,18 +111,6 @@ fn large_lists_are_compared_as_sets() {
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     assert_eq!(reason(&many, &many[1..], true, 1), NotificationReason::None);
     assert_eq!(reason(&many[2..], &many[1..], true, 1), NotificationReason::NewAlertsAdded);
-}
-
-#[test]
-fn backoff_grows_exponentially_with_jitter() {
-    let mut nominal = 0.5;
-    for attempt in 1..30 {
-        let seconds = retry::backoff(DeliveryId(7), attempt).as_secs_f64();
-        assert!(seconds >= nominal * 0.499 && seconds <= nominal * 1.501, "{attempt}: {seconds}");
-        nominal = (nominal * 1.5_f64).min(60.0);
-    }
-    assert_eq!(retry::backoff(DeliveryId(7), 3), retry::backoff(DeliveryId(7), 3));
-    assert_ne!(retry::backoff(DeliveryId(7), 3), retry::backoff(DeliveryId(8), 3));
 }
 
 #[test]
@@ -219,6 +205,7 @@ fn with_inhibitor(inhibitor: &Inhibitor, test: impl FnOnce(&mut FlushContext<'_>
         grace: Default::default(),
         slot,
         group: dispatcher.group_mut(slot).unwrap(),
+        scheduler: &mut Default::default(),
         inhibitor,
         silences: &mut silences,
         nflog: &mut Nflog::default(),
@@ -346,17 +333,4 @@ fn batch(plan: &Plan, names: &[&str]) -> FlushBatch {
         options: Arc::clone(&plan.routes.get(1).unwrap().options),
         alerts: alerts.collect(),
     }
-}
-
-#[test]
-fn retry_after_is_capped() {
-    let integration =
-        IntegrationId { receiver: Arc::from("team"), kind: Arc::from("slack"), index: 0 };
-    let run = IntegrationRun::new(&integration, true, 0);
-    let pause = |requests_started| {
-        retry::next_attempt(&run, NOW, Some(Duration::from_secs(requests_started)))
-            .since(NOW)
-            .as_secs()
-    };
-    assert_eq!([pause(7), pause(3600)], [7, 30]);
 }

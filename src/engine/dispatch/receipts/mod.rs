@@ -63,6 +63,11 @@ impl Receipts {
         self.last.notified_at(hash).is_some()
     }
 
+    /// The alerts that the last notification listed as resolved.
+    pub(super) fn resolved(&self) -> HashSet<u64> {
+        self.entry.iter().flat_map(|entry| &*entry.resolved).copied().collect()
+    }
+
     /// Returns true if the entry lists the member as firing, and no page has become due since.
     pub(super) fn covers(&self, member: &GroupMember) -> bool {
         let notified_at = self.last.notified_at(member.hash);

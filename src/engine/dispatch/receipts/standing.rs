@@ -1,6 +1,5 @@
 //! Compares the alerts of a flush with what an integration has received.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
 use super::Receipts;
@@ -44,7 +43,7 @@ impl Receipts {
             firing = firing.max(Some(standing));
         }
         is_open = is_open || self.last.has_others_firing(batch.firing(self.bit).map(|a| a.hash));
-        let logged: HashSet<&u64> = self.entry.iter().flat_map(|entry| &*entry.resolved).collect();
+        let logged = self.resolved();
         let of_resolved = |alert: &FlushAlert| match logged.contains(&alert.hash) {
             false if is_open => Standing::Due,
             false if self.has_forgotten(alert, batch, context) => Standing::InDoubt,

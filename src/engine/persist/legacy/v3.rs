@@ -1,4 +1,4 @@
-//! Journal version 3 differs from the current version only in having no firings.
+//! Journal version 3 differs from version 4 only in having no firings.
 //!
 //! A replay repeats the decisions of the timers. Records up to this version are therefore replayed
 //! with firings suspended, or pages that were never sent would seem to have been in flight.

@@ -16,6 +16,7 @@ use crate::engine::dispatch::flush::{Flush, Phase};
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::member::GroupMember;
+use crate::engine::dispatch::scheduler::{StoredScheduler, Ticket};
 use crate::engine::fallback::coverage::Coverage;
 use crate::engine::persist::codec::Reader;
 use crate::engine::routing::integration_set::IntegrationSet;
@@ -121,6 +122,7 @@ pub(super) fn engine() -> Engine {
     delivery.firings.resume(at(55));
     delivery.firings.end("{}:{}", 7, at(56), &delivery.nflog);
     delivery.filled_at = at(57);
+    delivery.dispatcher.scheduler.restore(lanes());
     engine
 }
 
@@ -190,8 +192,7 @@ fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
         flush: Some(Box::new(flush(number, &route.options, &member))),
         members: vec![member],
         failing: IntegrationSet::from_bits(16),
-        slow: IntegrationSet::EMPTY,
-        queued_since: Some(at(30)),
+        tickets: [(values::integration(), ticket(number))].into(),
         unconfirmed_at: at(31),
         marker,
         admitted: number == 1,
@@ -251,7 +252,31 @@ fn run(number: usize) -> IntegrationRun {
         unconfirmed: number == 1,
         logged_at: at(40),
         unconfirmed_at: None,
+        ticket: ticket(number),
+        is_watched: number == 2,
     }
+}
+
+fn ticket(number: usize) -> Ticket {
+    Ticket {
+        due_at: Some(at(58)),
+        place: Some(at(30)),
+        known: [7].into(),
+        is_new: number == 0,
+        is_limited: number == 1,
+        abandoned: 1,
+        unrecognized: 2,
+    }
+}
+
+/// The fields are private, so they are set by name.
+fn lanes() -> StoredScheduler {
+    let lane = json!({
+        "pace": {"gap": secs(4), "retry_after": secs(3), "last_start": at(60), "changed_at": at(65)},
+        "pause": {"period_ends_at": at(61), "used": secs(5), "since": at(62)},
+        "responses": {"recent": [[6, at(63)]], "succeeded": at(64)},
+    });
+    serde_json::from_value(json!([at(59), [[values::integration(), lane]]])).unwrap()
 }
 
 /// The fields are private, so they are set by name.

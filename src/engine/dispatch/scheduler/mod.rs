@@ -1,0 +1,168 @@
+//! The scheduler: decides when the requests of all groups start, and when one is abandoned.
+//!
+//! Groups share their integration's rate limit and capacity, so each integration has a [`Lane`].
+//! A lane indexes the runs of the running flushes, and orders them by their [`Ticket`]s.
+//! `docs/paging.md` has the rules.
+
+mod hangs;
+mod lane;
+mod pace;
+mod ticket;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use self::lane::{Lane, LaneState, RunRef};
+pub(crate) use self::ticket::Ticket;
+use super::flush::{Flush, IntegrationRun};
+use super::group::GroupSlot;
+use super::local_delivery::LocalDelivery;
+use super::outbox::Outbox;
+use super::pipeline::driver::FlushEvent;
+use crate::model::{DeliveryOutcome, IntegrationId, Timestamp};
+
+#[derive(Debug, Default)]
+pub(crate) struct Scheduler {
+    /// The integrations that have a running request, a waiting one or a recent rate limit.
+    lanes: BTreeMap<IntegrationId, Lane>,
+    /// When time alone next lets a request start or abandons one.
+    pub(super) wake_at: Option<Timestamp>,
+    /// Set while records are replayed that predate the scheduler; see `persist::legacy::v4`.
+    pub(in crate::engine) is_suspended: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(in crate::engine) struct StoredScheduler(Option<Timestamp>, Vec<(IntegrationId, LaneState)>);
+
+impl Scheduler {
+    pub(super) fn add(&mut self, serial: u64, slot: GroupSlot, flush: &Flush) {
+        for (index, run) in (0..).zip(&flush.runs).filter(|(_, run)| !run.is_done()) {
+            self.lane(&run.integration).index(RunRef { serial, slot, index }, run, true);
+        }
+    }
+
+    pub(super) fn remove(&mut self, serial: u64, slot: GroupSlot, flush: &Flush) {
+        for (index, run) in (0..).zip(&flush.runs).filter(|(_, run)| !run.is_done()) {
+            self.lane(&run.integration).index(RunRef { serial, slot, index }, run, false);
+        }
+    }
+
+    fn lane(&mut self, integration: &IntegrationId) -> &mut Lane {
+        self.lanes.entry(integration.clone()).or_default()
+    }
+
+    /// Returns true if a run's first request passes no one by starting now.
+    pub(super) fn admits(&self, run: &IntegrationRun) -> bool {
+        run.ticket.is_new || self.lanes.get(&run.integration).is_none_or(Lane::is_clear)
+    }
+
+    pub(super) fn started(&mut self, run: &IntegrationRun) {
+        if !run.ticket.is_new {
+            self.lane(&run.integration).state.pace.started(run.started);
+        }
+    }
+
+    /// Learns from the end of a request.
+    pub(super) fn ended(
+        &mut self,
+        run: &IntegrationRun,
+        outcome: &DeliveryOutcome,
+        now: Timestamp,
+    ) {
+        if !self.is_suspended {
+            let state = &mut self.lane(&run.integration).state;
+            state.pace.ended(run.started, outcome, now);
+            state.responses.ended(run.started, outcome, now);
+        }
+    }
+
+    /// When a request in flight is abandoned, unless the lane gets a response first.
+    pub(in crate::engine) fn abandons_at(&self, run: &IntegrationRun) -> Timestamp {
+        let lane = self.lanes.get(&run.integration).filter(|_| run.ticket.abandoned == 0);
+        lane.map_or(Timestamp::MAX, |lane| lane.state.responses.hung_at(run.started))
+    }
+
+    /// The next step that is due at `now`. Otherwise sets `wake_at`.
+    fn next(
+        &mut self,
+        outbox: &Outbox,
+        limit: usize,
+        now: Timestamp,
+    ) -> Option<(RunRef, FlushEvent)> {
+        self.lanes.retain(|_, lane| !lane.is_idle(now));
+        let urgent: Vec<(usize, Timestamp)> =
+            self.lanes.values().filter_map(|lane| lane.urgency(now)).collect();
+        let (mut first, mut wake_at) = (None, Timestamp::MAX);
+        for (integration, lane) in &mut self.lanes {
+            match lane.next_hang() {
+                Some((at, run)) if at <= now => return Some((run, FlushEvent::Hung(run.index))),
+                Some((at, _)) => wake_at = wake_at.min(at),
+                None => {}
+            }
+            let paused_until = lane.make_room(&urgent, now);
+            wake_at = wake_at.min(paused_until.unwrap_or(wake_at));
+            match lane.next_turn(now) {
+                Some((at, _)) if at > now => wake_at = wake_at.min(at),
+                Some((_, turn)) if outbox.has_capacity(integration, limit) => {
+                    first = Some(first.map_or(turn, |first| turn.min(first)));
+                }
+                _ => {}
+            }
+        }
+        self.wake_at = (wake_at < Timestamp::MAX).then_some(wake_at);
+        first.map(|(_, run)| (run, FlushEvent::Turn(run.index)))
+    }
+
+    /// What a snapshot stores. The rest is derived from the flushes.
+    pub(in crate::engine) fn stored(&self) -> StoredScheduler {
+        let lanes = self.lanes.iter().filter(|(_, lane)| lane.state != LaneState::default());
+        let states = lanes.map(|(integration, lane)| (integration.clone(), lane.state.clone()));
+        StoredScheduler(self.wake_at, states.collect())
+    }
+
+    pub(in crate::engine) fn restore(&mut self, StoredScheduler(wake_at, states): StoredScheduler) {
+        self.wake_at = wake_at;
+        for (integration, state) in states {
+            self.lane(&integration).state = state;
+        }
+    }
+
+    /// Forgets what the lanes have learned, after downtime or a step of the clock. The requests in
+    /// flight get their full time again.
+    pub(super) fn reset(&mut self, now: Timestamp) {
+        for lane in self.lanes.values_mut() {
+            lane.state = LaneState::default();
+            lane.state.responses.add(Timestamp::ZERO, now);
+        }
+    }
+}
+
+impl LocalDelivery {
+    /// Starts and abandons the requests that are due. Follows every change to the flushes.
+    pub(super) fn run_scheduler(&mut self, now: Timestamp) {
+        let limit = self.plan.as_ref().map_or(0, |plan| plan.options().max_requests);
+        while let Some((run, event)) = self.dispatcher.scheduler.next(&self.outbox, limit, now) {
+            self.on_flush(run.slot, event, now);
+        }
+    }
+}
+
+/// SplitMix64's output function, which maps similar numbers far apart. It stands in for randomness,
+/// so that a replay computes the same times.
+fn mix(number: u64) -> u64 {
+    let mut z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    z ^ (z >> 31)
+}
+
+/// All peers have the same groups, so those after the first order them with an offset per group.
+/// Otherwise they would all send the same notifications at the same time.
+pub(super) fn shuffle(serial: u64, position: u32) -> Duration {
+    match u64::from(position) {
+        0 => Duration::ZERO,
+        position => Duration::from_millis(mix(serial ^ (position << 48)) % 60_000),
+    }
+}
