@@ -7,6 +7,7 @@
 mod alertmanager;
 mod checker;
 mod fallback;
+mod load;
 mod notifier;
 mod paging;
 mod process;

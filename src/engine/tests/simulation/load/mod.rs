@@ -1,0 +1,166 @@
+//! Checks that a storm does not cost a page, against services whose responses depend on the load.
+
+mod scenarios;
+mod service;
+mod world;
+
+use std::ops::Range;
+use std::time::Duration;
+
+use self::service::Service;
+use self::world::{GROUP_WAIT, Page, Requests, Scenario};
+use crate::engine::tests::sim::{START, secs};
+
+/// When each of a group's firing or resolved notifications was delivered.
+fn deliveries(requests: &Requests, group: &str, is_firing: bool) -> Vec<Duration> {
+    let requests = requests.get(group).into_iter().flatten();
+    requests.filter(|it| it.is_firing == is_firing).filter_map(|it| it.delivered).collect()
+}
+
+fn duplicates(requests: &Requests) -> usize {
+    let copies = |group: &String| deliveries(requests, group, true).len().saturating_sub(1);
+    requests.keys().map(copies).sum()
+}
+
+fn count(requests: &Requests) -> usize {
+    requests.values().map(Vec::len).sum()
+}
+
+/// How long a page may take from coming due, which is as soon as the service has capacity for it.
+fn allowance(scenario: &Scenario, due: u64) -> Duration {
+    match scenario.service {
+        // The other peers know of no page until their wait ends, so their backlogs compete with it.
+        Service::Bucket { .. } => secs(15) * scenario.peers.pow(2),
+        Service::Worker(each) => {
+            (each * (scenario.groups as u32 + 1) + secs(GROUP_WAIT)).saturating_sub(secs(due))
+                + each
+        }
+        Service::Slow(each) => each * 2,
+        Service::HangsUntil(_) | Service::FailsUntil(_) | Service::Foreign => secs(1),
+    }
+}
+
+/// What a run did wrong, judged only by the requests.
+fn violations(scenario: &Scenario, requests: &Requests) -> Vec<String> {
+    let mut found = Vec::new();
+    for (number, page) in scenario.pages.iter().enumerate() {
+        let due = page.at + GROUP_WAIT;
+        let deadline = secs(due) + allowance(scenario, due);
+        // A reload ends the flush, and the next one may find the alert resolved.
+        let mut ends = scenario.reloads.iter().copied().chain([due + scenario.group_interval]);
+        let is_excused = ends.any(|end| end >= page.at + page.lasts && secs(end) <= deadline);
+        let arrived = deliveries(requests, &format!("p{number}"), true).into_iter().min();
+        if arrived.is_none_or(|at| at > deadline) && !is_excused {
+            found.push(format!("p{number} was due by {deadline:?}, and arrived at {arrived:?}"));
+        }
+    }
+    for group in (0..scenario.groups).map(|number| format!("s{number}")) {
+        let mut started = requests.get(&group).into_iter().flatten().map(|it| it.started);
+        if scenario.silenced_at.is_some_and(|at| started.any(|started| started > secs(at))) {
+            found.push(format!("{group} was sent under its silence"));
+        }
+        let is_owed = !matches!(scenario.service, Service::Bucket { .. });
+        if is_owed && deliveries(requests, &group, true).is_empty() {
+            found.push(format!("{group} never arrived"));
+        }
+    }
+    if let Service::Bucket { refill, .. } = scenario.service {
+        // Each peer makes one first request for each group, and then a few for each token.
+        let tokens =
+            secs(scenario.end).div_duration_f64(refill) as usize + scenario.pages.len() * 2;
+        if count(requests) > (scenario.groups + tokens * 3) * scenario.peers as usize {
+            found.push(format!("{} requests for {tokens} tokens", count(requests)));
+        }
+    }
+    // A lane sees only its own responses, so a page behind another lane's backlog seems to hang.
+    let is_blind = matches!(scenario.service, Service::Worker(_))
+        && scenario.pages.iter().any(|page| page.receiver == "other");
+    if scenario.peers == 1 && duplicates(requests) > usize::from(is_blind) {
+        found.push(format!("{} duplicates", duplicates(requests)));
+    }
+    found
+}
+
+fn random(peers: u32, seed: u64) -> Scenario {
+    let mut rng = fastrand::Rng::with_seed(seed);
+    let groups = rng.usize(100..300);
+    let page = |rng: &mut fastrand::Rng, at| Page {
+        at,
+        lasts: if rng.bool() { rng.u64(2..10) } else { 240 },
+        receiver: if rng.bool() { "team" } else { "other" },
+    };
+    let base = |service| Scenario { peers, ..Scenario::storm(groups, service) };
+    match rng.u8(..if peers == 1 { 6 } else { 3 }) {
+        0..3 => {
+            let (burst, refill) = (rng.u32(5..60), Duration::from_millis(rng.u64(1000..=5000)));
+            let spacing = rng.u64(20..40);
+            Scenario {
+                pages: (0..5).map(|turn| page(&mut rng, 30 + turn * spacing)).collect(),
+                silenced_at: (rng.u8(..3) == 0).then(|| rng.u64(5..200)),
+                reloads: (0..rng.u8(..3)).map(|_| rng.u64(5..250)).collect(),
+                group_interval: [120, 300][rng.usize(..2)],
+                end: 330,
+                ..base(Service::Bucket { burst, refill, has_retry_after: rng.bool() })
+            }
+        }
+        3 => {
+            let at = rng.u64(30..90);
+            let service = Service::Worker(Duration::from_millis(rng.u64(300..800)));
+            Scenario { pages: vec![page(&mut rng, at)], ..base(service) }
+        }
+        4 => Scenario {
+            pages: vec![page(&mut rng, 3)],
+            storm_ends: rng.u64(2..8),
+            max_requests: rng.usize(16..64),
+            ..base(Service::Slow(secs(rng.u64(1..4))))
+        },
+        _ => {
+            let until = rng.u64(65..115);
+            let page = Page { receiver: "team", ..page(&mut rng, until) };
+            Scenario { pages: vec![page], ..base(Service::HangsUntil(START + secs(until))) }
+        }
+    }
+}
+
+/// Runs these seeds and returns the number of duplicates. Panics on any violation.
+fn simulate(peers: u32, seeds: Range<u64>) -> usize {
+    let (mut copies, mut failed) = (0, Vec::new());
+    for seed in seeds {
+        let scenario = random(peers, seed);
+        let requests = scenario.run();
+        copies += duplicates(&requests);
+        if let Some(first) = violations(&scenario, &requests).first() {
+            failed.push(format!("seed {seed}: {first} in {scenario:?}"));
+        }
+    }
+    println!("{peers} peers: {copies} duplicates");
+    assert!(failed.is_empty(), "{} runs failed:\n{}", failed.len(), failed.join("\n"));
+    copies
+}
+
+#[test]
+fn standalone() {
+    simulate(1, 0..30);
+}
+
+#[test]
+fn a_cluster_of_three() {
+    assert_eq!(simulate(3, 0..4), 0, "duplicates");
+}
+
+mod long_runs {
+    use super::super::long_seeds;
+    use super::*;
+
+    #[test]
+    #[ignore = "long"]
+    fn standalone() {
+        simulate(1, long_seeds());
+    }
+
+    #[test]
+    #[ignore = "long"]
+    fn a_cluster_of_three() {
+        simulate(3, long_seeds());
+    }
+}
