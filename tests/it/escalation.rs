@@ -214,7 +214,7 @@ async fn the_example_and_the_manuals_test_pass() {
 
 #[tokio::test]
 async fn the_manuals_rotation_passes_its_test() {
-    let page = include_str!("../../docs/rotations.md");
+    let (_, page) = include_str!("../../docs/escalation.md").split_once("## On-call").unwrap();
     let blocks = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
     let directory = tempfile::tempdir().unwrap();
     for block in blocks {
@@ -226,6 +226,25 @@ async fn the_manuals_rotation_passes_its_test() {
     let output = command.output().await.unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && printed.contains("3 passed"), "{output:?}");
+
+    // The sick day. Ben covers, and the alert still fires when Ana returns.
+    let config = directory.path().join("alertmanager.yml");
+    let calendar = std::fs::read_to_string(&config).unwrap();
+    let calendar = calendar.replace("'1:7'", "'1:2', '4:7'").replace("'8:14'", "'3', '8:14'");
+    std::fs::write(config, calendar).unwrap();
+    let test = "{config_file: alertmanager.yml, tocsin_file: tocsin.yml, tests: [{name: sick,
+        start_timestamp: '2027-03-03T23:50:00+01:00',
+        alerts: [{labels: {alertname: A}}], acknowledgements: [{matchers: [alertname=A], from: 12m}],
+        expected_notifications: [
+          {at: 30s, receiver: team, firing: [{alertname: A}]},
+          {at: 31s, receiver: ben, firing: [{alertname: A}]},
+          {at: 10m30s, receiver: ana, firing: [{alertname: A}]},
+          {at: 12m1s, receiver: team, firing: [{alertname: A}]}]}]}";
+    std::fs::write(directory.path().join("sick.yml"), test).unwrap();
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_tocsin"));
+    let output = command.args(["test", "sick.yml"]).current_dir(directory.path()).output();
+    let output = output.await.unwrap();
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[tokio::test]

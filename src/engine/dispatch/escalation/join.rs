@@ -79,6 +79,7 @@ impl LocalDelivery {
         } else {
             self.review_escalated(source, slot, now)
         };
+        self.pause_off_shift(&plan, slot, now);
         let mut due = self.due_alerts(source, plan.routes.get(index)?, now).0;
         due.retain(|id| !acknowledged.contains(id));
         for id in &due {
@@ -87,6 +88,16 @@ impl LocalDelivery {
             }
         }
         Some(due)
+    }
+
+    /// Outside a rule's time intervals, makes its pages due again for when the shift returns.
+    fn pause_off_shift(&mut self, plan: &Plan, slot: GroupSlot, now: Timestamp) {
+        let is_suspended = self.dispatcher.scheduler.is_suspended;
+        let Some(group) = self.dispatcher.group_mut(slot).filter(|_| !is_suspended) else { return };
+        let is_active = group.options.escalation.as_ref().is_none_or(|it| plan.is_active(it, now));
+        if !is_active && !group.announces_acknowledgements() {
+            group.members.iter_mut().for_each(|member| member.firing.make_due(now));
+        }
     }
 
     /// Reviews a derived group's alerts in their source group, because an acknowledgement may have

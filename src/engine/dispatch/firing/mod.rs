@@ -68,7 +68,7 @@ impl GroupFiring {
     }
 
     /// Makes the page due again, unless it became due at `at` or later.
-    fn make_due(&mut self, at: Timestamp) {
+    pub(super) fn make_due(&mut self, at: Timestamp) {
         if at > self.due_since {
             self.due_since = at;
             self.delivered = IntegrationSet::EMPTY;

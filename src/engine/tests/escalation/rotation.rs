@@ -35,6 +35,15 @@ fn a_handover_pages_the_next_person_and_leaves_the_resolves_to_both() {
 }
 
 #[test]
+fn a_person_whose_shift_returns_is_paged_again() {
+    for peers in [1, 3] {
+        let mut world = World::cluster(vec![rotation(None); peers]);
+        world.fire("a");
+        assert_eq!(world.sent_to("lead", "90:00"), ["1:30 lead a", "61:30 lead a"]);
+    }
+}
+
+#[test]
 fn only_a_partial_resolve_after_the_shift_says_that_the_escalation_has_ended() {
     let mut world = World::cluster(vec![rotation(None)]);
     world.fire("a");
