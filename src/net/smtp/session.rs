@@ -174,11 +174,12 @@ impl Session {
     /// Returns the rejected recipients. Fails if none is accepted.
     async fn add_recipients(&mut self, to: &[String]) -> Result<Vec<RejectedRecipient>, SmtpError> {
         let mut rejected = Vec::new();
-        for address in to {
+        for (index, address) in to.iter().enumerate() {
             match self.command(&format!("RCPT TO:<{address}>"), "send RCPT command", 25).await {
                 Ok(_) => {}
                 Err(SmtpError::Rejected { code, text, .. }) if code != CLOSING => {
-                    rejected.push(RejectedRecipient { address: address.clone(), code, text });
+                    let (address, follows_accepted) = (address.clone(), rejected.len() < index);
+                    rejected.push(RejectedRecipient { address, code, text, follows_accepted });
                 }
                 Err(error) => return Err(error),
             }

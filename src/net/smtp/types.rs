@@ -80,13 +80,17 @@ pub struct RejectedRecipient {
     pub address: String,
     pub code: u16,
     pub text: String,
+    /// Whether the server had accepted another recipient of this email.
+    pub follows_accepted: bool,
 }
 
 impl RejectedRecipient {
-    /// Returns true if the server asks for a retry (RFC 5321 4.2.1).
+    /// Returns true if the server asks for a retry (RFC 5321 4.2.1). Some servers report "too many
+    /// recipients" as 552 instead of 452 (4.5.3.1.10). Another enhanced status rules that out.
     #[must_use]
     pub fn is_deferred(&self) -> bool {
-        self.code < 500
+        let may_be_limit = self.text.starts_with("5.5.3") || !self.text.starts_with("5.");
+        self.code < 500 || (self.code == 552 && self.follows_accepted && may_be_limit)
     }
 }
 

@@ -249,6 +249,26 @@ async fn only_deferred_recipients_are_retried() {
 }
 
 #[tokio::test]
+async fn a_552_defers_only_if_it_can_mean_too_many_recipients() {
+    for (to, reply, is_deferred) in [
+        ("a@x, b@x", "552 Too many recipients", true),
+        ("a@x, b@x", "552 5.5.3 Too many recipients", true),
+        ("a@x, b@x", "552 5.2.2 Mailbox full", false),
+        ("b@x, a@x", "552 Mailbox full", false),
+    ] {
+        let first_replies = Arc::new(Mutex::new(vec![("RCPT TO:<b@x>", reply)]));
+        let mail = MailServer::start(Behaviour { first_replies, ..Behaviour::default() }).await;
+        let email = integration(&yaml(mail.address, &format!("to: {to}")));
+        let is_retried = attempt(&email, firing()).await.is_err_and(|failure| failure.retry);
+        assert_eq!(is_retried, is_deferred, "{reply}");
+        if is_retried {
+            attempt(&email, Notification { attempt: 2, ..firing() }).await.unwrap();
+            assert_eq!(recipients(&mail), ["<a@x><b@x>", "<b@x>"]);
+        }
+    }
+}
+
+#[tokio::test]
 async fn changes_and_reminders_reach_the_others_while_a_recipient_stays_deferred() {
     let replies = [("RCPT TO:<full@x>", "452 full")].into();
     let mail = MailServer::start(Behaviour { replies, ..Behaviour::default() }).await;
