@@ -9,9 +9,13 @@ use url::Url;
 use crate::model::Timestamp;
 
 pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 64 * 1024;
-/// Tags that tell a web page from the XML with which some services respond.
-const HTML_TAGS: [&str; 8] =
-    ["<!doctype html", "<html", "<head", "<body", "<meta", "<title", "<script", "<form"];
+/// Tags that mark a web page even without `<html>`. A service's XML may have them too.
+const HTML_TAGS: [&str; 6] = ["head", "body", "meta", "title", "script", "form"];
+/// Other tags with which such a page may start.
+const LEADING_TAGS: [&str; 14] = [
+    "a", "br", "center", "div", "h1", "h2", "h3", "img", "link", "main", "p", "span", "style",
+    "table",
+];
 /// How much of a body is searched for [`HTML_TAGS`].
 const MAX_SNIFFED_BYTES: usize = 4096;
 
@@ -99,7 +103,15 @@ impl Response {
         }
         let start = String::from_utf8_lossy(body.get(..MAX_SNIFFED_BYTES).unwrap_or(body));
         let start = start.to_ascii_lowercase();
-        HTML_TAGS.iter().any(|tag| start.contains(tag))
+        let mut tags = start
+            .split('<')
+            .filter_map(|tag| tag.split([' ', '\t', '\r', '\n', '/', '>']).next())
+            .filter(|name| name.starts_with(char::is_alphabetic))
+            .peekable();
+        let has_html_root =
+            tags.peek().is_some_and(|root| HTML_TAGS.contains(root) || LEADING_TAGS.contains(root));
+        start.contains("<!doctype html")
+            || tags.any(|tag| tag == "html" || (has_html_root && HTML_TAGS.contains(&tag)))
     }
 
     /// Whether the `Content-Type` is that of a web page.

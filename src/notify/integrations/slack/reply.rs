@@ -2,6 +2,7 @@
 
 use ::http::header;
 use serde::Deserialize;
+use serde_json::Value;
 
 use crate::model::FailureReason;
 use crate::net::Response;
@@ -17,7 +18,13 @@ pub(super) fn policy() -> ResponsePolicy {
 
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Reply {
-    ok: bool,
+    ok: Option<bool>,
+    /// Rocket.Chat's `ok`.
+    #[serde(default)]
+    success: Value,
+    /// `"success"` from Zulip, whose older versions send no `ok`.
+    #[serde(default)]
+    result: Value,
     #[serde(default)]
     error: String,
     #[serde(default)]
@@ -43,7 +50,7 @@ impl Reply {
         if response.truncated && text != "ok" {
             return Err(Failure::unreadable(format!("incomplete response: {text}")));
         }
-        Ok(Self { ok: text == "ok", error: text.to_owned(), ..Self::default() })
+        Ok(Self { ok: Some(text == "ok"), error: text.to_owned(), ..Self::default() })
     }
 
     /// Returns true if the first message was deleted, or can no longer be edited or replied to.
@@ -59,8 +66,11 @@ impl Reply {
     }
 
     fn check(&self) -> Result<(), Failure> {
-        if self.ok {
-            return Ok(());
+        match self.ok.or_else(|| self.success.as_bool()) {
+            Some(true) => return Ok(()),
+            Some(false) => {}
+            None if self.result == "success" => return Ok(()),
+            None => return Err(Failure::unreadable("the JSON response has no field \"ok\"")),
         }
         let error = format!("error response from Slack: {}", self.error);
         Err(match self.error.as_str() {

@@ -99,7 +99,16 @@ async fn replies_are_classified() {
         let sent = send_with_handler(MINIMAL_CONFIG, firing(), move |_| response.clone()).await;
         sent.result.map_err(|failure| (failure.retry, failure.reason, failure.error))
     };
-    assert!(failure(json("{\"ok\":true}")).await.is_ok());
+    for success in [r#"{"ok":true}"#, r#"{"success":true}"#, r#"{"result":"success","msg":""}"#] {
+        assert_eq!(failure(json(success)).await.err(), None, "{success}");
+    }
+    for (other, retry) in [
+        (r#"{"success":false,"error":"no room"}"#, false),
+        (r#"{"ok":false,"success":true}"#, false),
+        (r#"{"result":"login required"}"#, true),
+    ] {
+        assert_eq!(failure(json(other)).await.unwrap_err().0, retry, "{other}");
+    }
     let repeated = format!("{{\"ok\":true,\"message\":\"{}\"}}", "x".repeat(64 << 10));
     assert!(failure(json(&repeated)).await.is_ok());
     let text = |text: &str| format!("channel \"#ops\": {text}");
