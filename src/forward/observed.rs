@@ -1,4 +1,4 @@
-//! What a target's `/api/v2/status` has revealed: whether it is an Alertmanager, and whether its
+//! What a target's `/api/v2/status` has revealed: whether it is one Alertmanager, and whether its
 //! clock agrees with ours.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,10 +8,16 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::post::{Api, StatusResponse, Trust};
-use crate::model::format_duration;
+use crate::model::{Timestamp, format_duration};
 
 /// Alerts are valid for minutes, so a larger difference can end them on arrival.
 const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
+/// How many of a target's processes are remembered.
+const MAX_PROCESSES: usize = 8;
+/// A rolling update overlaps two processes only briefly, so the warning about that expires.
+const BALANCING_PERIOD: Duration = Duration::from_hours(1);
+const BALANCING_WARNING: &str = "The address balances over several Alertmanagers, so each gets only \
+    some of the alerts. List each one as a target, unless they replicate alerts as Mimir's do";
 
 /// Shared between the manager and the one task that runs for the target.
 #[derive(Debug, Clone)]
@@ -26,6 +32,25 @@ struct State {
     is_replaced: bool,
     /// How many seconds its clock is ahead, if the difference is too large.
     clock_offset: Option<i64>,
+    /// The start times of the processes that have responded, the latest response last.
+    processes: Vec<Timestamp>,
+    /// When an earlier process last responded again, which no restart explains.
+    alternated_at: Option<Instant>,
+}
+
+impl State {
+    fn record_process(&mut self, started_at: Timestamp) {
+        if self.processes.last() != Some(&started_at) && self.processes.contains(&started_at) {
+            self.alternated_at = Some(Instant::now());
+        }
+        self.processes.retain(|known| *known != started_at);
+        self.processes.push(started_at);
+        self.processes.drain(..self.processes.len().saturating_sub(MAX_PROCESSES));
+    }
+
+    fn is_balanced(&self) -> bool {
+        self.alternated_at.is_some_and(|at| at.elapsed() < BALANCING_PERIOD)
+    }
 }
 
 impl Observed {
@@ -41,7 +66,11 @@ impl Observed {
     pub(super) fn record(&self, url: &str, status: StatusResponse) {
         let mut state = self.state();
         state.requested_at = Some(Instant::now());
-        state.expects_api |= matches!(status.api, Api::V2 { .. });
+        let was_balanced = state.is_balanced();
+        if let Api::V2 { started_at } = status.api {
+            state.expects_api = true;
+            state.record_process(started_at);
+        }
         (state.lacks_api, state.is_replaced) = match status.api {
             Api::V2 { .. } => (false, false),
             Api::Other => (true, state.expects_api),
@@ -51,7 +80,11 @@ impl Observed {
         let offset =
             status.clock_offset.filter(|offset| offset.unsigned_abs() > MAX_CLOCK_OFFSET_SECONDS);
         let previous = std::mem::replace(&mut state.clock_offset, offset);
+        let is_balanced = state.is_balanced();
         drop(state);
+        if is_balanced && !was_balanced {
+            warn!(component = "notifier", alertmanager = url, "{BALANCING_WARNING}");
+        }
         if let (None, Some(offset)) = (previous, offset) {
             warn!(component = "notifier", alertmanager = url, "{}", clock_warning(offset));
         }
@@ -82,7 +115,11 @@ impl Observed {
              Alertmanager receives the alerts. Check the address and any proxy"
                 .to_owned()
         });
-        lacks_api.into_iter().chain(state.clock_offset.map(clock_warning)).collect()
+        let balancing = state.is_balanced().then(|| BALANCING_WARNING.to_owned());
+        [lacks_api, state.clock_offset.map(clock_warning), balancing]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 }
 
@@ -97,4 +134,25 @@ fn clock_warning(offset: i64) -> String {
         "The Alertmanager's clock is {difference} {direction} tocsin's, so {effect}. Synchronize \
          the clocks"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_process_that_responds_again_shows_a_load_balancer() {
+        let observed = Observed::new(true);
+        let warns = |seconds| {
+            let api = Api::V2 { started_at: Timestamp::from_unix(seconds, 0) };
+            observed.record("am", StatusResponse { api, clock_offset: None });
+            !observed.warnings().is_empty()
+        };
+        assert_eq!(
+            [5, 5, 9, 7, 7, 5, 5].map(warns),
+            [false, false, false, false, false, true, true]
+        );
+        tokio::time::advance(BALANCING_PERIOD).await;
+        assert!(!warns(5));
+    }
 }

@@ -137,8 +137,12 @@ impl PostVerdict {
             }
         };
         let mut reason = format!("bad response status {}", response.status_text);
+        // The body of a 404, like a proxy's error page, only repeats the status.
         if response.status == 404 {
             reason.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
+        } else if !response.is_web_page && !response.body.trim().is_empty() {
+            reason.push_str(": ");
+            reason.extend(response.body.trim().chars().take(500));
         }
         // A proxy may add a default type to an Alertmanager's empty response. A 204 has no content
         // for the type to describe.
@@ -161,14 +165,7 @@ impl PostVerdict {
             }
             200..300 => Self::Delivered,
             508 if response.tocsin.is_some() => Self::Looped,
-            400 | 413 | 422 => {
-                let body = response.body.trim();
-                if !body.is_empty() {
-                    reason.push_str(": ");
-                    reason.extend(body.chars().take(500));
-                }
-                Self::Rejected { reason, permanent: true }
-            }
+            400 | 413 | 422 => Self::Rejected { reason, permanent: true },
             status => Self::Failed {
                 reason,
                 is_server_error: status == 429 || response.retry_after.is_some(),
