@@ -54,6 +54,7 @@ pub use position::Position;
 pub use prometheus::PrometheusConfig;
 pub use secret::Secret;
 pub use tocsin::{EscalationConfig, ExpectedAlertConfig, ReceiverTestConfig, TocsinFile};
+pub(crate) use url::{NUMERIC_HOST_SUFFIX, parse_url};
 pub use url::{SecretUrl, ServiceUrl, Url};
 pub use warning::{FileReference, FileRole, Warning, WarningCode};
 pub use watch::FileWatcher;

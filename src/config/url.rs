@@ -7,6 +7,30 @@ use serde::{Serialize, Serializer};
 use super::secret::Secret;
 use super::yaml::{Decode, Value};
 
+/// Appended to a host name that ends in a number, which the `url` crate would reject as a malformed
+/// IPv4 address. The HTTP client removes it.
+pub const NUMERIC_HOST_SUFFIX: &str = ".numeric-host.invalid";
+
+/// Parses a URL to connect to. As in Go, `http://:9093` is on localhost, and a host name may end in
+/// a number, as a container ID can.
+pub fn parse_url(text: &str) -> Result<url::Url, url::ParseError> {
+    url::Url::parse(text).or_else(|error| {
+        let (scheme, rest) = text.split_once("://").ok_or(error)?;
+        let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+        let address = authority.rsplit('@').next().unwrap_or_default();
+        let host = address.split(':').next().unwrap_or_default();
+        let is_mistyped_ip =
+            host.contains('.') && host.bytes().all(|byte| byte == b'.' || byte.is_ascii_digit());
+        let added = match error {
+            url::ParseError::EmptyHost if address.starts_with(':') => "localhost",
+            url::ParseError::InvalidIpv4Address if !is_mistyped_ip => NUMERIC_HOST_SUFFIX,
+            _ => return Err(error),
+        };
+        let (before, after) = rest.split_at(authority.len() - address.len() + host.len());
+        url::Url::parse(&format!("{scheme}://{before}{added}{after}"))
+    })
+}
+
 /// A URL in both its original and its parsed form. When printed, the password is replaced with
 /// `xxxxx`, as in Go's `url.Redacted`.
 #[derive(Clone, PartialEq, Eq)]
@@ -18,7 +42,7 @@ pub struct Url {
 impl Url {
     /// Parses an absolute URL.
     pub fn parse(text: &str) -> Result<Self, url::ParseError> {
-        Ok(Self { parsed: url::Url::parse(text)?, text: text.to_owned() })
+        Ok(Self { parsed: parse_url(text)?, text: text.to_owned() })
     }
 
     /// The original string. It may contain a password, so use `Display` for output.
@@ -80,7 +104,7 @@ impl ServiceUrl {
 
     /// Parses the URL strictly, for sending requests.
     pub fn parse(&self) -> Result<url::Url, url::ParseError> {
-        url::Url::parse(&self.0)
+        parse_url(&self.0)
     }
 
     /// The original string. It may contain a password, so use `Display` for output.
@@ -277,6 +301,19 @@ mod tests {
         {
             assert!(ServiceUrl::new(text).unwrap().parse().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn hosts_that_only_go_accepts_are_parsed() {
+        for (text, expected) in [
+            ("http://:9093/a:b", "http://localhost:9093/a:b"),
+            ("https://me:p@ss@:9093", "https://me:p%40ss@localhost:9093/"),
+            ("http://770011223344:80?a@b", "http://770011223344.numeric-host.invalid/?a@b"),
+            ("http://ops_am.1", "http://ops_am.1.numeric-host.invalid/"),
+        ] {
+            assert_eq!(parse_url(text).unwrap().as_str(), expected);
+        }
+        assert!(parse_url("http://").is_err() && parse_url("http://10.0.0.256").is_err());
     }
 
     #[test]

@@ -151,7 +151,9 @@ fn record_type(kind: DnsRecordType) -> RecordType {
 fn candidates(name: &str, search: &[Name], ndots: usize) -> Result<Vec<Name>, String> {
     let bad =
         |error: hickory_resolver::proto::ProtoError| format!("{name:?} is not a DNS name: {error}");
-    let mut given = Name::from_utf8(name).map_err(bad)?;
+    // `from_utf8` rejects an underscore inside a label, which Docker Swarm's service names have.
+    let parsed = if name.is_ascii() { Name::from_ascii(name) } else { Name::from_utf8(name) };
+    let mut given = parsed.map_err(bad)?;
     if given.is_fqdn() {
         return Ok(vec![given]);
     }

@@ -12,6 +12,7 @@ use tokio_util::task::AbortOnDropHandle;
 use url::Url;
 
 use crate::config::alertmanager::WebhookOutputConfig;
+use crate::config::parse_url;
 use crate::net::{ClientOptions, HttpClient};
 
 const QUEUE_CAPACITY: usize = 1024;
@@ -37,7 +38,7 @@ impl Webhook {
         let http = config.http_config.clone().unwrap_or_default();
         let client = HttpClient::new(&http, ClientOptions::default())?;
         let server =
-            Server { client, url: Url::parse(config.url.expose())?, config: config.clone() };
+            Server { client, url: parse_url(config.url.expose())?, config: config.clone() };
         let (events, queue) = mpsc::channel(QUEUE_CAPACITY);
         let sending = AbortOnDropHandle::new(tokio::spawn(run(Arc::new(server), queue)));
         Ok(Self { events, drops, sending })
@@ -45,7 +46,7 @@ impl Webhook {
 
     /// The URL without credentials, query and fragment, which may hold secrets.
     pub(super) fn display_url(config: &WebhookOutputConfig) -> String {
-        let Ok(mut url) = Url::parse(config.url.expose()) else { return "<invalid>".to_owned() };
+        let Ok(mut url) = parse_url(config.url.expose()) else { return "<invalid>".to_owned() };
         // These fail only for a URL without a host, which has no credentials.
         let _cleared = (url.set_username(""), url.set_password(None));
         url.set_query(None);

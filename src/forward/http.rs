@@ -7,11 +7,10 @@ use std::time::Duration;
 use ::http::{HeaderValue, Method, header};
 use serde::Deserialize;
 use tokio::time::Instant;
-use url::Url;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
 use super::post::{Api, BoxFuture, Post, PostError, PostRequest, PostResponse, StatusResponse};
-use crate::config::AlertmanagerConfig;
+use crate::config::{AlertmanagerConfig, parse_url};
 use crate::model::{GettableAlert, LabelSet, Timestamp};
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response, SendError};
 
@@ -71,7 +70,7 @@ impl Post for HttpPost {
             (self.client.clone(), self.clock, self.skip_status.clone());
         Box::pin(async move {
             let failed = |error: &dyn std::fmt::Display| PostError::Failed(error.to_string());
-            let url = Url::parse(&request.url).map_err(|error| failed(&error))?;
+            let url = parse_url(&request.url).map_err(|error| failed(&error))?;
             let path = HeaderValue::from_str(&request.path).map_err(|error| failed(&error))?;
             let mut post = Request::new(Method::POST, url, request.timeout);
             post.body = request.body;
@@ -108,7 +107,7 @@ impl Post for HttpPost {
         Box::pin(async move {
             // If relabeling replaced the path, the status URL cannot be derived from it.
             let api = url.strip_suffix("/alerts").filter(|_| !skip_status.has(&url));
-            let Some(status) = api.and_then(|api| Url::parse(&format!("{api}/status")).ok()) else {
+            let Some(status) = api.and_then(|api| parse_url(&format!("{api}/status")).ok()) else {
                 return Ok(StatusResponse::default());
             };
             let mut request = Request::new(Method::GET, status, timeout.min(STATUS_TIMEOUT));
@@ -132,7 +131,7 @@ impl Post for HttpPost {
     fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
         let client = self.client.clone();
         Box::pin(async move {
-            let Ok(url) = Url::parse(&url) else { return HashMap::new() };
+            let Ok(url) = parse_url(&url) else { return HashMap::new() };
             let mut request = Request::new(Method::GET, url, timeout.min(STATUS_TIMEOUT));
             request.max_response_bytes = MAX_ALERTS_BYTES;
             let response =

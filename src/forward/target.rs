@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::config::SetConfig;
 use super::view::{Discovered, TargetRule};
+use crate::config::parse_url;
 use crate::model::{LabelSet, LabelSetBuilder, relabel_builder};
 
 const ADDRESS: &str = "__address__";
@@ -109,7 +110,7 @@ fn push_escaped(url: &mut String, text: &str, plain: &[u8]) {
 /// detected later, from the response.
 #[must_use]
 pub fn is_own(url: &str, listeners: &[SocketAddr]) -> bool {
-    let Ok(url) = url::Url::parse(url) else { return false };
+    let Ok(url) = parse_url(url) else { return false };
     let Some(port) = url.port_or_known_default() else { return false };
     let ip: Option<IpAddr> = match url.host() {
         Some(url::Host::Ipv4(ip)) => Some(ip.into()),

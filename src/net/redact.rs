@@ -7,7 +7,9 @@ use memchr::memmem;
 use url::{Position, Url};
 
 use super::client::credentials::{self, encode_basic};
-use crate::config::{Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret};
+use crate::config::{
+    Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret, parse_url,
+};
 
 /// Shorter secrets are ignored, because they would match too much ordinary text.
 const MIN_SECRET_BYTES: usize = 4;
@@ -113,7 +115,7 @@ fn match_ranges<'a>(text: &'a [u8], secret: &'a [u8]) -> impl Iterator<Item = (u
 
 /// The parts of a URL that a service might echo.
 fn url_secrets(url: &Secret) -> Vec<Secret> {
-    let Ok(url) = Url::parse(url.expose()) else { return Vec::new() };
+    let Ok(url) = parse_url(url.expose()) else { return Vec::new() };
     let target = &url[Position::BeforePath..Position::AfterQuery];
     let mut parts = [url.as_str(), target, url.path()].map(Secret::new).to_vec();
     parts.extend(login_secrets(&url));

@@ -20,7 +20,7 @@ use super::sample::Sample;
 use super::service::{Service, USER_AGENT};
 use super::warning::Warning;
 use crate::config::alertmanager::IntegrationConfig;
-use crate::config::{HttpClientConfig, Position, Secret, SecretUrl, ServiceUrl, Source};
+use crate::config::{HttpClientConfig, Position, Secret, SecretUrl, ServiceUrl, Source, parse_url};
 use crate::model::{IntegrationId, ReceiverData};
 use crate::net::{ClientOptions, HttpClient, NetError, Response, status_text};
 use crate::template::TemplateSet;
@@ -145,7 +145,7 @@ impl Build<'_> {
         url: &Source<SecretUrl>,
     ) -> Result<SecretField, BuildError> {
         if let Source::Inline(url) = url {
-            Url::parse(url.expose()).map_err(|error| invalid_url(key, error))?;
+            parse_url(url.expose()).map_err(|error| invalid_url(key, error))?;
         }
         Ok(SecretField::url(key, url))
     }

@@ -11,7 +11,7 @@ use url::Url;
 use super::attempt::Attempt;
 use super::failure::Failure;
 use super::response::ResponsePolicy;
-use crate::config::Secret;
+use crate::config::{Secret, parse_url};
 use crate::model::{FailureReason, format_duration, write_json};
 use crate::net::{HttpClient, Request, Response, SendError, authority};
 
@@ -145,7 +145,7 @@ pub(super) fn request_to(method: Method, url: Url, body: impl Into<Bytes>) -> Re
 
 /// Parses a request URL. The error omits the URL.
 pub(super) fn parse(method: &Method, url: &str) -> Result<Url, Failure> {
-    Url::parse(url).map_err(|error| {
+    parse_url(url).map_err(|error| {
         // Retryable, because the URL may come from a file that is fixed before the next attempt.
         Failure::retryable(format!("{} \"<redacted>\": not a URL: {error}", title_case(method)))
     })

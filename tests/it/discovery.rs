@@ -298,7 +298,7 @@ mod dns {
                     "_am._tcp.example.test.",
                     vec![srv(&first, "am1.example.test."), srv(&second, "am2.example.test.")],
                 ),
-                ("am.example.test.", loopback()),
+                ("tasks.ops_am.example.test.", loopback()),
             ])
         };
         let zone: Zone = Arc::new(Mutex::new(Some(HashMap::new())));
@@ -309,7 +309,7 @@ mod dns {
             alertmanagers(
                 "dns_sd_configs:\n  - { names: [_am._tcp], refresh_interval: 1s }\nrelabel_configs:\n  - { source_labels: [__meta_dns_srv_record_port], target_label: __address__, replacement: '127.0.0.1:$1' }"
             ),
-            "    - dns_sd_configs:\n        - { names: [am], type: A, port: 9, refresh_interval: 1s }\n"
+            "    - dns_sd_configs:\n        - { names: [tasks.ops_am], type: A, port: 9, refresh_interval: 1s }\n"
         );
         let tocsin = TocsinBuilder::new(&config)
             .file(
@@ -343,7 +343,7 @@ mod dns {
         push_and_wait(&tocsin, &[&first, &second], 5).await;
 
         let mut less = both();
-        less.remove("am.example.test.");
+        less.remove("tasks.ops_am.example.test.");
         less.insert("_am._tcp.example.test.", vec![srv(&second, "am2.example.test.")]);
         set(Some(less));
         wait_for_active(&tocsin, std::slice::from_ref(&two)).await;

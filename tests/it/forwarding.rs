@@ -1,5 +1,7 @@
 //! Forwarding to Alertmanagers that are slow, down, added or removed, or that reject alerts.
 
+mod connections;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -12,6 +12,8 @@ use std::sync::{Mutex, PoisonError};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio::sync::watch;
 
+use crate::config::NUMERIC_HOST_SUFFIX;
+
 /// `None` while the lookup is in flight.
 type LookupResult = Option<Result<Vec<SocketAddr>, (io::ErrorKind, String)>>;
 
@@ -45,6 +47,7 @@ impl Resolver {
 impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         let host = self.host.as_deref().unwrap_or_else(|| name.as_str());
+        let host = host.strip_suffix(NUMERIC_HOST_SUFFIX).unwrap_or(host);
         let mut in_flight = self.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
         // Finished lookups are not cached.
         in_flight.retain(|_, found| found.has_changed().is_ok());

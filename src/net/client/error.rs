@@ -5,8 +5,11 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use url::Url;
+
 use super::connect_guard::NoOpenConnection;
 use super::tls_error::describe_tls_error;
+use super::transport::authority;
 
 /// Why a request got no response. Messages omit the URL; the caller adds it if it is safe to log.
 #[derive(Debug, thiserror::Error)]
@@ -66,7 +69,7 @@ impl SendError {
     }
 
     /// Blames the proxy for a failure to connect through it. `setting` is the key that selects it.
-    pub(super) fn through_proxy(self, proxy: &str, setting: &str) -> Self {
+    pub(super) fn through_proxy(self, proxy: &Url, setting: &str) -> Self {
         // hyper-util does not export its tunnel errors, and reports no status but 407.
         let problem = match &self {
             Self::Connect(text) if text.contains("proxy authorization required") => format!(
@@ -80,9 +83,14 @@ impl SendError {
             }
             Self::Connect(text) => format!("{text}: check {setting}"),
             Self::Refused | Self::Resolve(_) => format!("{self}: check {setting}"),
+            // reqwest does not report which of the two handshakes failed.
+            Self::Tls(text) if proxy.scheme() == "https" => format!(
+                "TLS with the proxy or the server failed: {text}. If the proxy itself has no TLS, \
+                 write http:// in {setting}"
+            ),
             _ => return self,
         };
-        Self::Connect(format!("proxy {proxy}: {problem}"))
+        Self::Connect(format!("proxy {}: {problem}", authority(proxy)))
     }
 
     pub(super) fn from_reqwest(error: reqwest::Error) -> Self {

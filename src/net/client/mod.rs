@@ -23,6 +23,7 @@ mod http;
 mod jwt;
 mod lenient;
 mod oauth2;
+mod pool;
 mod proxy;
 mod redirect;
 mod request;

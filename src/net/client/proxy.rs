@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use ::http::{HeaderMap, HeaderName, HeaderValue};
 use url::{Host, Url};
 
-use crate::config::{Proxy, ProxyAddress};
+use crate::config::{Proxy, ProxyAddress, parse_url};
 
 /// Selects the proxy for a request, with the semantics of Go's `httpproxy`.
 #[derive(Debug, Clone)]
@@ -55,11 +55,8 @@ impl ProxyRule {
                 })
             }
             ProxyAddress::Environment => {
-                let any = |upper: &str| {
-                    env(upper)
-                        .or_else(|| env(&upper.to_lowercase()))
-                        .filter(|text| !text.is_empty())
-                };
+                let get = |name: &str| env(name).filter(|text| !text.is_empty());
+                let any = |upper: &str| get(upper).or_else(|| get(&upper.to_lowercase()));
                 let proxy = |name: &str| {
                     any(name)
                         .map(|text| {
@@ -97,17 +94,19 @@ impl ProxyRule {
 /// Parses a proxy environment variable, where `http://` is optional.
 fn parse_env_proxy(text: &str) -> Result<Url, String> {
     let known = |url: &Url| matches!(url.scheme(), "http" | "https" | "socks5" | "socks5h");
-    let url = match Url::parse(text) {
+    let url = match parse_url(text) {
         Ok(url) if known(&url) => url,
-        _ => Url::parse(&format!("http://{text}"))
+        _ => parse_url(&format!("http://{text}"))
             .map_err(|error| format!("invalid proxy address: {error}"))?,
     };
     check_scheme(url)
 }
 
-fn check_scheme(url: Url) -> Result<Url, String> {
+fn check_scheme(mut url: Url) -> Result<Url, String> {
     match url.scheme() {
-        "http" | "https" | "socks5" | "socks5h" => Ok(url),
+        "http" | "https" | "socks5h" => Ok(url),
+        // As in Go, the proxy resolves host names. Often only the proxy can.
+        "socks5" => url.set_scheme("socks5h").map(|()| url).map_err(|()| "invalid URL".to_owned()),
         other => {
             Err(format!("unsupported proxy scheme {other:?}: use http, https, socks5 or socks5h"))
         }
@@ -271,6 +270,7 @@ mod tests {
     fn environment_proxy_is_chosen_by_scheme() {
         let env = |name: &str| match name {
             "HTTP_PROXY" => Some("proxy:3128".to_owned()),
+            "HTTPS_PROXY" => Some(String::new()),
             "https_proxy" => Some("https://secure:3129".to_owned()),
             "NO_PROXY" => Some("direct".to_owned()),
             _ => None,

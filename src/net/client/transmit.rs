@@ -1,5 +1,6 @@
 //! A single request and its response, without authentication or redirects.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::http::{HeaderMap, Method, header};
@@ -9,8 +10,9 @@ use url::Url;
 
 use super::error::{SendError, causes};
 use super::lenient;
+use super::pool::PooledClient;
 use super::request::Response;
-use super::transport::{Transport, authority};
+use super::transport::Transport;
 
 /// How much excess body is discarded to keep a connection reusable. Beyond it, the connection is
 /// closed.
@@ -27,9 +29,10 @@ pub(in crate::net) async fn transmit(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<reqwest::Response, SendError> {
-    let (client, request) = prepare(transport, method, url, headers, body).await?;
-    let sent = client.execute(request).await;
-    sent.map_err(|error| blame_proxy(transport, url, SendError::from_reqwest(error)))
+    let (pooled, request) = prepare(transport, method, url, headers, body).await?;
+    let sent = pooled.client.execute(request).await.map_err(SendError::from_reqwest);
+    let response = sent.map_err(|error| blame_proxy(transport, url, error))?;
+    Ok(hold_client(transport, method, pooled, response))
 }
 
 /// Like [`transmit`], but learns to read the status from a server whose responses are malformed.
@@ -40,11 +43,11 @@ pub(super) async fn transmit_leniently(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<reqwest::Response, SendError> {
-    let (client, request) = prepare(transport, method, url, headers, body).await?;
+    let (pooled, request) = prepare(transport, method, url, headers, body).await?;
     let sent = if transport.malformed.contains(url) {
         Box::pin(lenient::send(transport.http1_builder(url), request)).await
     } else {
-        client.execute(request).await.map(|response| (response, true)).map_err(|error| {
+        pooled.client.execute(request).await.map(|response| (response, true)).map_err(|error| {
             // An HTTP proxy writes the head of a plaintext response itself.
             let is_proxied = url.scheme() == "http"
                 && transport
@@ -62,7 +65,23 @@ pub(super) async fn transmit_leniently(
     if is_well_formed {
         transport.malformed.remove(url);
     }
-    Ok(response)
+    Ok(hold_client(transport, method, pooled, response))
+}
+
+/// Records the status, and counts the request as in flight until `response` is dropped.
+fn hold_client(
+    transport: &Transport,
+    method: &Method,
+    pooled: Arc<PooledClient>,
+    mut response: reqwest::Response,
+) -> reqwest::Response {
+    // The forwarder's GET checks the connection that its next POST must use, so it may not cause
+    // that connection to be replaced.
+    if !(transport.options.guards_connections && method == Method::GET) {
+        pooled.record_status(response.status());
+    }
+    response.extensions_mut().insert(pooled);
+    response
 }
 
 async fn prepare(
@@ -71,7 +90,7 @@ async fn prepare(
     url: &Url,
     mut headers: HeaderMap,
     body: Bytes,
-) -> Result<(reqwest::Client, reqwest::Request), SendError> {
+) -> Result<(Arc<PooledClient>, reqwest::Request), SendError> {
     if !matches!(url.scheme(), "http" | "https") {
         return Err(SendError::Request(format!("unsupported protocol scheme {:?}", url.scheme())));
     }
@@ -79,7 +98,7 @@ async fn prepare(
     if let Some(host) = route.host {
         headers.entry(header::HOST).or_insert(host);
     }
-    let (client, request) = route.client.request(method.clone(), route.url).build_split();
+    let request = route.client.client.request(method.clone(), route.url).build();
     let mut request = request.map_err(SendError::from_reqwest)?;
     // The builder has turned credentials in the URL into a header.
     if let Some(login) = request.headers_mut().remove(header::AUTHORIZATION) {
@@ -90,12 +109,12 @@ async fn prepare(
     if !body.is_empty() || !matches!(*method, Method::GET | Method::HEAD) {
         *request.body_mut() = Some(body.into());
     }
-    Ok((client, request))
+    Ok((route.client, request))
 }
 
 fn blame_proxy(transport: &Transport, url: &Url, error: SendError) -> SendError {
     match transport.proxy_for(url) {
-        Some((proxy, setting)) => error.through_proxy(&authority(&proxy), setting),
+        Some((proxy, setting)) => error.through_proxy(&proxy, setting),
         None => error,
     }
 }

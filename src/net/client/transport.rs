@@ -6,15 +6,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ::http::HeaderValue;
-use url::{Host, Position, Url};
+use url::{Host, Origin, Position, Url};
 
 use super::connect_guard::ConnectGuard;
 use super::dns::Resolver;
 use super::error::{SendError, describe};
 use super::lenient::{self, MalformedServers};
+use super::pool::{MAX_STREAMS, Pool, PooledClient};
 use super::proxy::ProxyRule;
 use super::tls::{self, TlsMaterial};
-use crate::config::{Proxy, TlsConfig};
+use crate::config::{NUMERIC_HOST_SUFFIX, Proxy, TlsConfig};
 use crate::net::NetError;
 
 /// Same as in Prometheus.
@@ -23,15 +24,15 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// [`PING_TIMEOUT`].
 const PING_INTERVAL: Duration = Duration::from_secs(60);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
-/// The size limit of `Current::by_host`.
-const MAX_HOST_CLIENTS: usize = 256;
+/// The size limit of `Current::servers`.
+const MAX_SERVERS: usize = 1024;
 
-/// A connection pool for one TLS and proxy config. When a certificate file changes, the reqwest
-/// client is replaced and its idle connections close.
+/// The connection pools of one TLS and proxy config. When a certificate file changes, they are
+/// replaced and their idle connections close.
 #[derive(Debug)]
 pub(in crate::net) struct Transport {
     tls: TlsConfig,
-    proxy: Option<Arc<ProxyRule>>,
+    proxy: Option<ProxyRule>,
     pub(super) options: ConnectOptions,
     has_files: bool,
     /// Never held across an await.
@@ -52,21 +53,20 @@ pub(in crate::net) struct ConnectOptions {
 struct Current {
     material: TlsMaterial,
     rustls: rustls::ClientConfig,
-    client: reqwest::Client,
-    /// One client per real host, used when SNI must carry `server_name`.
-    by_host: HashMap<String, reqwest::Client>,
+    /// A server's clients share a resolver, so that they share lookups.
+    servers: HashMap<Origin, (Pool, Arc<Resolver>)>,
 }
 
 /// The client to use for a request, and the URL to give it.
 pub(super) struct Route {
-    pub(super) client: reqwest::Client,
+    pub(super) client: Arc<PooledClient>,
     pub(super) url: Url,
-    /// The `Host` header, if `url` was rewritten to `server_name`.
+    /// The `Host` header, if `url` does not have the real host.
     pub(super) host: Option<HeaderValue>,
 }
 
 impl Transport {
-    /// Reads the TLS files and builds the first client.
+    /// Reads and validates the TLS files.
     ///
     /// # Errors
     ///
@@ -78,13 +78,9 @@ impl Transport {
     ) -> Result<Self, NetError> {
         let setup = |message| NetError::Setup { position: tls.position.clone(), message };
         let env = |name: &str| std::env::var(name).ok();
-        let proxy = proxy
-            .map(|proxy| ProxyRule::new(proxy, &env))
-            .transpose()
-            .map_err(setup)?
-            .map(Arc::new);
+        let proxy = proxy.map(|proxy| ProxyRule::new(proxy, &env)).transpose().map_err(setup)?;
         let material = TlsMaterial::read(tls).map_err(|unreadable| unreadable.at(&tls.position))?;
-        let current = Current::new(tls, material, proxy.as_ref(), &options).map_err(setup)?;
+        let current = Current::new(tls, material, &options).map_err(setup)?;
         let has_files = tls::has_files(tls);
         Ok(Self {
             tls: tls.clone(),
@@ -101,19 +97,36 @@ impl Transport {
         if self.has_files {
             self.refresh().await?;
         }
+        let client = self.checkout(url).map_err(|error| SendError::Request(describe(&error)))?;
+        let routed = match self.sni_override(url) {
+            None => url.clone(),
+            Some((_, name)) => with_host(url, name).ok_or_else(|| {
+                SendError::Request("server_name is not a valid host name".to_owned())
+            })?,
+        };
+        let is_renamed = routed.host_str() != url.host_str()
+            || url.host_str().is_some_and(|host| host.ends_with(NUMERIC_HOST_SUFFIX));
+        let host = is_renamed.then(|| HeaderValue::from_str(&authority(url))).transpose();
+        let host = host.map_err(|error| SendError::Request(error.to_string()))?;
+        Ok(Route { client, url: routed, host })
+    }
+
+    fn checkout(&self, url: &Url) -> reqwest::Result<Arc<PooledClient>> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        match self.sni_override(url) {
-            None => Ok(Route { client: current.client.clone(), url: url.clone(), host: None }),
-            Some((host, name)) => {
-                let renamed = with_host(url, &name).ok_or_else(|| {
-                    SendError::Request("server_name is not a valid host name".to_owned())
-                })?;
-                let client = current.for_host(&host, &self.options)?;
-                let host = HeaderValue::from_str(&authority(url))
-                    .map_err(|error| SendError::Request(error.to_string()))?;
-                Ok(Route { client, url: renamed, host: Some(host) })
-            }
+        let Current { rustls, servers, .. } = &mut *current;
+        if servers.len() > MAX_SERVERS {
+            servers.clear();
         }
+        let (pool, resolver) =
+            servers.entry(url.origin()).or_insert_with(|| (Pool::default(), self.resolver(url)));
+        // With HTTP/1.1, a client opens a connection for each concurrent request by itself. The
+        // forwarder sends few, and must find the connection that it has checked.
+        let may_multiplex =
+            self.options.http2 && url.scheme() == "https" && !self.options.guards_connections;
+        pool.checkout(if may_multiplex { MAX_STREAMS } else { usize::MAX }, || {
+            let builder = builder(rustls.clone(), &self.options);
+            self.routed(builder, url).dns_resolver(Arc::clone(resolver)).build()
+        })
     }
 
     /// A builder for HTTP/1.1 connections like those of [`Self::route`].
@@ -121,10 +134,28 @@ impl Transport {
         let mut rustls = self.current.lock().unwrap_or_else(PoisonError::into_inner).rustls.clone();
         rustls.alpn_protocols = vec![b"http/1.1".to_vec()];
         let builder = builder(rustls, &ConnectOptions { http2: false, ..self.options.clone() });
-        match self.sni_override(url) {
-            Some((host, _)) => pinned_to(builder, &host),
-            None => routed(builder, self.proxy.as_ref(), self.options.unix_socket.as_ref()),
+        self.routed(builder, url).dns_resolver(self.resolver(url))
+    }
+
+    fn resolver(&self, url: &Url) -> Arc<Resolver> {
+        Arc::new(match self.sni_override(url) {
+            Some((host, _)) => Resolver::pinned_to(host.trim_matches(['[', ']'])),
+            None => Resolver::default(),
+        })
+    }
+
+    /// Adds the Unix socket or the proxy through which `url` is reached.
+    fn routed(&self, builder: reqwest::ClientBuilder, url: &Url) -> reqwest::ClientBuilder {
+        if let Some(path) = &self.options.unix_socket {
+            return builder.unix_socket(path.as_path());
         }
+        let (Some(rule), Some((address, _))) = (&self.proxy, self.proxy_for(url)) else {
+            return builder;
+        };
+        let proxy = reqwest::Proxy::custom(move |_| Some(address.clone()));
+        // Only a tunnel has a CONNECT request. reqwest would add the headers to any other.
+        let is_tunnel = url.scheme() == "https";
+        builder.proxy(if is_tunnel { proxy.headers(rule.connect_header().clone()) } else { proxy })
     }
 
     /// The proxy for `url`, and the setting that selects it.
@@ -139,14 +170,13 @@ impl Transport {
     /// resolver maps that to the real host. This is skipped behind a proxy, which would connect to
     /// the wrong name, and for an IP address, which SNI cannot carry. There, `server_name` affects
     /// only verification.
-    fn sni_override(&self, url: &Url) -> Option<(String, String)> {
+    fn sni_override<'a>(&'a self, url: &'a Url) -> Option<(&'a str, &'a str)> {
         let name = self.tls.server_name.as_deref()?;
         let host = url.host_str()?;
         let direct = self.options.unix_socket.is_none()
             && self.proxy.as_ref().is_none_or(|proxy| proxy.select(url).is_none());
         let domain = matches!(Host::parse(name), Ok(Host::Domain(_)));
-        (url.scheme() == "https" && direct && domain && host != name)
-            .then(|| (host.to_owned(), name.to_owned()))
+        (url.scheme() == "https" && direct && domain && host != name).then_some((host, name))
     }
 
     async fn refresh(&self) -> Result<(), SendError> {
@@ -160,8 +190,7 @@ impl Transport {
         if current.material == material {
             return Ok(());
         }
-        *current = Current::new(&self.tls, material, self.proxy.as_ref(), &self.options)
-            .map_err(SendError::Tls)?;
+        *current = Current::new(&self.tls, material, &self.options).map_err(SendError::Tls)?;
         drop(current);
         tracing::info!(
             component = "http_client",
@@ -175,31 +204,10 @@ impl Current {
     fn new(
         tls: &TlsConfig,
         material: TlsMaterial,
-        proxy: Option<&Arc<ProxyRule>>,
         options: &ConnectOptions,
     ) -> Result<Self, String> {
         let rustls = tls::client_config(tls, &material, options.http2)?;
-        let builder = routed(builder(rustls.clone(), options), proxy, options.unix_socket.as_ref());
-        let client = builder.build().map_err(|error| describe(&error))?;
-        Ok(Self { material, rustls, client, by_host: HashMap::new() })
-    }
-
-    fn for_host(
-        &mut self,
-        host: &str,
-        options: &ConnectOptions,
-    ) -> Result<reqwest::Client, SendError> {
-        if let Some(client) = self.by_host.get(host) {
-            return Ok(client.clone());
-        }
-        if self.by_host.len() >= MAX_HOST_CLIENTS {
-            self.by_host.clear();
-        }
-        let client = pinned_to(builder(self.rustls.clone(), options), host)
-            .build()
-            .map_err(|error| SendError::Request(describe(&error)))?;
-        self.by_host.insert(host.to_owned(), client.clone());
-        Ok(client)
+        Ok(Self { material, rustls, servers: HashMap::new() })
     }
 }
 
@@ -218,8 +226,7 @@ fn builder(rustls: rustls::ClientConfig, options: &ConnectOptions) -> reqwest::C
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true)
-        .http1_max_headers(lenient::MAX_HEADERS)
-        .dns_resolver(Arc::new(Resolver::default()));
+        .http1_max_headers(lenient::MAX_HEADERS);
     if options.guards_connections {
         builder = builder.connector_layer(ConnectGuard);
     }
@@ -230,41 +237,6 @@ fn builder(rustls: rustls::ClientConfig, options: &ConnectOptions) -> reqwest::C
     }
 }
 
-fn routed(
-    mut builder: reqwest::ClientBuilder,
-    proxy: Option<&Arc<ProxyRule>>,
-    unix_socket: Option<&PathBuf>,
-) -> reqwest::ClientBuilder {
-    for proxy in proxy.into_iter().flat_map(proxies) {
-        builder = builder.proxy(proxy);
-    }
-    match unix_socket {
-        Some(path) => builder.unix_socket(path.as_path()),
-        None => builder,
-    }
-}
-
-/// Connects to `host`, whatever the URL says.
-fn pinned_to(builder: reqwest::ClientBuilder, host: &str) -> reqwest::ClientBuilder {
-    builder.dns_resolver(Arc::new(Resolver::pinned_to(host.trim_matches(['[', ']']))))
-}
-
-/// Converts the rule to two reqwest proxies, so that CONNECT headers are not added to plain HTTP
-/// requests.
-fn proxies(rule: &Arc<ProxyRule>) -> [reqwest::Proxy; 2] {
-    let tunnelled = Arc::clone(rule);
-    let plain = Arc::clone(rule);
-    let tunnelled =
-        reqwest::Proxy::custom(
-            move |url| if url.scheme() == "https" { tunnelled.select(url) } else { None },
-        );
-    let plain =
-        reqwest::Proxy::custom(
-            move |url| if url.scheme() == "http" { plain.select(url) } else { None },
-        );
-    [tunnelled.headers(rule.connect_header().clone()), plain]
-}
-
 fn with_host(url: &Url, host: &str) -> Option<Url> {
     let mut url = url.clone();
     url.set_host(Some(host)).ok()?;
@@ -273,7 +245,7 @@ fn with_host(url: &Url, host: &str) -> Option<Url> {
 
 /// The host, with the port unless it is the scheme's default.
 pub(crate) fn authority(url: &Url) -> String {
-    url[Position::BeforeHost..Position::AfterPort].to_owned()
+    url[Position::BeforeHost..Position::AfterPort].replace(NUMERIC_HOST_SUFFIX, "")
 }
 
 /// Scales the idle pool with the file limit. After an alert storm, the idle connections of dozens

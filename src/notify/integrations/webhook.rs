@@ -16,7 +16,7 @@ use url::{Url, form_urlencoded};
 use self::payload::Payload;
 use self::preset::{Draft, Preset};
 use crate::config::alertmanager::{WebhookBody, WebhookConfig, WebhookRequest};
-use crate::config::{Secret, Source};
+use crate::config::{Secret, Source, parse_url};
 use crate::net::Request;
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
@@ -77,7 +77,7 @@ impl Webhook {
     pub(super) fn new(config: &WebhookConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let fixed_url = match &config.url {
             Source::Inline(url) if !is_template(url.expose()) => {
-                Some(FixedUrl(Url::parse(url.expose()).map_err(|error| invalid_url("url", error))?))
+                Some(FixedUrl(parse_url(url.expose()).map_err(|error| invalid_url("url", error))?))
             }
             _ => None,
         };
@@ -308,7 +308,15 @@ impl Notifier for Webhook {
                     Ok(response.into())
                 }
                 Err(failure) if self.body.is_preset() => Err(failure),
-                Err(failure) => Err(failure.without_last_resort()),
+                Err(mut failure) => {
+                    if failure.error.starts_with("unexpected status code 413") {
+                        // In front, because a long error is truncated.
+                        let hint =
+                            "message too large; set max_alerts, or raise the server's limit: ";
+                        failure = failure.prefixed(hint);
+                    }
+                    Err(failure.without_last_resort())
+                }
             }
         })
     }

@@ -17,6 +17,7 @@ mod connect_guard;
 mod handshake;
 mod malformed;
 mod oauth2;
+mod pool;
 mod proxy;
 mod sigv4;
 mod tls;
@@ -262,4 +263,21 @@ async fn sends_over_a_unix_socket() {
     assert_eq!(response.body, "over the socket");
     assert_eq!(server.requests()[0].uri.path(), "/api/v2/alerts");
     drop(server);
+}
+
+#[test]
+fn xml_is_told_from_a_web_page_by_its_root() {
+    for (body, is_html) in [
+        ("<?xml version='1.0'?>\n<TwilioResponse><Message><Body>Down</Body></Message>", false),
+        ("<response><title>Down</title><body/></response>", false),
+        ("<p>ok</p>", false),
+        ("<?xml version='1.0'?><!-- login --><HTML lang=en>", true),
+        ("<!DOCTYPE html>Sign in", true),
+        ("<meta http-equiv=refresh content='0; /login'>", true),
+        ("<div class=login>\n<form\n>", true),
+    ] {
+        let (status, headers) = (::http::StatusCode::OK, ::http::HeaderMap::new());
+        let response = Response { status, headers, body: body.into(), truncated: false };
+        assert_eq!(response.has_html_body(), is_html, "{body}");
+    }
 }

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::malformed::RawServer;
@@ -115,4 +115,34 @@ async fn errors_name_the_proxy_and_the_setting() {
         error(&address).await,
         format!("cannot connect: proxy {address}: connection refused: check proxy_url")
     );
+}
+
+#[tokio::test]
+async fn https_for_a_plain_proxy_names_the_setting() {
+    let proxy = Server::start(|_| ok("")).await;
+    let config = through(&format!("https://{}", proxy.address), "");
+    let url = url::Url::parse("http://am.invalid/").unwrap();
+    let error = post(&client(&config), &url).await.unwrap_err().to_string();
+    assert!(error.ends_with("write http:// in proxy_url"), "{error}");
+}
+
+#[tokio::test]
+async fn a_socks5_proxy_resolves_the_host_name() {
+    let server = Server::start(|_| ok("through SOCKS")).await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let config = through(&format!("socks5://{}", listener.local_addr().unwrap()), "");
+    tokio::spawn(async move {
+        let (mut client, _) = listener.accept().await.unwrap();
+        client.read_exact(&mut [0; 3]).await.unwrap();
+        client.write_all(&[5, 0]).await.unwrap();
+        let mut connect = [0; 17];
+        client.read_exact(&mut connect).await.unwrap();
+        assert_eq!(&connect, b"\x05\x01\x00\x03\x0aam.invalid\x00\x50");
+        client.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).await.unwrap();
+        let mut upstream = TcpStream::connect(server.address).await.unwrap();
+        tokio::io::copy_bidirectional(&mut client, &mut upstream).await.ok();
+        drop(server);
+    });
+    let url = url::Url::parse("http://am.invalid/").unwrap();
+    assert_eq!(post(&client(&config), &url).await.unwrap().body, "through SOCKS");
 }
