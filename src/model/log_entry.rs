@@ -34,7 +34,13 @@ impl IntegrationId {
     /// The name that users see, such as `team/webhook[0]`.
     #[must_use]
     pub fn name(&self) -> String {
-        format!("{}/{}[{}]", self.receiver, self.kind, self.index)
+        format!("{}/{}", self.receiver, self.short_name())
+    }
+
+    /// The name within the receiver, such as `webhook[0]`.
+    #[must_use]
+    pub fn short_name(&self) -> String {
+        format!("{}[{}]", self.kind, self.index)
     }
 }
 

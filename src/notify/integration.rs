@@ -113,6 +113,12 @@ impl Integration {
         &self.config.position
     }
 
+    /// Identifies the settings across restarts.
+    #[must_use]
+    pub fn config_hash(&self) -> crate::config::ConfigHash {
+        self.config.hash()
+    }
+
     /// Returns true if both send the same requests to the same service.
     pub(super) fn has_same_settings(&self, other: &Self) -> bool {
         (&self.config.http_config, &self.config.settings)
@@ -201,7 +207,7 @@ impl Integration {
             tracing::error!(
                 component = "notify",
                 receiver = &*self.id.receiver,
-                integration = format!("{}[{}]", self.id.kind, self.id.index),
+                integration = self.id.short_name(),
                 "Cannot render a notification; see `tocsin history`"
             );
         }
@@ -299,7 +305,7 @@ impl Integration {
     /// Logs, counts and returns the attempt's warnings.
     fn report(&self, attempt: &Attempt, metrics: &Metrics) -> Vec<Warning> {
         let receiver = &*self.id.receiver;
-        let integration = || format!("{}[{}]", self.id.kind, self.id.index);
+        let integration = || self.id.short_name();
         let aggr_group = &attempt.notification().group_key;
         for TemplateError { field, error } in attempt.template_errors() {
             let err = attempt.redact(error.clone());

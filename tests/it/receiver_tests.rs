@@ -154,3 +154,31 @@ async fn a_shadow_sends_no_test() {
     tocsin.wait_for_metric("tocsin_notifications_withheld_total", 1.0).await;
     assert_eq!(sink.count(), 0);
 }
+
+#[tokio::test]
+async fn a_receiver_is_tested_again_when_its_settings_change() {
+    let sink = Sink::start().await;
+    let config = |keys: &str| {
+        alertmanager_yml(&sink)
+            .replace("/backup'", &format!("/backup', send_resolved: false, {keys}"))
+    };
+    let entries = "{receiver: backup, every: 1w}, {receiver: marker, every: 1s}";
+    let mut tocsin = with_tests(TocsinBuilder::new(&config("")), entries).start().await;
+    wait_for_marker(&sink).await;
+    for (keys, restarts, tests) in [
+        ("headers: {X-Key: a}", false, 2),
+        ("\n  headers: {X-Key: a}", true, 2),
+        ("headers: {X-Key: b}", true, 3),
+    ] {
+        if restarts {
+            tocsin.stop().await;
+            tocsin.set_config(&config(keys));
+            tocsin.start().await;
+        } else {
+            tocsin.set_config(&config(keys));
+            assert_eq!(tocsin.reload().await.0, 200);
+        }
+        wait_for_marker(&sink).await;
+        assert_eq!(firing_count(&sink, "/backup"), tests, "{keys}");
+    }
+}

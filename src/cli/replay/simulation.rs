@@ -55,9 +55,7 @@ impl SentNotification {
             .alerts
             .iter()
             .map(|alert| (hash_labels(&alert.labels), !alert.is_resolved_at(at)));
-        (request.attempts == 1).then(|| {
-            Self::new(at, format!("{}/{}[{}]", id.receiver, id.kind, id.index), alerts.collect())
-        })
+        (request.attempts == 1).then(|| Self::new(at, id.name(), alerts.collect()))
     }
 }
 

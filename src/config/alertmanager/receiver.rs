@@ -7,6 +7,7 @@ use serde::{Serialize, Serializer};
 
 use super::global::GlobalConfig;
 use super::integration::{Integration, IntegrationContext, IntegrationKind, KINDS};
+use crate::config::hash::ConfigHash;
 use crate::config::http::HttpClientConfig;
 use crate::config::position::Position;
 use crate::config::yaml::{Always, Fields, Value};
@@ -37,6 +38,20 @@ pub struct IntegrationConfig {
     /// The settings specific to this kind.
     pub settings: Integration,
     pub position: Position,
+}
+
+impl IntegrationConfig {
+    /// Changes with the settings, including secrets and the extensions that are not printed.
+    #[must_use]
+    pub fn hash(&self) -> ConfigHash {
+        match &self.settings {
+            Integration::Webhook(webhook) => ConfigHash::of(&(self, &webhook.request)),
+            Integration::Email(email) => ConfigHash::of(&(self, &email.auth_xoauth2)),
+            Integration::HipChat(hipchat) => ConfigHash::of(&(&self.http_config, hipchat)),
+            Integration::Exec(exec) => ConfigHash::of(exec),
+            _ => ConfigHash::of(self),
+        }
+    }
 }
 
 impl ReceiverConfig {

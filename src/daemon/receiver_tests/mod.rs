@@ -152,6 +152,9 @@ impl Tester {
         let due = self.integrations.iter().filter_map(|(name, integration)| {
             let id = integration.id();
             let test = config.tocsin.as_ref().and_then(|file| file.test_of(&id.receiver));
+            if test.is_some() {
+                self.state.tests.note_settings(name, &integration.config_hash().to_string());
+            }
             let target = Target { name, send_resolved: integration.send_resolved(), test };
             let (step, labels) = self.state.tests.poll(now, target, |test| {
                 let names = &test.active_time_intervals;

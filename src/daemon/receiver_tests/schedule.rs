@@ -36,6 +36,9 @@ struct State {
     failures: u32,
     /// The labels of the last firing request. Its resolve needs them, even after a reload.
     labels: BTreeMap<String, String>,
+    /// The hash of the integration's settings. 0.3.0 did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    settings: Option<String>,
     #[serde(skip)]
     is_in_flight: bool,
 }
@@ -113,6 +116,14 @@ impl Schedule {
         state.attempted_at = millis;
         state.is_in_flight = true;
         Some((step, state.labels.iter().collect()))
+    }
+
+    /// Makes a test due if the integration's settings differ from those at the last call.
+    pub(super) fn note_settings(&mut self, name: &str, hash: &str) {
+        let state = self.0.entry(name.to_owned()).or_default();
+        if state.settings.replace(hash.to_owned()).is_some_and(|previous| previous != hash) {
+            state.began_at = 0;
+        }
     }
 
     /// Records the result of a request that [`Self::poll`] has started.
@@ -268,6 +279,21 @@ mod tests {
         assert_eq!(run.until(DAY), [(9 * HOUR, Firing), (9 * HOUR + 10, Resolved)]);
         run.failing = vec![Firing];
         assert_eq!(run.until(2 * DAY), [(DAY + 9 * HOUR, Firing)]);
+    }
+
+    #[test]
+    fn changed_settings_are_tested_after_the_open_incident_is_closed() {
+        let mut run = Run::new();
+        run.until(1);
+        run.schedule.note_settings(NAME, "unknown before an upgrade");
+        assert_eq!(run.until(HOUR), [(10, Resolved)]);
+        run.restart();
+        run.schedule.note_settings(NAME, "a");
+        assert_eq!(run.until(HOUR + 1), [(HOUR, Firing)]);
+        run.schedule.note_settings(NAME, "b");
+        assert_eq!(run.until(HOUR + 21), [(HOUR + 10, Resolved), (HOUR + 20, Firing)]);
+        run.schedule.note_settings(NAME, "b");
+        assert_eq!(run.until(DAY), [(HOUR + 30, Resolved)]);
     }
 
     #[test]

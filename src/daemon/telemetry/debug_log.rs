@@ -61,7 +61,7 @@ pub(crate) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>)
             tracing::debug!(
                 component = "dispatcher",
                 receiver = %request.integration.receiver,
-                integration = format!("{}[{}]", request.integration.kind, request.integration.index),
+                integration = request.integration.short_name(),
                 aggrGroup = %request.group.key,
                 attempts = request.attempts,
                 duration = ?receipt.map(|receipt| receipt.duration).unwrap_or_default(),
@@ -72,7 +72,7 @@ pub(crate) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>)
         Report::Notify { request, answer: RequestStatus::Withheld } => tracing::debug!(
             component = "dispatcher",
             receiver = %request.integration.receiver,
-            integration = format!("{}[{}]", request.integration.kind, request.integration.index),
+            integration = request.integration.short_name(),
             aggrGroup = %request.group.key,
             alerts = format_alerts(&request.alerts, request.flushed_at),
             "Notification withheld in shadow mode"

@@ -52,7 +52,7 @@ impl LastDelivered {
     pub(super) fn of_receiver(&self, name: &str) -> Vec<LastDeliveredView> {
         let own = self.0.iter().filter(|(id, _)| *id.receiver == *name);
         own.map(|(id, at)| LastDeliveredView {
-            integration: format!("{}[{}]", id.kind, id.index),
+            integration: id.short_name(),
             at: at.map(Timestamp::to_rfc3339_millis),
         })
         .collect()

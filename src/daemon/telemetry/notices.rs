@@ -24,7 +24,7 @@ pub(crate) fn log(notice: &Notice) {
         Notice::NotifyRetry { group_key, integration, attempts, error } => tracing::warn!(
             component = "dispatcher",
             receiver = %integration.receiver,
-            integration = format!("{}[{}]", integration.kind, integration.index),
+            integration = integration.short_name(),
             aggrGroup = %group_key,
             attempts,
             err = error,
@@ -47,7 +47,7 @@ pub(crate) fn log(notice: &Notice) {
         Notice::NotifyRecovered { group_key, integration, attempts } => tracing::info!(
             component = "dispatcher",
             receiver = %integration.receiver,
-            integration = format!("{}[{}]", integration.kind, integration.index),
+            integration = integration.short_name(),
             aggrGroup = %group_key,
             attempts,
             "Notify success"

@@ -37,7 +37,7 @@ settings! {
 
 /// Extensions that customize the webhook request. Alertmanager rejects these keys, so they cannot
 /// change the meaning of a file that it accepts.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, serde::Serialize)]
 pub struct WebhookRequest {
     /// `preset`: the request format of a known service. The other keys override it.
     pub preset: Option<WebhookPreset>,
@@ -56,7 +56,7 @@ pub struct WebhookRequest {
 }
 
 /// A body that is not JSON.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub enum WebhookBody {
     /// `body`: a template, sent as `text/plain` by default. Empty sends no body.
     Text(String),
@@ -65,7 +65,7 @@ pub enum WebhookBody {
 }
 
 /// A service whose request format is built in.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub enum WebhookPreset {
     /// `dingtalk`: DingTalk's group robot, signed if there is a `secret`.
     DingTalk,
