@@ -91,7 +91,7 @@ impl CheckConfig {
             }
         };
         if self.lint {
-            warnings.extend(config.lint());
+            warnings.extend(config.lint(daemon::clock::now()));
         }
         if config.alertmanager.is_none() && config.prometheus.is_none() {
             // The files that deliver were not passed.

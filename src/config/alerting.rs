@@ -9,6 +9,7 @@ use super::hash::ConfigHash;
 use super::http::{HttpClientConfig, SigV4Config};
 use super::position::Position;
 use super::relabel::RelabelConfigs;
+use super::warning::{Warning, WarningCode};
 use super::yaml::Fields;
 use crate::model::NameValidation;
 
@@ -50,6 +51,22 @@ impl AlertmanagerConfig {
     #[must_use]
     pub fn hash(&self) -> ConfigHash {
         ConfigHash::of(self)
+    }
+
+    /// The lint findings for static targets on Alertmanager's gossip port.
+    pub(super) fn cluster_ports(&self) -> impl Iterator<Item = Warning> {
+        let groups = self.service_discovery.iter().flat_map(|source| match source {
+            SdConfig::Static(groups) if self.relabel_configs.rules().is_empty() => &groups[..],
+            _ => &[],
+        });
+        groups.filter_map(|group| {
+            let target = group.targets.iter().find(|target| target.ends_with(":9094"))?;
+            let message = format!(
+                "{target}: 9094 is usually Alertmanager's cluster port, which accepts no alerts; \
+                 write 9093"
+            );
+            Some(Warning::at(WarningCode::ClusterPort, &group.position, message))
+        })
     }
 }
 
@@ -102,6 +119,12 @@ impl AlertmanagerConfig {
         }
         if fields.items("relabel_configs").is_empty() {
             StaticConfig::check_addresses(fields);
+        }
+        let is_empty = |source: &SdConfig| matches!(source, SdConfig::Static(groups) if groups.iter().all(|it| it.targets.is_empty()));
+        if config.service_discovery.iter().all(is_empty) {
+            let message = "this entry has no targets; add some, or if it continues in the next \
+                           entry, remove the dash between them";
+            fields.value().warn(WarningCode::NoTargets, message);
         }
         config
     }

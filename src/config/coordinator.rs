@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::alerting::AlertmanagerConfig;
 use super::alertmanager::{AlertmanagerFile, ReceiverConfig, lint};
 use super::error::ConfigError;
 use super::kind::FileKind;
@@ -221,9 +222,14 @@ impl Config {
 
     /// The findings that only `check-config --lint` reports.
     #[must_use]
-    pub fn lint(&self) -> Vec<Warning> {
-        let Some(file) = &self.alertmanager else { return Vec::new() };
-        let mut findings = lint::findings(file, |receiver| self.uses(receiver));
+    pub fn lint(&self, now: Timestamp) -> Vec<Warning> {
+        let entries = self.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+        let mut findings: Vec<_> = entries.flat_map(AlertmanagerConfig::cluster_ports).collect();
+        if let Some(file) = &self.alertmanager {
+            findings.extend(lint::findings(file, |receiver| self.uses(receiver)));
+            let rules = self.tocsin.as_ref().map_or(&[][..], |file| &file.escalations);
+            findings.extend(lint::ended_intervals(file, rules, now));
+        }
         findings.iter_mut().for_each(|found| found.message = self.redact(&found.message));
         findings
     }

@@ -7,7 +7,7 @@ use super::error::{ConfigError, read_file};
 use super::prometheus::PrometheusConfig;
 use super::suggest::nearest;
 use super::tocsin::TocsinFile;
-use super::yaml::{NodeKind, Value, known_keys, read};
+use super::yaml::{NodeKind, Value, known_keys, read_with_remarks};
 use crate::model::MatcherMode;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,12 +29,12 @@ impl FileKind {
     /// would turn off all notifications.
     pub fn of(path: &Path, text: &str) -> Result<Self, ConfigError> {
         let mut kind = None;
-        let result = read(path, text, |root| {
+        let result = read_with_remarks(path, text.into(), None, |root| {
             kind = Self::of_root(root);
             kind
         });
         // Other errors are reported when the file is parsed as its kind.
-        kind.map_or(result, Ok)
+        kind.map_or_else(|| result.map(|(kind, _)| kind), Ok)
     }
 
     /// The kind of a regular file, if it can be read and detected. A pipe can be read only once,

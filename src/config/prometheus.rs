@@ -10,7 +10,7 @@ use super::alerting::AlertingConfig;
 use super::error::ConfigError;
 use super::expand::expand;
 use super::suggest::nearest;
-use super::warning::Remarks;
+use super::warning::{Remarks, WarningCode};
 use super::yaml::{Decode, Fields, Input, Value, read_with_remarks};
 use crate::model::{LabelSet, NameValidation};
 
@@ -103,8 +103,16 @@ fn external_labels(
         if !names.is_label_name(name) {
             value.key_error(format!("{name:?} is not a valid label name"));
         }
-        let text = if value.is_null() { String::new() } else { String::decode(&value)? };
-        let text = expand(&text, |variable| expand_variable(variable, environment));
+        let text = String::decode(&value)?;
+        let mut is_unsupported = text.replace("$$", "").contains("$(");
+        let text = expand(&text, |variable| {
+            is_unsupported |= variable.contains(':');
+            expand_variable(variable, environment)
+        });
+        if is_unsupported {
+            let message = "Prometheus expands neither $(NAME) nor a default here; write ${NAME}";
+            value.warn(WarningCode::UnexpandedVariable, message);
+        }
         Some((name, text))
     });
     labels.collect()

@@ -6,6 +6,8 @@ use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 use smol_str::SmolStr;
 
+use super::expand::expand;
+use super::warning::WarningCode;
 use super::yaml::{Decode, Fields, Value};
 use super::{Position, label_name};
 use crate::model::{
@@ -81,7 +83,10 @@ fn decode(fields: &mut Fields<'_>, names: NameValidation) -> Option<(RelabelConf
         },
     };
     match config.compile(names) {
-        Ok(rule) => Some((config, rule)),
+        Ok(rule) => {
+            check_rule(fields, &config);
+            Some((config, rule))
+        }
         Err(error) => {
             let key = match error {
                 RelabelError::NoAction => "action",
@@ -97,9 +102,37 @@ fn decode(fields: &mut Fields<'_>, names: NameValidation) -> Option<(RelabelConf
     }
 }
 
+/// Warns about a valid rule that cannot do what its author meant.
+fn check_rule(fields: &mut Fields<'_>, config: &RelabelConfig) {
+    if let (Some(action @ (RelabelAction::Drop | RelabelAction::LabelDrop)), None) =
+        (config.action, &config.regex)
+    {
+        let message = format!("without regex, {action} matches everything and drops it; add regex");
+        fields.value().warn(WarningCode::DropsEverything, message);
+    }
+    let Some(replacement) = fields.value_of("replacement") else { return };
+    let regex = config.regex.as_ref().map_or("", Regex::source);
+    expand(&config.replacement, |name| {
+        let is_name = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_');
+        if is_name && !regex.contains(&format!("<{name}>")) {
+            let flag = if replacement.expands_env() { "" } else { " and pass --config.expand-env" };
+            let message = format!(
+                "regex has no group {name}, so it is replaced with nothing; for an environment \
+                 variable, write ${{{name}}}{flag}"
+            );
+            replacement.warn(WarningCode::UnexpandedVariable, message);
+        }
+        String::new()
+    });
+    if config.replacement.contains("$(") {
+        let message = "$(NAME) is sent as it is; write ${NAME}, which --config.expand-env expands";
+        replacement.warn(WarningCode::UnexpandedVariable, message);
+    }
+}
+
 fn decode_label_names(value: &Value<'_>) -> Vec<SmolStr> {
     let names = value.items().into_iter().filter_map(|item| {
-        let name = if item.is_null() { String::null() } else { String::decode(&item) }?;
+        let name = String::decode(&item)?;
         if name.is_empty() {
             item.error("\"\" is not a valid label name");
         }

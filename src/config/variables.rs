@@ -24,8 +24,9 @@ pub(super) fn from_process(expand_env: bool) -> Option<Lookup<'static>> {
 pub struct Variables(BTreeMap<String, Secret>);
 
 impl Variables {
-    /// Replaces each `${NAME}` with its value, and each `$${NAME}` with `${NAME}`. Any other `$` is
-    /// kept, so template variables and `${1}` survive. Fails with the names that are not set.
+    /// Replaces each `${NAME}` or `${NAME:-default}` with its value, and each `$${NAME}` with
+    /// `${NAME}`. Any other `$` is kept, so template variables and `${1}` survive. Fails with the
+    /// names that are not set.
     pub(super) fn expand<'t>(
         &mut self,
         text: &'t str,
@@ -35,25 +36,28 @@ impl Variables {
         let mut literal = pieces.next().unwrap_or_default();
         let (mut expanded, mut unset) = (String::new(), Vec::new());
         for piece in pieces {
-            let variable = piece.split_once('}').filter(|(name, _)| is_name(name));
             expanded.push_str(literal);
-            literal = match variable {
+            literal = match Form::of(piece) {
                 // The escape's first `$` has just been copied.
-                Some(_) if literal.ends_with('$') => {
+                Form::Variable { .. } | Form::Unsupported if literal.ends_with('$') => {
                     expanded.push('{');
                     piece
                 }
-                Some((name, rest)) => {
-                    match lookup(name) {
-                        Some(value) => {
-                            expanded.push_str(&value);
-                            self.0.insert(name.to_owned(), Secret::new(&value));
+                Form::Variable { name, default, rest } => {
+                    let value = lookup(name);
+                    // A Kubernetes Secret that was made with `echo` ends in a line break.
+                    let value = value.as_deref().map(|value| value.trim_end_matches(['\r', '\n']));
+                    match (value, default) {
+                        (None | Some(""), Some(default)) => expanded.push_str(default),
+                        (Some(value), _) => {
+                            expanded.push_str(value);
+                            self.0.insert(name.to_owned(), Secret::new(value));
                         }
-                        None => unset.push(name),
+                        (None, None) => unset.push(name),
                     }
                     rest
                 }
-                None => {
+                Form::Unsupported | Form::Text => {
                     expanded.push_str("${");
                     piece
                 }
@@ -76,9 +80,41 @@ impl Variables {
     }
 }
 
-fn is_name(text: &str) -> bool {
-    text.starts_with(|first: char| !first.is_ascii_digit())
-        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+/// What follows a `${`, up to the next one.
+enum Form<'t> {
+    Variable {
+        name: &'t str,
+        default: Option<&'t str>,
+        rest: &'t str,
+    },
+    /// Another of the shell's operators, or a default with a variable in it.
+    Unsupported,
+    Text,
+}
+
+impl<'t> Form<'t> {
+    fn of(piece: &'t str) -> Self {
+        let after = piece.trim_start_matches(|it: char| it.is_ascii_alphanumeric() || it == '_');
+        let name = &piece[..piece.len() - after.len()];
+        if !name.starts_with(|first: char| !first.is_ascii_digit()) {
+            return Self::Text;
+        }
+        match after.split_once('}') {
+            Some((operator, rest)) if operator.is_empty() || operator.starts_with(":-") => {
+                Self::Variable { name, default: operator.get(2..), rest }
+            }
+            _ if after.starts_with([':', '-', '?', '=', '+']) => Self::Unsupported,
+            _ => Self::Text,
+        }
+    }
+}
+
+/// Returns true if `text` has an unescaped form such as `${NAME:?}`.
+pub(super) fn has_unsupported_form(text: &str) -> bool {
+    let mut pairs = text.split("${").zip(text.split("${").skip(1));
+    pairs.any(|(before, piece)| {
+        !before.ends_with('$') && matches!(Form::of(piece), Form::Unsupported)
+    })
 }
 
 fn replace(message: &str, value: &str, name: &str) -> String {
@@ -108,7 +144,13 @@ mod tests {
     use super::*;
 
     fn lookup(name: &str) -> Option<String> {
-        let values = [("A", "1"), ("EMPTY", ""), ("NESTED", "${A}$"), ("pass_2", "two\"words")];
+        let values = [
+            ("A", "1"),
+            ("LINE", " x\r\n"),
+            ("EMPTY", ""),
+            ("NESTED", "${A}$"),
+            ("pass_2", "two\"words"),
+        ];
         values.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
     }
 
@@ -119,12 +161,17 @@ mod tests {
             ("x${A}${A}y${EMPTY}", "x11y"),
             ("$${A} $${UNSET}", "${A} ${UNSET}"),
             ("${NESTED}${A}", "${A}$1"),
+            ("${A:-x} ${EMPTY:-y} ${UNSET:-http://z}${UNSET:-}", "1 y http://z"),
+            ("$${A:-x} $${A:?}", "${A:-x} ${A:?}"),
+            ("${LINE}!", " x!"),
         ] {
             assert_eq!(expand(text).as_deref(), Ok(expected), "{text}");
         }
-        for text in ["{{ $A := 1 }}", "$$A", "${1}", "$${1}", "${}", "${A", "${A:-x}", "é$"] {
+        for text in ["{{ $A := 1 }}", "$$A", "${1}", "$${1}", "${}", "${A", "é$"] {
             assert_eq!(expand(text).as_deref(), Ok(text));
+            assert!(!has_unsupported_form(text), "{text}");
         }
+        assert!(["${A-x}", "a${A:?}", "${B:-${A}}"].into_iter().all(has_unsupported_form));
         assert_eq!(expand("${B}${A}${C}"), Err(vec!["B", "C"]));
     }
 

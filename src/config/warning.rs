@@ -43,6 +43,8 @@ codes! {
     ShortRepeat "short-repeat",
     NoDelivery "no-delivery",
     TargetRelabeling "target-relabeling",
+    NoTargets "no-targets",
+    DropsEverything "drops-everything",
     BrokenIntegration "broken-integration",
     InvalidValue "invalid-value",
     InvalidAddress "invalid-address",
@@ -57,6 +59,7 @@ codes! {
     UnknownTemplateField "unknown-template-field",
     MissingFile "missing-file",
     InvalidFile "invalid-file",
+    IgnoredDocument "ignored-document",
     UnknownReceiver "unknown-receiver",
     ExternalAcknowledgement "external-acknowledgement",
     ShortWithin "short-within",
@@ -66,6 +69,8 @@ codes! {
     BroadInhibition "broad-inhibition",
     LateRepeat "late-repeat",
     IntervalGap "interval-gap",
+    IntervalEnded "interval-ended",
+    ClusterPort "cluster-port",
 }
 
 impl FromStr for WarningCode {

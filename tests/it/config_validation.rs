@@ -157,3 +157,20 @@ async fn check_config_startup_and_reload_agree() {
         assert_eq!(started(text, is_valid).await, reloaded, "{text}");
     }
 }
+
+#[tokio::test]
+async fn a_second_document_fails_a_test_file_and_is_logged_for_a_target_file() {
+    let tocsin = TocsinBuilder::new("alerting: {alertmanagers: [{file_sd_configs: [{files: [am.yml]}]}]}")
+        .file("am.yml", "---\n[]\n---\n- targets: []\n")
+        .file("a.yml", "route: {receiver: a}\nreceivers: [{name: a}]\n")
+        .file("t.yml", "---\nconfig_file: a.yml\ntests: [{name: a, alerts: [{labels: {a: b}, expected_receivers: [a]}]}]\n".repeat(2))
+        .start()
+        .await;
+    tocsin.wait_for_log(&["am.yml:4:", "second YAML document"]).await;
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+    let output = command.args(["test", "t.yml"]).current_dir(tocsin.directory()).output();
+    let output = output.await.expect("the binary");
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
+    assert_eq!(output.status.code(), Some(1), "{text}");
+    assert!(text.contains("t.yml:5:1") && text.contains("second YAML document"), "{text}");
+}

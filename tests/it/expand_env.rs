@@ -153,3 +153,26 @@ async fn commands_expand_only_with_the_flag() {
         assert_eq!(code, Some(0), "{command:?}: {text}");
     }
 }
+
+#[tokio::test]
+async fn defaults_apply_and_a_final_line_break_is_not_sent() {
+    let sink = Sink::start().await;
+    let config = format!(
+        "route: {{receiver: a}}\nreceivers: [{{name: a, pagerduty_configs: [{{url: \
+         'http://{}/${{TOCSIN_UNSET:-page}}', routing_key: '${{VALUE:-other}}'}}]}}]",
+        sink.address()
+    );
+    let directory = tempfile::tempdir().expect("a directory");
+    std::fs::write(directory.path().join("a.yml"), &config).expect("a file");
+    let test = ["notify", "test", FLAG, "--config.file=a.yml", "--receiver=a"];
+    let (code, text) = run(directory.path(), &test, "abc\n").await;
+    assert_eq!(code, Some(0), "{text}");
+    let request = &sink.received()[0];
+    assert_eq!((&*request.path, &request.body["routing_key"]), ("/page", &json!("abc")));
+
+    std::fs::write(directory.path().join("a.yml"), config.replace(":-other", ":?"))
+        .expect("a file");
+    let (code, text) = run(directory.path(), &["check-config", "--lint", FLAG, "a.yml"], "x").await;
+    assert_eq!(code, Some(1), "{text}");
+    assert!(text.contains("only ${NAME} and ${NAME:-default}") && !text.contains(FLAG), "{text}");
+}

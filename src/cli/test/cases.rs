@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::cli::time::parse_fixed_time;
-use crate::config::yaml::{Fields, read};
-use crate::config::{ConfigError, Position};
+use crate::config::yaml::{Fields, read_with_remarks};
+use crate::config::{ConfigError, Position, WarningCode};
 use crate::model::{LabelSet, MatcherMode, Silence, SilenceMatcher, Timestamp};
 
 /// The default `start_timestamp`.
@@ -80,12 +80,18 @@ pub(super) struct Expected {
 
 impl TestFile {
     pub(super) fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
-        read(path, text, |root| {
+        let (file, remarks) = read_with_remarks(path, text.into(), None, |root| {
             root.fields(|fields| Self {
                 config: fields.get_if_set("config_file"),
                 tocsin: fields.get_if_set("tocsin_file"),
                 tests: fields.blocks("tests", Case::decode),
             })
+        })?;
+        // Tests that never run would look like tests that pass.
+        let ignored =
+            remarks.warnings.into_iter().find(|it| it.code == WarningCode::IgnoredDocument);
+        ignored.map_or(Ok(file), |it| {
+            Err(ConfigError::at(&it.position.unwrap_or_default(), it.message))
         })
     }
 }

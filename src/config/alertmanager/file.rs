@@ -238,7 +238,7 @@ impl AlertmanagerFile {
 fn decode_templates(fields: &mut Fields<'_>) -> Vec<PathBuf> {
     let patterns = fields.items("templates").into_iter().filter_map(|item| {
         // As in Alertmanager, an empty pattern is not an error.
-        let pattern = if item.is_null() { String::new() } else { String::decode(&item)? };
+        let pattern = String::decode(&item)?;
         if !is_valid(Path::new(&pattern)) {
             item.error_with_help(
                 format!("syntax error in pattern {pattern:?}"),

@@ -1,10 +1,17 @@
 //! The findings of `check-config --lint`: settings that work, but often surprise.
 
+use std::collections::HashSet;
+
+use jiff::ToSpan as _;
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+
 use super::file::AlertmanagerFile;
 use super::inhibit::InhibitRuleConfig;
 use super::route::{Intervals, RouteConfig};
+use crate::config::tocsin::EscalationConfig;
 use crate::config::warning::{Warning, WarningCode};
-use crate::model::{LabelSet, MatchType, Matcher, format_duration};
+use crate::model::{LabelSet, MatchType, Matcher, TimeInterval, Timestamp, format_duration};
 
 /// Returns the findings. `is_used` tells whether anything refers to a receiver.
 pub(in crate::config) fn findings(
@@ -26,6 +33,55 @@ pub(in crate::config) fn findings(
         }
     }
     findings
+}
+
+/// Finds the routes and escalation rules whose calendar has run out. A mute interval in the past
+/// does no harm.
+pub(in crate::config) fn ended_intervals(
+    file: &AlertmanagerFile,
+    rules: &[EscalationConfig],
+    now: Timestamp,
+) -> Vec<Warning> {
+    // No time zone is a whole day behind UTC.
+    let Ok(earlier) = jiff::Timestamp::from_second(now.unix_seconds() - 86_400) else {
+        return Vec::new();
+    };
+    let yesterday = earlier.to_zoned(TimeZone::UTC).date();
+    let defined = file.time_intervals.iter().chain(&file.mute_time_intervals);
+    let ended: HashSet<&str> = defined
+        .filter(|named| !named.intervals.is_empty())
+        .filter(|named| named.intervals.iter().all(|interval| ends_before(interval, yesterday)))
+        .map(|named| &*named.name)
+        .collect();
+    let finding = |what: &str, names: Vec<&str>, position| {
+        (!names.is_empty() && names.iter().all(|name| ended.contains(name))).then(|| {
+            let message = format!(
+                "this {what} will never notify again, because all dates of {} have passed; add \
+                 dates, or remove it",
+                names.join(" and ")
+            );
+            Warning::at(WarningCode::IntervalEnded, position, message)
+        })
+    };
+    let routes = file.route.walk().filter_map(|route| {
+        let names = route.active_time_intervals.iter().map(|name| name.value.as_str());
+        finding("route", names.collect(), &route.position)
+    });
+    let rules = rules.iter().filter_map(|rule| {
+        let names = rule.active_time_intervals.iter().map(String::as_str);
+        finding("rule", names.collect(), &rule.position)
+    });
+    routes.chain(rules).collect()
+}
+
+fn ends_before(interval: &TimeInterval, first: Date) -> bool {
+    let last_year = interval.years.iter().flatten().map(|years| years.end).max();
+    let Some(last_year) = last_year.filter(|year| *year <= i32::from(first.year())) else {
+        return false;
+    };
+    let all_day = TimeInterval { times: None, ..interval.clone() };
+    let mut days = first.series(1.day()).take_while(|day| i32::from(day.year()) <= last_year);
+    !days.any(|day| all_day.contains(day.into()))
 }
 
 fn shadowed_children(parent: &RouteConfig) -> impl Iterator<Item = Warning> {
@@ -84,4 +140,22 @@ fn broad_inhibition(rule: &InhibitRuleConfig) -> Option<Warning> {
         );
         Warning::at(WarningCode::BroadInhibition, &rule.position, message)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Range;
+
+    #[test]
+    fn an_interval_ends_after_its_last_day() {
+        let only = |begin, end| Some(vec![Range { begin, end }]);
+        let yearly =
+            TimeInterval { months: only(4, 4), days_of_month: only(5, 11), ..Default::default() };
+        let once = TimeInterval { years: only(2027, 2027), ..yearly.clone() };
+        let days = [(2026, 12, 31), (2027, 4, 11), (2027, 4, 12), (2028, 1, 1)];
+        let days = days.map(|(year, month, day)| jiff::civil::date(year, month, day));
+        assert_eq!(days.map(|day| ends_before(&once, day)), [false, false, true, true]);
+        assert_eq!(days.map(|day| ends_before(&yearly, day)), [false; 4]);
+    }
 }

@@ -80,14 +80,14 @@ fn decode_route(fields: &mut Fields<'_>) -> RouteOutline {
 fn decode_all_matchers(fields: &mut Fields<'_>) -> Matchers {
     let mut all = decode_matchers(fields, "matchers", MatcherMode::default()).as_slice().to_vec();
     let mut entries = |key| fields.value_of(key).map(|map| map.entries()).unwrap_or_default();
-    // Alertmanager prints an empty regex as null.
-    let text =
-        |value: &Value<'_>| if value.is_null() { String::null() } else { String::decode(value) };
     for (name, value) in entries("match") {
-        all.extend(text(&value).and_then(|text| Matcher::new(MatchType::Equal, name, &text).ok()));
+        all.extend(
+            String::decode(&value)
+                .and_then(|text| Matcher::new(MatchType::Equal, name, &text).ok()),
+        );
     }
     for (name, value) in entries("match_re") {
-        all.extend(text(&value).and_then(|text| compile_regex(name, &text, &value)));
+        all.extend(String::decode(&value).and_then(|text| compile_regex(name, &text, &value)));
     }
     all.sort();
     Matchers::from(all)

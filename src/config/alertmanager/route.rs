@@ -225,7 +225,7 @@ pub(super) fn group_by(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<Gro
     let mut labels: Vec<SmolStr> = Vec::new();
     let mut all = false;
     for item in value.items() {
-        let name = if item.is_null() { String::new() } else { String::decode(&item)? };
+        let name = String::decode(&item)?;
         if name == "..." {
             all = true;
             continue;

@@ -231,8 +231,7 @@ fn decode_labels(value: &Value<'_>) -> LabelSet {
         if name.is_empty() {
             value.key_error("\"\" is not a valid label name");
         }
-        let text = if value.is_null() { String::null() } else { String::decode(&value) };
-        text.map(|text| (name, text))
+        String::decode(&value).map(|text| (name, text))
     });
     entries.collect()
 }

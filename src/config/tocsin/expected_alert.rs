@@ -69,21 +69,12 @@ fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> ExpectedAlertConfig {
         name,
         matchers: decode_matchers(fields, "matchers", mode),
         within: within.unwrap_or_default(),
-        labels: decode_labels(fields, mode),
+        labels: super::decode_labels(
+            fields,
+            mode,
+            ("expected", "tocsin sets this label to the entry's name"),
+        ),
     }
-}
-
-fn decode_labels(fields: &mut Fields<'_>, mode: MatcherMode) -> LabelSet {
-    let entries = fields.value_of("labels").map(|value| value.entries()).unwrap_or_default();
-    let labels = entries.into_iter().filter_map(|(name, value)| {
-        if !mode.is_label_name(name) {
-            value.key_error(format!("invalid label name {name:?}"));
-        } else if name == "expected" {
-            value.key_error_with_help("tocsin sets this label to the entry's name", "remove it");
-        }
-        Some((name, String::decode(&value)?))
-    });
-    labels.collect()
 }
 
 #[cfg(test)]

@@ -15,8 +15,8 @@ use super::alertmanager::{AlertmanagerFile, ReceiverConfig};
 use super::error::{ConfigError, read_file};
 use super::variables;
 use super::warning::Remarks;
-use super::yaml::{Fields, Input, read_with_remarks};
-use crate::model::MatcherMode;
+use super::yaml::{Decode as _, Fields, Input, read_with_remarks};
+use crate::model::{LabelSet, MatcherMode};
 
 /// A `tocsin.yml`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -104,6 +104,25 @@ impl TocsinFile {
     }
 }
 
+/// Decodes `labels`, where the name `reserved` is an error with this `reason`. As in Prometheus, an
+/// empty label is no label.
+fn decode_labels(
+    fields: &mut Fields<'_>,
+    mode: MatcherMode,
+    (reserved, reason): (&str, &str),
+) -> LabelSet {
+    let entries = fields.value_of("labels").map(|value| value.entries()).unwrap_or_default();
+    let labels = entries.into_iter().filter_map(|(name, value)| {
+        if !mode.is_label_name(name) {
+            value.key_error(format!("invalid label name {name:?}"));
+        } else if name == reserved {
+            value.key_error_with_help(reason, "remove it");
+        }
+        Some((name, String::decode(&value).filter(|text| !text.is_empty())?))
+    });
+    labels.collect()
+}
+
 fn decode_receivers(
     fields: &mut Fields<'_>,
     alertmanager: &AlertmanagerFile,
@@ -135,5 +154,21 @@ mod tests {
         let base = AlertmanagerFile::parse(path, base, mode).unwrap();
         let schema = include_str!("../../../schemas/tocsin.schema.json");
         assert_schema_has_the_keys(schema, |text| TocsinFile::parse(path, text, mode, Some(&base)));
+    }
+
+    #[test]
+    fn a_blank_label_is_left_out() {
+        let (path, mode) = (Path::new("a.yml"), MatcherMode::default());
+        let base = "{route: {receiver: a}, receivers: [{name: a}]}";
+        let base = AlertmanagerFile::parse(path, base, mode).unwrap();
+        let labels = "  labels:\n    team:\n    home: '~'\n";
+        let text = format!(
+            "receiver_tests:\n- receiver: a\n  every: 1w\n{labels}\
+             expected_alerts:\n- name: a\n  matchers: [a=b]\n  within: 5m\n{labels}"
+        );
+        let file = TocsinFile::parse(path, &text, mode, Some(&base)).unwrap();
+        let expected = LabelSet::from_iter([("home", "~")]);
+        assert_eq!(file.receiver_tests[0].labels, expected);
+        assert_eq!(file.expected_alerts[0].labels, expected);
     }
 }

@@ -72,25 +72,16 @@ fn decode(
     ReceiverTestConfig {
         receiver: fields.text("receiver").unwrap_or_default(),
         every: every.unwrap_or_default(),
-        labels: decode_labels(fields, mode),
+        labels: super::decode_labels(
+            fields,
+            mode,
+            ("alertname", "this label marks the alert as a test"),
+        ),
         active_time_intervals: intervals
             .iter()
             .filter_map(|item| decode_interval(item, alertmanager))
             .collect(),
     }
-}
-
-fn decode_labels(fields: &mut Fields<'_>, mode: MatcherMode) -> LabelSet {
-    let entries = fields.value_of("labels").map(|value| value.entries()).unwrap_or_default();
-    let labels = entries.into_iter().filter_map(|(name, value)| {
-        if !mode.is_label_name(name) {
-            value.key_error(format!("invalid label name {name:?}"));
-        } else if name == "alertname" {
-            value.key_error_with_help("this label marks the alert as a test", "remove it");
-        }
-        Some((name, String::decode(&value)?))
-    });
-    labels.collect()
 }
 
 fn decode_interval(item: &Value<'_>, alertmanager: &AlertmanagerFile) -> Option<Arc<str>> {

@@ -22,12 +22,13 @@ pub trait Decode: Sized {
 }
 
 impl Decode for String {
+    /// Also accepts null. The parser reports a blank value as `~`, which must never be taken as text.
     fn decode(value: &Value<'_>) -> Option<Self> {
         let scalar = value.scalar();
         if scalar.is_none() {
             value.expected("a string");
         }
-        scalar.map(|scalar| scalar.text.clone())
+        scalar.map(|scalar| if scalar.is_null() { Self::new() } else { scalar.text.clone() })
     }
 
     fn null() -> Option<Self> {
@@ -42,7 +43,7 @@ impl Decode for Secret {
             value.secret_error("must be a string, not a list or mapping");
         }
         let is_variable = |text: &str| text.starts_with("${") && text.ends_with('}');
-        if scalar.is_some_and(|scalar| is_variable(&scalar.text)) && !value.is_expanded() {
+        if scalar.is_some_and(|scalar| is_variable(&scalar.text)) && !value.expands_env() {
             value.warn(
                 WarningCode::UnexpandedVariable,
                 "looks like an environment variable, but is not expanded; pass \

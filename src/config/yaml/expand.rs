@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::node::{Node, NodeKind};
 use super::scalar::Scalar;
-use crate::config::variables::{Lookup, Variables};
+use crate::config::variables::{Lookup, Variables, has_unsupported_form};
 
 /// The text of a file, and how to expand it. A plain string converts to one that is not expanded.
 #[derive(Clone, Copy)]
@@ -29,9 +29,11 @@ impl<'a, T: AsRef<str> + ?Sized> From<&'a T> for Input<'a> {
 
 pub(super) struct Expander<'a> {
     pub(super) lookup: Lookup<'a>,
-    pub(super) variables: &'a mut Variables,
+    pub(super) variables: Variables,
     /// Reports a variable that is not set.
     pub(super) report_unset: &'a dyn Fn(&Node, &str),
+    /// Reports a form such as `${NAME:?}`, which stays as it is.
+    pub(super) report_unsupported: &'a dyn Fn(&Node),
 }
 
 impl Expander<'_> {
@@ -60,6 +62,9 @@ impl Expander<'_> {
 
     /// Returns `None` if nothing is replaced.
     fn scalar(&mut self, node: &Node, scalar: &Scalar) -> Option<Scalar> {
+        if has_unsupported_form(&scalar.text) {
+            (self.report_unsupported)(node);
+        }
         let text = self.variables.expand(&scalar.text, self.lookup);
         let report =
             |names: Vec<&str>| names.iter().for_each(|name| (self.report_unset)(node, name));

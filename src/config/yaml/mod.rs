@@ -7,7 +7,7 @@
 //! - Keys merged with `<<` override those above and are overridden by those below.
 //! - A string field accepts any scalar as written, so `0123` stays `0123`.
 //! - Null is the field's zero value and replaces its default, so `timeout:` means 0s.
-//! - Only the first document is read. An empty file is null.
+//! - Only the first document is read, with a warning about the rest. An empty file is null.
 //!
 //! Unknown and duplicate keys are errors. All errors in a file are reported together. Size, depth
 //! and alias expansion are limited in `node.rs`.

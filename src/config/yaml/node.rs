@@ -102,18 +102,34 @@ pub struct SyntaxError {
 
 /// Parses the first document. Returns a null node if there is none.
 pub fn parse(text: &str) -> Result<Arc<Node>, SyntaxError> {
+    parse_first(text).map(|(root, _)| root)
+}
+
+/// Like [`parse`], but also returns the line and column of any content after the first document.
+pub(super) fn parse_first(text: &str) -> Result<(Arc<Node>, Option<(u32, u32)>), SyntaxError> {
     if text.len() > MAX_FILE_BYTES {
         let message = format!("the file is larger than {} MiB", MAX_FILE_BYTES >> 20);
         return Err(SyntaxError { line: 1, column: 1, message });
     }
     let mut builder = Builder::default();
-    for event in events(text) {
+    let mut events = events(text);
+    while let Some(event) = events.next() {
         let (event, span) = event.map_err(|error| scan_error(&error))?;
         if let Some(root) = builder.event(event, span)? {
-            return Ok(root);
+            let rest = events.find_map(|event| match event {
+                Err(error) => Some(*error.marker()),
+                // The parser reports an empty document as `~`.
+                Ok((Event::Scalar(text, ..), _)) if matches!(&*text, "" | "~") => None,
+                Ok((
+                    Event::Scalar(..) | Event::SequenceStart(..) | Event::MappingStart(..),
+                    span,
+                )) => Some(span.start),
+                Ok(_) => None,
+            });
+            return Ok((root, rest.map(|at| (number(at.line()), number(at.col() + 1)))));
         }
     }
-    Ok(Arc::new(Node::null()))
+    Ok((Arc::new(Node::null()), None))
 }
 
 pub(super) fn events(text: &str) -> impl Iterator<Item = Result<(Event<'_>, Span), ScanError>> {
@@ -303,6 +319,14 @@ mod tests {
     #[test]
     fn reads_the_first_document_only() {
         assert_eq!(show(&parse("a: 1\n---\nb: [\n").unwrap()), "{a@1:1: 1@1:4}");
+        for (text, rest) in [
+            ("---\na: 1\n---\n\nb: 2\n", Some(5)),
+            ("a: 1\n...\n---\n---\n- b\n", Some(5)),
+            ("a: 1\n---\n]", Some(3)),
+            ("---\na: 1\n---\n# the end\n...\n", None),
+        ] {
+            assert_eq!(parse_first(text).unwrap().1.map(|(line, _)| line), rest, "{text}");
+        }
         assert_eq!(show(&parse("").unwrap()), "@1:1");
         assert_eq!(show(&parse("# nothing\n").unwrap()), "@1:1");
     }

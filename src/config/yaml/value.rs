@@ -11,23 +11,29 @@ use std::sync::Arc;
 use super::expand::{Expander, Input};
 use super::fields::Fields;
 use super::invisible;
-use super::node::{Node, NodeKind, parse};
+use super::node::{Node, NodeKind, parse_first};
 use super::scalar::Scalar;
 use crate::config::error::{ConfigError, Diagnostic, SourceLine};
 use crate::config::position::Position;
-use crate::config::variables::quotes_part;
+use crate::config::variables::{Variables, quotes_part};
 use crate::config::warning::{FileReference, FileRole, Remarks, Warning, WarningCode};
 use crate::model::RegexBudget;
 
 /// Parses `text` and decodes its root with `decode`. The error lists all diagnostics in file order.
 ///
 /// `file` names the input in errors, and relative paths are resolved against its directory.
+/// An ignored second document is logged.
 pub fn read<T>(
     file: &Path,
     text: &str,
     decode: impl FnOnce(&Value<'_>) -> Option<T>,
 ) -> Result<T, ConfigError> {
-    read_with_remarks(file, text.into(), None, decode).map(|(value, _)| value)
+    let (value, remarks) = read_with_remarks(file, text.into(), None, decode)?;
+    // The other warnings may advise flags that do not apply to this file.
+    for warning in remarks.warnings.iter().filter(|it| it.code == WarningCode::IgnoredDocument) {
+        tracing::warn!(component = "configuration", "{warning}");
+    }
+    Ok(value)
 }
 
 /// Like [`read`], but also returns warnings and file references. For untrusted input, `budget`
@@ -46,9 +52,13 @@ pub fn read_with_remarks<T>(
         errors: RefCell::default(),
         remarks: RefCell::default(),
         budget: budget.map(RefCell::new),
+        expands_env: input.lookup.is_some(),
     };
-    let decoded = match parse(text) {
-        Ok(root) => context.expand(root, input).and_then(|root| {
+    let decoded = match parse_first(text) {
+        Ok((root, rest)) => context.expand(root, input).and_then(|root| {
+            if let Some(place) = rest {
+                context.warn(WarningCode::IgnoredDocument, place, SECOND_DOCUMENT);
+            }
             let path = Rc::new(KeyPath::Root);
             decode(&Value { node: &root, key: None, path, context: &context, resolves_paths: true })
         }),
@@ -85,7 +95,13 @@ pub(super) struct FileContext<'a> {
     errors: RefCell<Vec<Diagnostic>>,
     remarks: RefCell<Remarks>,
     budget: Option<RefCell<RegexBudget>>,
+    expands_env: bool,
 }
+
+const SECOND_DOCUMENT: &str =
+    "this is a second YAML document, and only the first is read; remove the --- and merge the two";
+const UNSUPPORTED_VARIABLE: &str = "only ${NAME} and ${NAME:-default} are expanded, and they \
+    cannot be nested; write $${ for the text itself";
 
 /// Further diagnostics are dropped.
 const MAX_DIAGNOSTICS: usize = 100;
@@ -104,9 +120,23 @@ impl FileContext<'_> {
             let help = Some(format!("set it, or write $${{{name}}} for the text itself"));
             self.push_error(position, node.width, String::new(), message, help, true);
         };
-        let variables = &mut self.remarks.borrow_mut().variables;
-        let root = Expander { lookup, variables, report_unset }.expand(&root, input.section);
+        let report_unsupported = &|node: &Node| {
+            let place = (node.line, node.column);
+            self.warn(WarningCode::UnexpandedVariable, place, UNSUPPORTED_VARIABLE);
+        };
+        let mut expander =
+            Expander { lookup, variables: Variables::default(), report_unset, report_unsupported };
+        let root = expander.expand(&root, input.section);
+        self.remarks.borrow_mut().variables = expander.variables;
         self.errors.borrow().is_empty().then_some(root)
+    }
+
+    fn warn(&self, code: WarningCode, (line, column): (u32, u32), message: &str) {
+        let warnings = &mut self.remarks.borrow_mut().warnings;
+        if warnings.len() < MAX_DIAGNOSTICS {
+            let position = Position::new(Arc::clone(&self.file), line, column);
+            warnings.push(Warning::at(code, &position, message));
+        }
     }
 
     /// Removes the values of variables from a message about `node`. Returns `None` if that fails.
@@ -197,6 +227,11 @@ impl<'a> Value<'a> {
         self.node.is_expanded
     }
 
+    /// Returns true if the file is read with `--config.expand-env`.
+    pub(in crate::config) fn expands_env(&self) -> bool {
+        self.context.expands_env
+    }
+
     /// The scalar to read as a number or a boolean. A variable may be quoted, because `${` is not
     /// allowed unquoted in a flow collection.
     pub(super) fn typed_scalar(&self) -> Option<Scalar> {
@@ -233,10 +268,8 @@ impl<'a> Value<'a> {
     pub fn warn(&self, code: WarningCode, message: impl fmt::Display) {
         let message = self.context.redact(self.node, &message.to_string());
         let message = message.as_deref().unwrap_or(WITHHELD);
-        let warnings = &mut self.context.remarks.borrow_mut().warnings;
-        if warnings.len() < MAX_DIAGNOSTICS {
-            warnings.push(Warning::at(code, &self.position(), format!("{}: {message}", self.path)));
-        }
+        let place = (self.node.line, self.node.column);
+        self.context.warn(code, place, &format!("{}: {message}", self.path));
     }
 
     /// Records that the value names a file.

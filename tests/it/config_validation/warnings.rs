@@ -69,6 +69,11 @@ fn target_rules(discovery: &str, rules: &str) -> String {
     format!("alerting:\n  alertmanagers:\n    - {discovery}\n      {rules}\n")
 }
 
+/// The rule is on line 4.
+fn alert_rule(rule: &str) -> String {
+    target_rules(STATIC, &format!("alert_relabel_configs: [{{{rule}}}]"))
+}
+
 fn targets(name: &str) -> String {
     format!("alerting:\n  alertmanagers:\n    - file_sd_configs: [{{files: [{name}]}}]\n")
 }
@@ -102,7 +107,8 @@ fn route_cases() -> Vec<Case> {
         ("label-name-typo", routes(&["group_by:\n      - job\n      <<  >><<>>- node"]), &["a.yml:5:", "write [job, node]"]),
         ("label-name-typo", routes(&["group_by: [<<‘job’>><<'job'>>]"]), &["punctuation"]),
         ("label-name-typo", routes(&["group_by: [job<<\u{200b}>><<>>]"]), &["zero-width space"]),
-        ("label-name-typo", "alerting: {alertmanagers: [{}], alert_relabel_configs: [{action: keep, source_labels: [job<<>><<,>> node]}]}".to_owned(), &["source_labels[0]: ", "write [job, node]"]),
+        ("label-name-typo", alert_rule("action: keep, source_labels: [job<<>><<,>> node]"), &["source_labels[0]: ", "write [job, node]"]),
+        ("interval-ended", routes(&["{active_time_intervals: [t]}"]).replace("[]", "[{years: ['2001']}, {years: [<<'2002'>><<'2002:2999'>>]}]"), &["a.yml:4:", "all dates of t have passed"]),
         ("shadowed-route", routes(&["{matchers: [a=~b]<<>><<, continue: true>>}", "matchers: [c=d, a=~b]"]), &["a.yml:5:", "line 4"]),
         ("late-repeat", routes(&["{repeat_interval: <<12m>><<15m>>, routes: [{}]}"]), &["a.yml:4:", "repeat every 15m"]),
         ("unused-receiver", receiver(HOOK, &format!("  - {{name: b<<, {HOOK}>><<>>}}")), &["a.yml:4:", "\"b\""]),
@@ -147,8 +153,25 @@ fn receiver_cases() -> Vec<Case> {
 }
 
 #[rustfmt::skip]
+fn forwarding_cases() -> Vec<Case> {
+    let label = |value: &str| format!("global: {{external_labels: {{a: '{value}'}}}}\n{}", target_rules(STATIC, ""));
+    vec![
+        ("no-targets", format!("alerting:\n  alertmanagers:\n    - scheme: https\n    <<->><< >> {STATIC}"), &["a.yml:3:", "remove the dash"]),
+        ("no-targets", target_rules("static_configs: [{targets: [<<>><<'x:1'>>]}]", ""), &["a.yml:3:"]),
+        ("drops-everything", alert_rule("source_labels: [muted], action: drop<<>><<, regex: .+>>"), &["a.yml:4:", "add regex"]),
+        ("drops-everything", alert_rule("action: labeldrop<<>><<, regex: replica>>"), &["labeldrop"]),
+        ("unexpanded-variable", alert_rule("target_label: a, replacement: '${SITE}$1$$x'<<>><<, regex: \"(?P\\x3cSITE\\x3e.*)\">>"), &["a.yml:4:", "no group SITE", "--config.expand-env"]),
+        ("unexpanded-variable", alert_rule("target_label: a, replacement: '<<$(SITE)>><<eu>>'"), &["write ${NAME}"]),
+        ("unexpanded-variable", label("$<<(POD)>><<{POD}>>"), &["a.yml:1:", "write ${NAME}"]),
+        ("unexpanded-variable", label("${POD<<:-a>><<>>}"), &["a.yml:1:", "default"]),
+        ("cluster-port", target_rules("static_configs: [{targets: ['x:<<9094>><<9093>>']}]", ""), &["a.yml:3:", "cluster port"]),
+    ]
+}
+
+#[rustfmt::skip]
 fn file_cases() -> Vec<Case> {
     vec![
+        ("ignored-document", receiver(HOOK, "<<--- # joined>><<>>\ninhibit_rules: []"), &["a.yml:5:", "remove the ---"]),
         ("invalid-template", slack("{{ template `<<none>><<list>>` . }}", "one.tmpl"), &["a.yml:3:", "none"]),
         ("invalid-template", slack("{{ template `list` . }}", "'<<mail/>><<o>>*.tmpl'"), &["\"list\" not defined; ", "mail/*.tmpl matches no file"]),
         ("duplicate-template", slack("x", "one.tmpl<<, two.tmpl>><<>>"), &["two.tmpl:2:", "one.tmpl:1"]),
@@ -192,6 +215,21 @@ fn escalation_cases() -> Vec<Case> {
                 "pushover_configs: [{token: t, user_key:",
             ),
             &["t.yml:1:", "pushover"],
+        ),
+        (
+            "ignored-document",
+            config("from: [a], when: undelivered") + "<<--- # joined>><<>>\nexpected_alerts: []",
+            &["t.yml:3:"],
+        ),
+        (
+            "interval-ended",
+            "time_intervals: [{name: old, time_intervals: [{years: ['2001']}]}, \
+             {name: new, time_intervals: [{years: ['2999']}]}]\n"
+                .to_owned()
+                + &config(
+                    "from: [a], when: undelivered, active_time_intervals: [old<<>><<, new>>]",
+                ),
+            &["t.yml:1:", "this rule will never notify again"],
         ),
         (
             "short-within",
@@ -245,6 +283,11 @@ async fn receiver_mistakes_warn_until_corrected() {
 }
 
 #[tokio::test]
+async fn forwarding_mistakes_warn_until_corrected() {
+    assert_cases(forwarding_cases()).await;
+}
+
+#[tokio::test]
 async fn template_and_file_mistakes_warn_until_corrected() {
     assert_cases(file_cases()).await;
 }
@@ -256,7 +299,9 @@ async fn escalation_mistakes_warn_until_corrected() {
 
 #[test]
 fn every_code_is_tested_and_documented() {
-    let cases = [route_cases(), receiver_cases(), file_cases(), escalation_cases()].concat();
+    let cases =
+        [route_cases(), receiver_cases(), forwarding_cases(), file_cases(), escalation_cases()]
+            .concat();
     let tested: HashSet<&str> = cases.iter().map(|(code, ..)| *code).collect();
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/warnings.md");
     let page = std::fs::read_to_string(page).expect("the page");
