@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::config::SetConfig;
 use super::view::{Discovered, TargetRule};
 use crate::config::parse_url;
-use crate::model::{LabelSet, LabelSetBuilder, relabel_builder};
+use crate::model::{LabelSet, LabelSetBuilder, percent_encode, relabel_builder};
 
 const ADDRESS: &str = "__address__";
 const SCHEME: &str = "__scheme__";
@@ -81,28 +81,16 @@ fn push_url(labels: &LabelSet) -> Arc<str> {
     if !(host.is_empty() && (path.is_empty() || scheme.is_empty())) {
         url.push_str("//");
     }
-    push_escaped(&mut url, host, b"!$&'()*+,;=:[]<>\"-_.~");
+    url.push_str(&percent_encode(host.as_bytes(), b"!$&'()*+,;=:[]<>\""));
     if !path.is_empty() && !path.starts_with('/') && !host.is_empty() {
         url.push('/');
     }
     if path == "*" {
         url.push('*');
     } else {
-        push_escaped(&mut url, path, b"$&+,/:;=@-_.~");
+        url.push_str(&percent_encode(path.as_bytes(), b"$&+,/:;=@"));
     }
     Arc::from(url)
-}
-
-fn push_escaped(url: &mut String, text: &str, plain: &[u8]) {
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || plain.contains(&byte) {
-            url.push(char::from(byte));
-        } else {
-            url.push('%');
-            let digits = [byte >> 4, byte & 15].map(|digit| char::from_digit(u32::from(digit), 16));
-            url.extend(digits.into_iter().flatten().map(|digit| digit.to_ascii_uppercase()));
-        }
-    }
 }
 
 /// Whether a push URL points to one of `listeners`, judging by its address alone. `localhost` and

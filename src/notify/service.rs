@@ -1,6 +1,5 @@
 //! HTTP helpers shared by the integrations.
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use ::http::{HeaderValue, Method, header};
@@ -170,23 +169,6 @@ pub(super) fn append_path(base: &Url, path: &str) -> Url {
         url.set_query(query);
     }
     url
-}
-
-/// Escapes a query value with the same output as Go's `url.QueryEscape`.
-pub(super) fn query_escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b' ' => escaped.push('+'),
-            b'-' | b'_' | b'.' | b'~' => escaped.push(char::from(byte)),
-            byte if byte.is_ascii_alphanumeric() => escaped.push(char::from(byte)),
-            byte => {
-                // Writing to a `String` cannot fail.
-                write!(escaped, "%{byte:02X}").ok();
-            }
-        }
-    }
-    escaped
 }
 
 /// Formats a method as Go's HTTP errors do: `Post`.

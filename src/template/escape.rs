@@ -6,7 +6,7 @@ use super::{
     text::{Text, runes},
     value::Value,
 };
-use crate::model::{quote, unicode::is_print};
+use crate::model::{query_escape, quote, unicode::is_print};
 
 /// The arguments as one string.
 fn input(machine: &Machine<'_>, args: &[Value]) -> Text {
@@ -28,7 +28,7 @@ pub(super) fn js(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, Str
 
 pub(super) fn url_query(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     let text = input(machine, args);
-    machine.make_text(escape_query(&text))
+    machine.make_text(query_escape(&*text).into_bytes())
 }
 
 /// Escapes `&`, `<`, `>`, both quotes and NUL.
@@ -61,25 +61,6 @@ fn escape_js(text: &[u8]) -> Vec<u8> {
                 out.extend_from_slice(text.get(at..at + len).unwrap_or_default());
             }
             c => out.extend_from_slice(format!("\\u{:04X}", u32::from(c)).as_bytes()),
-        }
-    }
-    out
-}
-
-pub(super) fn escape_query(text: &[u8]) -> Vec<u8> {
-    const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-    let is_unreserved =
-        |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~');
-    let encoded = text.iter().filter(|byte| !is_unreserved(byte) && **byte != b' ').count();
-    let mut out = Vec::with_capacity(text.len() + 2 * encoded);
-    for byte in text {
-        match byte {
-            byte if is_unreserved(byte) => out.push(*byte),
-            b' ' => out.push(b'+'),
-            byte => {
-                let digit = |half: u8| DIGITS.get(usize::from(half)).copied().unwrap_or_default();
-                out.extend_from_slice(&[b'%', digit(byte >> 4), digit(byte & 15)]);
-            }
         }
     }
     out

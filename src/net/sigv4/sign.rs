@@ -7,7 +7,7 @@ use aws_lc_rs::{digest, hmac};
 use url::Url;
 
 use crate::config::Secret;
-use crate::model::Timestamp;
+use crate::model::{Timestamp, percent_encode};
 
 /// AWS credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -130,33 +130,16 @@ pub(super) fn clean_path(path: &str) -> String {
 
 /// Encodes the path again: every service except S3 signs the double-encoded path.
 fn canonical_path(path: &str) -> String {
-    let mut text = String::with_capacity(path.len());
-    for byte in path.bytes() {
-        push_encoded(&mut text, byte, byte == b'/');
-    }
-    text
+    percent_encode(path.as_bytes(), b"/")
 }
 
 fn canonical_query(url: &Url) -> String {
-    let encoded = |text: &str| {
-        let mut out = String::with_capacity(text.len());
-        text.bytes().for_each(|byte| push_encoded(&mut out, byte, false));
-        out
-    };
+    let encoded = |text: &str| percent_encode(text.as_bytes(), b"");
     let mut pairs: Vec<_> =
         url.query_pairs().map(|(name, value)| (encoded(&name), encoded(&value))).collect();
     pairs.sort();
     let pairs: Vec<_> = pairs.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
     pairs.join("&")
-}
-
-fn push_encoded(text: &mut String, byte: u8, plain: bool) {
-    if plain || byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
-        text.push(char::from(byte));
-    } else {
-        // Writing to a String cannot fail.
-        let _ = write!(text, "%{byte:02X}");
-    }
 }
 
 fn canonical_headers(headers: &HeaderMap) -> (String, String) {

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use ::http::{HeaderValue, Method, header};
 
 use crate::config::alertmanager::PushoverConfig;
+use crate::model::query_escape;
 use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
-use crate::notify::service::{Service, query_escape, request};
+use crate::notify::service::{Service, request};
 use crate::notify::warning::WarningKind;
 
 const URL: &str = "https://api.pushover.net/1/messages.json";

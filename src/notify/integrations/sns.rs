@@ -6,6 +6,7 @@ use ::http::{HeaderValue, Method, header};
 
 use crate::config::alertmanager::SnsConfig;
 use crate::config::{HttpClientConfig, SigV4Config, Source};
+use crate::model::query_escape;
 use crate::net::{ClientOptions, HttpClient, Response, xml_element};
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
@@ -152,9 +153,8 @@ impl Sns {
         }
         parameters.sort_unstable();
         let pairs = parameters.iter();
-        let pairs = pairs.map(|(name, value)| {
-            format!("{}={}", service::query_escape(name), service::query_escape(value))
-        });
+        let pairs =
+            pairs.map(|(name, value)| format!("{}={}", query_escape(name), query_escape(value)));
         Ok(pairs.collect::<Vec<_>>().join("&"))
     }
 }

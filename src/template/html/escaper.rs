@@ -12,8 +12,9 @@ use super::{
     tokenizer::strip_tags,
     url::{self, REJECTED_URL, UrlPart},
 };
+use crate::model::query_escape;
 use crate::template::{
-    escape::{escape_html, escape_query},
+    escape::escape_html,
     format, json,
     machine::Machine,
     value::{StrType, Value},
@@ -218,7 +219,7 @@ impl Language {
                     UrlEncoding::Component if !is_trusted_url => url::encode_component(text),
                     UrlEncoding::Component | UrlEncoding::Normalize => url::normalize(text),
                     UrlEncoding::CssString => css::encode_string(text).into(),
-                    UrlEncoding::UrlQuery => escape_query(text).into(),
+                    UrlEncoding::UrlQuery => query_escape(text).into_bytes().into(),
                 }
             }
         }
