@@ -84,6 +84,29 @@ async fn a_client_that_resends_too_slowly_is_logged_once() {
 }
 
 #[tokio::test]
+async fn a_client_whose_alerts_have_always_ended_is_logged_once() {
+    let mut tocsin = TocsinBuilder::new(NO_RECEIVER).start().await;
+    let (start, end) = (ago(600), ago(300));
+    for round in 0..6 {
+        let advancing = ago(200 - 10 * round);
+        for (client, starts_at, ends_at) in [
+            ("behind", &start, &advancing),
+            ("resolving", &start, &end),
+            ("backfill", &advancing, &advancing),
+        ] {
+            let alert = json!({ "labels": { "alertname": client }, "startsAt": starts_at, "endsAt": ends_at });
+            let request =
+                tocsin.request(Method::POST, "/api/v2/alerts").header("user-agent", client);
+            assert_eq!(request.json(&[alert]).send().await.expect("a response").status(), 200);
+        }
+    }
+    tocsin.stop().await;
+    let log = tocsin.log();
+    let lines: Vec<_> = log.lines().filter(|line| line.contains("client's clock")).collect();
+    assert!(matches!(lines[..], [line] if line.contains("behind at 127.0.0.1")), "{log}");
+}
+
+#[tokio::test]
 async fn the_rule_that_drops_every_alertmanager_is_named() {
     let sink = Sink::start().await;
     let config = |key: &str| {

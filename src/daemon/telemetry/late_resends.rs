@@ -1,21 +1,76 @@
-//! Warns about clients that resend their alerts only after those have timed out.
+//! Warns about clients whose alerts time out before they are resent, or have ended on arrival.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use crate::engine::LateResend;
-use crate::model::{Timestamp, format_duration, truncate_for_display};
+use crate::model::{Accepted, AlertId, Timestamp, format_duration, truncate_for_display};
 
 /// Each client is logged at most this often.
 const LOG_INTERVAL: Duration = Duration::from_hours(1);
 /// A client chooses its own name, so the number logged in one interval is limited.
 const MAX_CLIENTS: usize = 100;
+/// How many ended alerts are tracked.
+const MAX_ENDED: usize = 1000;
+/// A script may repeat a resolve with the current time, rounded down to the second.
+const MIN_LAG: Duration = Duration::from_secs(2);
+/// Replicas of a rule engine disagree about when an alert ended, but only once each.
+const MIN_ADVANCES: u32 = 3;
 
-/// When each client was last logged.
 #[derive(Default)]
-pub(crate) struct LateResendLog(HashMap<String, Timestamp>);
+pub(crate) struct LateResendLog {
+    /// When each client was last logged.
+    logged: HashMap<String, Timestamp>,
+    ended: HashMap<AlertId, Ended>,
+}
+
+/// An alert that is resent although it has ended.
+struct Ended {
+    starts_at: Timestamp,
+    ends_at: Timestamp,
+    advances: u32,
+}
 
 impl LateResendLog {
+    /// Looks for an alert whose `endsAt` advances but stays in the past. A real resolve keeps its
+    /// `endsAt`, so the client means this one to fire.
+    pub(crate) fn record_ended(&mut self, client: &str, accepted: &[Accepted], now: Timestamp) {
+        let is_ended = |state: &&Accepted| now.since(state.alert.ends_at) >= MIN_LAG;
+        for Accepted { id, alert, change, .. } in accepted.iter().filter(is_ended) {
+            if change.is_some() {
+                self.ended.remove(id);
+                continue;
+            }
+            if self.ended.len() >= MAX_ENDED && !self.ended.contains_key(id) {
+                // Real resolves would crowd out the suspects.
+                self.ended.retain(|_, ended| (1..MIN_ADVANCES).contains(&ended.advances));
+                if self.ended.len() >= MAX_ENDED / 2 {
+                    self.ended.clear();
+                }
+            }
+            let first =
+                || Ended { starts_at: alert.starts_at, ends_at: alert.ends_at, advances: 0 };
+            let ended = self.ended.entry(*id).or_insert_with(first);
+            if ended.starts_at != alert.starts_at {
+                *ended = first();
+            } else if alert.ends_at > ended.ends_at {
+                (ended.ends_at, ended.advances) = (alert.ends_at, ended.advances.saturating_add(1));
+                if ended.advances >= MIN_ADVANCES && self.admit(client, now) {
+                    tracing::warn!(
+                        component = "intake",
+                        client,
+                        alertname = &*truncate_for_display(alert.name()),
+                        ended_ago = format_duration(Duration::from_secs(
+                            now.since(alert.ends_at).as_secs()
+                        )),
+                        "An alert keeps arriving with an endsAt in the past, so it never fires. \
+                         Check the client's clock"
+                    );
+                }
+            }
+        }
+    }
+
     pub(crate) fn record(&mut self, client: &str, resend: &LateResend) {
         let LateResend { previous, received_at } = resend;
         if !self.admit(client, *received_at) {
@@ -39,10 +94,10 @@ impl LateResendLog {
     }
 
     fn admit(&mut self, client: &str, now: Timestamp) -> bool {
-        self.0.retain(|_, logged_at| now.since(*logged_at) < LOG_INTERVAL);
-        let is_due = self.0.len() < MAX_CLIENTS && !self.0.contains_key(client);
+        self.logged.retain(|_, logged_at| now.since(*logged_at) < LOG_INTERVAL);
+        let is_due = self.logged.len() < MAX_CLIENTS && !self.logged.contains_key(client);
         if is_due {
-            self.0.insert(client.to_owned(), now);
+            self.logged.insert(client.to_owned(), now);
         }
         is_due
     }
