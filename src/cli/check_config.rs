@@ -81,6 +81,7 @@ impl CheckConfig {
             config_files: files.to_vec(),
             features,
             expand_env: self.expand_env,
+            skips_service_account: self.ignored.contains(&WarningCode::MissingFile),
             ..Options::default()
         };
         let CheckedConfig { config, mut warnings } = match daemon::check(&options) {

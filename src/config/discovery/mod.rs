@@ -146,6 +146,12 @@ const UNSUPPORTED_SECTIONS: [&str; 31] = [
 ];
 
 impl SdConfig {
+    /// Returns true if this discovery can be built only in a Kubernetes pod.
+    #[must_use]
+    pub fn needs_service_account(&self) -> bool {
+        matches!(self, Self::Kubernetes(config) if config.access == KubernetesAccess::InCluster)
+    }
+
     /// Reads all discovery sections of a mapping: static first, then file, HTTP, DNS, Kubernetes
     /// and Consul.
     pub(super) fn decode_all(fields: &mut Fields<'_>) -> Vec<Self> {

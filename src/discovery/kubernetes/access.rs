@@ -81,7 +81,7 @@ fn in_cluster(
     let server = account.server.as_ref().ok_or_else(|| {
         setup(
             "not in a Kubernetes cluster: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set; \
-             set api_server or kubeconfig_file"
+             set api_server or kubeconfig_file, or pass check-config --lint-ignore=missing-file"
                 .to_owned(),
         )
     })?;

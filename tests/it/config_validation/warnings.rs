@@ -297,6 +297,13 @@ async fn escalation_mistakes_warn_until_corrected() {
     assert_cases(escalation_cases()).await;
 }
 
+#[tokio::test]
+async fn kubernetes_discovery_can_be_checked_outside_a_cluster() {
+    let config = target_rules("kubernetes_sd_configs: [{role: endpointslice}]", "");
+    let checked = check(&config, &["--lint", "--lint-ignore=missing-file"]).await;
+    assert_eq!(checked, (Some(0), Vec::new()));
+}
+
 #[test]
 fn every_code_is_tested_and_documented() {
     let cases =
