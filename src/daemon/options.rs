@@ -74,6 +74,10 @@ pub struct Options {
         action = clap::ArgAction::Set, value_name = "BOOL")]
     pub expand_env: bool,
 
+    /// Set by `check-config` to leave out Kubernetes discovery that needs a pod's service account.
+    #[arg(skip)]
+    pub skips_service_account: bool,
+
     /// Comma-separated Alertmanager features. classic-mode and utf8-strict-mode select the syntax
     /// of matchers and label names. receiver-name-in-metrics adds a receiver label to notification
     /// metrics. event-recorder enables the event_recorder section. Alertmanager's other features

@@ -89,7 +89,7 @@ impl Wiring {
         );
         let (discovery_manager, discovery, targets) =
             discovery::Manager::new(discovery::Metrics::new(registry)?, USER_AGENT.to_owned());
-        subscribe_forwarding(&mut coordinator, &manager, &discovery_manager, listeners);
+        subscribe_forwarding(&mut coordinator, &manager, &discovery_manager, listeners, options);
         Ok(Self {
             id,
             coordinator,
@@ -130,6 +130,7 @@ fn subscribe_forwarding(
     manager: &forward::Manager,
     discovery: &discovery::Manager,
     listeners: Vec<SocketAddr>,
+    &Options { skips_service_account, .. }: &Options,
 ) {
     let notifier = manager.clone();
     coordinator.subscribe(move |config: &Arc<Config>| {
@@ -147,7 +148,10 @@ fn subscribe_forwarding(
             alertmanagers(config).iter().enumerate().map(|(index, alertmanager)| DiscoverySet {
                 id: alertmanager.hash().to_string(),
                 config: format!("config-{index}"),
-                service_discovery: alertmanager.service_discovery.clone(),
+                service_discovery: (alertmanager.service_discovery.iter())
+                    .filter(|source| !(skips_service_account && source.needs_service_account()))
+                    .cloned()
+                    .collect(),
             });
         let prepared = discovery.prepare(sets.collect())?;
         let discovery = discovery.clone();

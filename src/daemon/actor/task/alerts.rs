@@ -28,6 +28,7 @@ impl EngineTask {
         if let Some(resend) = &handled.late_resend {
             self.late_resends.record(&push.sender, resend);
         }
+        self.late_resends.record_ended(&push.sender, &handled.accepted, now);
         debug_log::received(&handled.accepted, now);
         // Poll now, so that a notification that is already due shares this push's fsync instead of
         // waiting for a timer and a second one.
