@@ -90,19 +90,6 @@ impl Inhibitor {
         self.set(plan, id, &alert.labels, Some(alert));
     }
 
-    /// Returns true if an alert with these labels is a source of any rule.
-    pub(in crate::engine) fn is_source(
-        &self,
-        plan: &Plan,
-        labels: &LabelSet,
-        scratch: &mut Vec<u32>,
-    ) -> bool {
-        self.source_index.candidates(labels, scratch);
-        let mut rules =
-            scratch.iter().filter_map(|number| plan.inhibit_rules.get(*number as usize));
-        rules.any(|rule| matches_all(&rule.source_matchers, labels))
-    }
-
     /// Forgets an alert that left the store.
     pub fn forget(&mut self, plan: &Plan, id: AlertId, labels: &LabelSet) {
         self.set(plan, id, labels, None);

@@ -10,9 +10,11 @@ use crate::model::Alert;
 
 impl StoreLimits {
     /// Extends a pushed alert that is firing. One without `endsAt` is left alone, because each
-    /// Alertmanager applies its own `resolve_timeout` to it.
+    /// Alertmanager applies its own `resolve_timeout` to it. Inhibition sources are extended too: one
+    /// that timed out before its targets would cause a page for each of them.
     pub(in crate::engine) fn extend(&self, alert: &mut Alert) -> Extension {
-        if alert.timeout
+        if self.timeout_grace.is_zero()
+            || alert.timeout
             || alert.ends_at <= alert.updated_at
             || self.timeout_grace_except.iter().any(|matchers| matchers.matches(&alert.labels))
         {

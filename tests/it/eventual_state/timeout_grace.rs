@@ -36,11 +36,11 @@ async fn sidecar(alertmanager: &Sink, flags: &[&str]) -> Tocsin {
 }
 
 #[tokio::test]
-async fn exceptions_and_inhibition_sources_are_not_extended() {
+async fn every_alert_but_the_exceptions_is_extended() {
     let cases: [(&[&str], &[&str]); 3] = [
-        (&[], &["Down", "Slow"]),
-        (&["--alerts.timeout-grace-except=Slow"], &["Down", "Watchdog"]),
-        (&["--alerts.timeout-grace-except="], &["Down", "Slow", "Watchdog"]),
+        (&[], &["Down", "Slow", "Source"]),
+        (&["--alerts.timeout-grace-except=Slow"], &["Down", "Source", "Watchdog"]),
+        (&["--alerts.timeout-grace-except="], &["Down", "Slow", "Source", "Watchdog"]),
     ];
     for (flags, extended) in cases {
         let alertmanager = Sink::start().await;
