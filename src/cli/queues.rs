@@ -103,6 +103,12 @@ fn queue_lines(queue: &Value) -> Vec<String> {
     if let Some(oldest) = queue["oldest"].as_str() {
         lines.push(format!("  oldest     {oldest}"));
     }
+    if queue["holdsResolves"] == true {
+        lines.push(
+            "  resolves   held until this restarted Alertmanager has the firing alerts again"
+                .to_owned(),
+        );
+    }
     let response = &queue["lastAnswer"];
     if response.is_object() {
         let at = text(&response["at"]);

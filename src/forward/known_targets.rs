@@ -1,11 +1,13 @@
 //! Which targets have served API v2. This outlives a restart, or a proxy that responds in place of
-//! an Alertmanager would then pass for a target that never had the API.
+//! an Alertmanager would then pass for a target that never had the API. Their start
+//! times outlive it too, so that a restart of tocsin does not pass for one of theirs.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::config::ConfigHash;
+use crate::model::Timestamp;
 
 /// Beyond this many targets, the oldest that are not discovered are forgotten.
 const MAX_TARGETS: usize = 1000;
@@ -21,6 +23,9 @@ struct Target {
     /// The hash of the entry that last discovered it.
     entry: String,
     expects_api: bool,
+    /// The start time of the last process that was sent all firing alerts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    refilled_start: Option<String>,
 }
 
 impl KnownTargets {
@@ -38,7 +43,8 @@ impl KnownTargets {
             match self.0.iter_mut().find(|target| target.url == *url) {
                 Some(known) => known.entry.clone_from(&entry),
                 None => {
-                    self.0.push(Target { url: Arc::clone(url), entry: entry.clone(), expects_api });
+                    let (url, entry) = (Arc::clone(url), entry.clone());
+                    self.0.push(Target { url, entry, expects_api, refilled_start: None });
                 }
             }
         }
@@ -48,6 +54,18 @@ impl KnownTargets {
     pub(super) fn set_served_api(&mut self, url: &str) {
         if let Some(target) = self.0.iter_mut().find(|target| *target.url == *url) {
             target.expects_api = true;
+        }
+    }
+
+    /// Whether the target's process that started at this time has all firing alerts.
+    pub(super) fn is_refilled(&self, url: &str, started_at: Timestamp) -> bool {
+        let start = Some(started_at.to_rfc3339_millis());
+        self.0.iter().any(|target| *target.url == *url && target.refilled_start == start)
+    }
+
+    pub(super) fn set_refilled(&mut self, url: &str, started_at: Timestamp) {
+        if let Some(target) = self.0.iter_mut().find(|target| *target.url == *url) {
+            target.refilled_start = Some(started_at.to_rfc3339_millis());
         }
     }
 

@@ -77,6 +77,8 @@ pub struct QueueView {
     pub oldest: Option<String>,
     /// Whether more alerts wait in the store because the queue was full.
     pub behind: bool,
+    /// Whether it has restarted, and resolves wait until it has the firing alerts again.
+    pub holds_resolves: bool,
     /// Whether requests are failing. Rejecting individual alerts does not count.
     pub failing: bool,
     #[serde(rename = "lastAnswer")]
@@ -100,6 +102,7 @@ impl QueueView {
             in_flight: alertmanager.in_flight.map_or(0, |in_flight| in_flight.count),
             oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
+            holds_resolves: alertmanager.holds_resolves(),
             failing: alertmanager.is_failing(),
             last_response: alertmanager.last_response.clone(),
             back_off_until: back_off_until.map(Timestamp::to_rfc3339_millis),

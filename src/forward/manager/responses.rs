@@ -28,6 +28,12 @@ impl Manager {
                 if let Some(alertmanager) = state.find(&destination) {
                     alertmanager.in_flight = None;
                     alertmanager.fill_backlog(&backlog, now, instant);
+                    // Only now, so that a crash during the hold begins it again.
+                    if let Some(at) =
+                        alertmanager.started_at.filter(|_| !alertmanager.holds_resolves())
+                    {
+                        state.update_known(|known| known.set_refilled(&destination.url, at));
+                    }
                 }
             }
             Ok(TaskResult::Posted { destination, batch, later, sent }) => {
@@ -69,6 +75,7 @@ impl Manager {
         if matches!(sent, SendResult::Restarted(_)) {
             state.update_known(|known| known.set_served_api(&destination.url));
         }
+        let is_refilled = matches!(sent, SendResult::Restarted(at) if state.known.borrow().is_refilled(&destination.url, at));
         let jitter = state.random.f64();
         let Some(alertmanager) = state.find(&destination) else { return };
         alertmanager.in_flight = None;
@@ -78,6 +85,10 @@ impl Manager {
             SendResult::Nothing => return alertmanager.skip(&batch.ids),
             SendResult::Outdated => return alertmanager.put_back(batch.ids, now, instant),
             SendResult::Connected => alertmanager.mark_healthy(now),
+            SendResult::Restarted(at) if is_refilled => {
+                alertmanager.resumed(at, now);
+                alertmanager.put_back(batch.ids, now, instant);
+            }
             SendResult::Restarted(at) => alertmanager.restarted(at, now),
             SendResult::Unreachable(reason) => {
                 let verdict =
