@@ -79,7 +79,8 @@ fn render(response: &Value) -> String {
     let mut summary = format!("{verdict} since {since}.\n\n");
     summary.extend(COUNTS.map(|(field, name)| format!("  {name:<19}{}\n", counts[field])));
     let reason = reason.map(|reason| format!("The last unknown result: {reason}\n"));
-    let sections = [Some(summary), reason, differences(response), unrendered(response)];
+    let sections =
+        [Some(summary), reason, differences(response), unrendered(response), unreceived(response)];
     sections.into_iter().flatten().collect::<Vec<_>>().join("\n")
 }
 
@@ -114,6 +115,23 @@ fn unrendered(response: &Value) -> Option<String> {
         table.row(cells.map(|cell| printable_line(&cell)));
     }
     Some(table.text())
+}
+
+fn unreceived(response: &Value) -> Option<String> {
+    let listed = response["unreceived"].as_array().filter(|listed| !listed.is_empty())?;
+    let mut table =
+        Table::new(&[&format!("Last notified ({})", zone()), "Receiver", "Alerts", "Group"]);
+    for one in listed {
+        let (at, group) = (format_local(text(&one["lastAt"])), text(&one["groupKey"]).to_owned());
+        table.row(
+            [at, target(one), one["alerts"].to_string(), group].map(|cell| printable_line(&cell)),
+        );
+    }
+    Some(format!(
+        "Alertmanager notified of alerts that the shadow never received. Send it the alerts of \
+         every rule engine.\n{}",
+        table.text()
+    ))
 }
 
 fn target(one: &Value) -> String {

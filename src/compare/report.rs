@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::classify::Class;
 use super::trial::{self, Finding, Unrendered};
+use crate::engine::Unreceived;
 use crate::explain::{ExplainError, Question, Sources, Zone, gather, render};
 use crate::history::{History, HistoryError};
 use crate::model::{Fingerprint, LabelSet, Timestamp};
@@ -28,6 +29,7 @@ pub(crate) enum CompareError {
 pub(crate) fn report(
     sources: &Sources,
     history: &History,
+    mut unreceived: Vec<Unreceived>,
     since: Timestamp,
     margin: Duration,
     zone: &Zone,
@@ -39,6 +41,13 @@ pub(crate) fn report(
     let deadline = |labels: &LabelSet| longest_wait(sources, labels) + margin;
     let findings = trial::findings(&period, &causes, &gaps, &(since..sources.now), deadline);
     let unrendered = trial::unrendered(&period);
+
+    unreceived.retain(|notification| notification.at >= since);
+    // The shadow can vouch only for the alerts that it gets.
+    let verdict = match verdict(&findings, &unrendered) {
+        "same" if !unreceived.is_empty() => "unknown",
+        verdict => verdict,
+    };
 
     let count = |class| findings.iter().filter(|finding| finding.class == class).count();
     let explain_until = Instant::now() + EXPLAIN_BUDGET;
@@ -56,7 +65,7 @@ pub(crate) fn report(
     let mut unknown = findings.iter().rev().filter(|finding| finding.class == Class::Unknown);
     Ok(json!({
         "since": since.max(period.started_at).to_rfc3339_millis(),
-        "verdict": verdict(&findings, &unrendered),
+        "verdict": verdict,
         "counts": {
             "both": count(Class::Both),
             "onlyAlertmanager": count(Class::OnlyAlertmanager),
@@ -68,6 +77,7 @@ pub(crate) fn report(
         "unknownReason": unknown.find_map(|finding| finding.upstream.as_ref()),
         "differences": differences,
         "unrendered": unrendered.iter().take(MAX_LISTED).map(render_error).collect::<Vec<_>>(),
+        "unreceived": unreceived.iter().map(unreceived_json).collect::<Vec<_>>(),
     }))
 }
 
@@ -136,6 +146,16 @@ fn difference(finding: &Finding<'_>, reason: Option<&str>) -> Value {
         "receiver": finding.target.0,
         "integration": finding.target.1,
         "reason": reason,
+    })
+}
+
+fn unreceived_json(Unreceived { key, at, alerts }: &Unreceived) -> Value {
+    json!({
+        "receiver": key.integration.receiver,
+        "integration": format!("{}[{}]", key.integration.kind, key.integration.index),
+        "groupKey": key.group_key,
+        "alerts": alerts,
+        "lastAt": at.to_rfc3339_millis(),
     })
 }
 

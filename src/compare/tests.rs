@@ -8,7 +8,9 @@ use super::classify::Class::{
 };
 use super::report::verdict;
 use super::trial::{self, Finding};
-use crate::history::{Firing, Gap, NotificationOutcome as Outcome, ShadowPeriod, ShadowRecord};
+use crate::history::{
+    Gap, NotificationOutcome as Outcome, RecordedFiring, ShadowPeriod, ShadowRecord,
+};
 use crate::model::{
     ConfirmationState as State, Fingerprint, LabelSet, Timestamp, UpstreamMute, hash_labels,
 };
@@ -38,8 +40,12 @@ fn fired(from: i64, to: i64) -> Trial {
 impl Trial {
     fn fired(mut self, name: &str, from: i64, to: i64) -> Self {
         let (starts_at, accepted_at) = (at(from), at(from.max(0)));
-        let firing =
-            Firing { starts_at, accepted_at, resolved_at: Some(at(to)), ..Firing::default() };
+        let firing = RecordedFiring {
+            starts_at,
+            accepted_at,
+            resolved_at: Some(at(to)),
+            ..RecordedFiring::default()
+        };
         self.period.firings.push((labels(name), firing));
         self
     }

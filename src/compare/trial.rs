@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::classify::{Case, Causes, Class, Target};
-use crate::history::{Firing, Gap, ShadowPeriod};
+use crate::history::{Gap, RecordedFiring, ShadowPeriod};
 use crate::model::{Fingerprint, HashedMap, LabelSet, Receipt, Timestamp, hash_labels};
 
 /// Clients may round `startsAt` down to whole seconds.
@@ -16,7 +16,7 @@ const START_TOLERANCE: Duration = Duration::from_secs(1);
 pub(super) struct Finding<'a> {
     pub(super) class: Class,
     pub(super) labels: &'a LabelSet,
-    pub(super) firing: &'a Firing,
+    pub(super) firing: &'a RecordedFiring,
     pub(super) target: Target<'a>,
     /// What the Alertmanagers did instead of notifying, if that is known.
     pub(super) upstream: Option<String>,
@@ -42,7 +42,7 @@ pub(super) fn findings<'a>(
     window: &Range<Timestamp>,
     deadline: impl Fn(&LabelSet) -> Duration,
 ) -> Vec<Finding<'a>> {
-    let mut by_alert = HashedMap::<Vec<&(LabelSet, Firing)>>::default();
+    let mut by_alert = HashedMap::<Vec<&(LabelSet, RecordedFiring)>>::default();
     for firing in &period.firings {
         by_alert.entry(hash_labels(&firing.0)).or_default().push(firing);
     }
@@ -82,7 +82,7 @@ pub(super) fn findings<'a>(
 }
 
 /// An alert that timed out can resume with its old `startsAt`.
-fn start_of(firing: &Firing, previous_end: Option<Timestamp>) -> Timestamp {
+fn start_of(firing: &RecordedFiring, previous_end: Option<Timestamp>) -> Timestamp {
     previous_end.map_or_else(|| firing.began(), |end| firing.began().max(end))
 }
 

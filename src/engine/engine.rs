@@ -1,6 +1,9 @@
 //! The engine's state and its accessors. `handle` applies events to it, and `poll` fires its
 //! timers.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use super::action::Action;
 use super::confirm::acceptances::Acceptances;
 use super::dispatch::local_delivery::LocalDelivery;
@@ -9,11 +12,12 @@ use super::report::{Report, ReportLevel};
 use super::stopwatch::Stopwatch;
 use super::store::alertname_limit::AlertnameLimit;
 use super::store::alerts::Alerts;
+use super::store::disagreements::Disagreements;
 use super::store::ledger::Ledger;
 use super::store::limits::StoreLimits;
 use super::store::rule_engines::{RuleEngines, SilentRuleEngine};
 use crate::lz4::Compressor;
-use crate::model::{Sequence, Timestamp};
+use crate::model::{AlertId, Sequence, Timestamp};
 
 /// The alert store, the forwarding ledger and local delivery, as a pure function of events and
 /// their times.
@@ -37,8 +41,11 @@ pub struct Engine {
     pub(super) ledger: Ledger,
     /// Empty without `--delivery.confirm`.
     pub(super) acceptances: Acceptances,
+    /// Why each overdue alert is so. Not durable.
+    pub(super) overdue_reasons: BTreeMap<AlertId, Arc<str>>,
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
+    pub(super) disagreements: Disagreements,
     pub(super) sequence: Sequence,
     /// The value of `sequence` when the last snapshot was requested or begun.
     pub(super) snapshot_sequence: Sequence,
@@ -67,8 +74,10 @@ impl Engine {
             alertname_limit: AlertnameLimit::default(),
             ledger: Ledger::default(),
             acceptances: Acceptances::default(),
+            overdue_reasons: BTreeMap::new(),
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
+            disagreements: Disagreements::default(),
             sequence: Sequence(0),
             snapshot_sequence: Sequence(0),
             swept_at: Timestamp::ZERO,
@@ -151,7 +160,13 @@ impl Engine {
 
     /// The next side effect. Call this until it returns `None` after every event and every poll.
     pub fn next_action(&mut self) -> Option<Action> {
-        self.delivery.next_action()
+        let mut action = self.delivery.next_action()?;
+        if let Action::Deliver(notification) = &mut action
+            && notification.fallback
+        {
+            self.add_fallback_reasons(notification);
+        }
+        Some(action)
     }
 
     /// A counter that grows whenever an event changes which alerts fire or who is notified. Resends

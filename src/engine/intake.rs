@@ -25,11 +25,10 @@ impl Engine {
         let mut record = AlertsRecord::new(now, path.as_deref());
         let mut handled =
             Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
-        let capacity = self.limits.capacity();
         let mut exhausted = Exhausted::default();
         let hashed = |alert| self.alerts.hashed(Alert { updated_at: now, ..alert });
         let mut alerts: Vec<HashedAlert> = alerts.into_iter().map(hashed).collect();
-        self.extend_by_grace(&mut alerts);
+        alerts.iter_mut().for_each(|new| new.extension = self.limits.extend(&mut new.alert));
         self.alerts.prefetch(&alerts);
         for hashed in alerts {
             if !self.is_within_alertname_limit(&hashed.alert, now) {
@@ -41,7 +40,7 @@ impl Engine {
             }
             self.evict_to_fit(now, &hashed, &mut exhausted, &mut record);
             let extension = hashed.extension;
-            match self.accept(hashed, path.clone(), None, capacity) {
+            match self.accept(hashed, path.clone(), None, self.capacity()) {
                 Some((accepted, previous)) => {
                     if let Some(previous) = &previous
                         && let Some(replaced) =
@@ -51,10 +50,14 @@ impl Engine {
                     }
                     if accepted.change == Some(Change::Firing)
                         && let Some(previous) = &previous
-                        && self.is_late_resend(previous, &accepted.alert)
                     {
-                        handled.late_resend =
-                            Some(LateResend { previous: Arc::clone(previous), received_at: now });
+                        self.disagreements.record(previous, &accepted.alert);
+                        if self.is_late_resend(previous, &accepted.alert) {
+                            handled.late_resend = Some(LateResend {
+                                previous: Arc::clone(previous),
+                                received_at: now,
+                            });
+                        }
                     }
                     record.set_extension(extension);
                     record.push(accepted.id, &accepted.alert, previous.as_deref());
@@ -65,24 +68,6 @@ impl Engine {
         }
         handled.record = record.finish(&mut self.compressor);
         handled
-    }
-
-    /// Applies `--alerts.timeout-grace`. An extended inhibition source would delay the pages of its
-    /// targets, so it keeps its `endsAt`.
-    fn extend_by_grace(&self, alerts: &mut [HashedAlert]) {
-        let (limits, delivery) = (&self.limits, &self.delivery);
-        if limits.timeout_grace.is_zero() {
-            return;
-        }
-        let mut scratch = Vec::new();
-        for HashedAlert { alert, extension, .. } in alerts {
-            let plan = delivery.plan.as_deref();
-            if !plan
-                .is_some_and(|plan| delivery.inhibitor.is_source(plan, &alert.labels, &mut scratch))
-            {
-                *extension = limits.extend(alert);
-            }
-        }
     }
 
     /// Returns true if `previous` timed out although `firing` says that it never stopped. A timeout

@@ -41,6 +41,7 @@ pub use confirm::confirmer::{
     ConfirmSettings, ConfirmationCounts, ConfirmationStates, Confirmer, Decision,
 };
 pub use confirm::source::{ListedAlert, Reading};
+pub use confirm::unreceived::Unreceived;
 pub use counts::{FailureStreak, IntegrationCounts, PipelineCounts};
 pub use decision::{DecisionReason, FiringDecision};
 pub use dispatch::batch::sort_alerts;
@@ -67,6 +68,7 @@ pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, 
 pub use routing::plan::Plan;
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;
+pub use store::disagreements::Disagreement;
 pub use store::limits::StoreLimits;
 pub use store::rule_engines::SilentRuleEngine;
 pub use view::delivery::{AlertView, DeliveryView, GroupView};

@@ -1,5 +1,6 @@
 //! What the Alertmanagers' notification logs show about a forwarded alert.
 
+use std::fmt;
 use std::sync::Arc;
 
 use smol_str::SmolStr;
@@ -27,6 +28,20 @@ pub enum ConfirmationSubject {
     Integration(IntegrationId),
     /// The pager that a must-page alert should reach, and that no route leads to.
     Pager,
+}
+
+/// Formats `oncall (pagerduty)`, or `oncall (pagerduty[1])` for the second of its kind. The whole
+/// alert is an empty string.
+impl fmt::Display for ConfirmationSubject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Alert => Ok(()),
+            Self::Receiver(name) => f.write_str(name),
+            Self::Integration(id) if id.index == 0 => write!(f, "{} ({})", id.receiver, id.kind),
+            Self::Integration(id) => write!(f, "{} ({}[{}])", id.receiver, id.kind, id.index),
+            Self::Pager => f.write_str("a pager"),
+        }
+    }
 }
 
 /// `accepted_at` is zero if the acceptance preceded tocsin's startup, and so is a `deadline` that was

@@ -145,6 +145,15 @@ async fn a_shadow_lists_exactly_the_alerts_that_it_would_notify_differently() {
     let peers = alertmanager.json("/api/v2/status").await["cluster"]["peers"].take();
     assert_eq!(peers.as_array().map(Vec::len), Some(1));
     assert_eq!(sink.count(), 3);
+
+    let foreign = json!([{ "labels": { "alertname": "Foreign" } }]);
+    assert_eq!(alertmanager.push(&foreign).await, Ok(200));
+    eventually("the shadow misses an alert", || async {
+        (compare(same).await.0 == Some(3)).then_some(())
+    })
+    .await;
+    let printed = String::from_utf8(same.command(&["compare"]).await.stdout).expect("UTF-8");
+    assert!(printed.contains("never received") && printed.contains("Foreign"), "{printed}");
 }
 
 #[tokio::test]

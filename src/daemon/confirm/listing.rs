@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use smol_str::SmolStr;
 
 use super::blocking;
 use crate::daemon::upstream::{Client, MAX_RESPONSE_BYTES};
-use crate::engine::ListedAlert;
-use crate::model::{MatchType, SilenceMatcher, UpstreamMute, truncate_for_display};
+use crate::engine::{ListedAlert, alert_hash};
+use crate::model::{ApiTime, MatchType, SilenceMatcher, UpstreamMute, truncate_for_display};
 
 /// The size of one filter in a URL. Proxies commonly reject a request line over 8 KiB.
 const MAX_FILTER_BYTES: usize = 4000;
@@ -31,8 +31,12 @@ struct Receiver {
 }
 
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Alert {
-    labels: BTreeMap<SmolStr, SmolStr>,
+    /// The labels of a whole response would take more memory than the response itself.
+    #[serde(rename = "labels", deserialize_with = "hash_labels")]
+    hash: u64,
+    starts_at: ApiTime,
     receivers: Vec<Receiver>,
     status: Status,
 }
@@ -106,13 +110,18 @@ fn parse(body: &[u8]) -> Result<Vec<ListedAlert>, String> {
     let groups: Vec<Group> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
     let alerts = groups.into_iter().flat_map(|Group { receiver, alerts }| {
         alerts.into_iter().map(move |alert| ListedAlert {
-            labels: alert.labels.into_iter().collect(),
+            hash: alert.hash,
+            starts_at: alert.starts_at.at,
             group_receiver: Arc::clone(&receiver.name),
             receivers: alert.receivers.into_iter().map(|receiver| receiver.name).collect(),
             mute: alert.status.mute(),
         })
     });
     Ok(alerts.collect())
+}
+
+fn hash_labels<'de, D: Deserializer<'de>>(labels: D) -> Result<u64, D::Error> {
+    Ok(alert_hash(&BTreeMap::<SmolStr, SmolStr>::deserialize(labels)?.into_iter().collect()))
 }
 
 impl Status {

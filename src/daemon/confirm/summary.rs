@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::engine::{ConfirmationCounts, ConfirmationStates, Plan};
+use crate::engine::{ConfirmationCounts, ConfirmationStates, Plan, Unreceived};
 use crate::model::{Timestamp, printable_line};
 
 const EXCLUDES_ALL: &str = "--delivery.confirm-only matches no integration of the Alertmanagers, so \
@@ -25,6 +25,7 @@ pub(crate) struct Summary {
     /// The distinct configurations of the Alertmanagers, as last read.
     #[allow(dead_code, reason = "for the audit of routes")]
     pub(crate) plans: Vec<Arc<Plan>>,
+    pub(crate) unreceived: Vec<Unreceived>,
 }
 
 impl Summary {

@@ -142,6 +142,7 @@ impl ConfirmTask {
             other_reasons,
             excludes_all,
             plans: confirmer.plans(),
+            unreceived: confirmer.unreceived(),
         });
         Ok(confirmer)
     }

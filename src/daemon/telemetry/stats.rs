@@ -41,7 +41,7 @@ impl EngineStats {
         balance.add(engine.delivery().balance());
         Self {
             alerts: engine.alerts().len(),
-            bytes: engine.alerts().bytes(),
+            bytes: engine.store_bytes(),
             max_bytes: engine.limits().max_bytes,
             per_alertname_limit: engine.limits().per_alertname,
             balance,

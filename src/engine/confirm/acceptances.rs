@@ -34,6 +34,11 @@ impl EntryAcceptances {
 }
 
 impl Acceptances {
+    /// The number of entries that confirmation follows each alert at.
+    pub(in crate::engine) fn entries(&self) -> usize {
+        self.entries.len()
+    }
+
     pub(in crate::engine) fn record_firings(
         &mut self,
         now: Timestamp,
@@ -95,6 +100,10 @@ pub(super) struct ForwardedAlert {
     /// Zero if that was before tocsin's startup.
     pub(super) accepted_at: Timestamp,
     pub(super) is_overdue: bool,
+    /// Whether its own validity, without the timeout grace, still lasts.
+    pub(super) is_valid: bool,
+    /// Whether it has ended by an explicit resolve.
+    pub(super) is_resolved: bool,
 }
 
 impl Engine {
@@ -129,7 +138,7 @@ impl Engine {
     /// The change that ends what an earlier run with `--delivery.confirm` found overdue.
     #[must_use]
     pub fn forget_overdue(&self) -> Option<OverdueChanges> {
-        OverdueChanges { added: Vec::new(), removed: self.overdue().collect() }.into_option()
+        OverdueChanges { removed: self.overdue().collect(), ..Default::default() }.into_option()
     }
 
     fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
@@ -152,6 +161,8 @@ impl Engine {
                 firing: stored.is_firing_at(now).then_some(stored.changed),
                 accepted_at: accepted_at.unwrap_or_default().min(now),
                 is_overdue: coverage.is_some_and(|coverage| coverage.overdue.is_at(stored.id, set)),
+                is_valid: now < stored.valid_until(),
+                is_resolved: stored.phase == Change::Resolved,
             })
         });
         let urls = states.iter().map(|state| &state.destination.url);

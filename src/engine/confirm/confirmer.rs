@@ -1,6 +1,6 @@
 //! Runs the rounds of all entries.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use super::clock::Clock;
 use super::entry::Entry;
 use super::pagers::{Pagers, Routing, excludes_all};
 use super::source::{ListedAlert, Reading};
+use super::unreceived::Unreceived;
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
@@ -75,12 +76,12 @@ pub struct ConfirmationCounts {
 
 /// The states of the firing alerts, by their labels in tocsin.
 #[derive(Debug, Clone, Default)]
-pub struct ConfirmationStates(Arc<HashMap<LabelSet, Vec<Confirmation>>>);
+pub struct ConfirmationStates(Arc<HashMap<LabelSet, Arc<[Confirmation]>>>);
 
 impl ConfirmationStates {
     #[must_use]
     pub fn of(&self, labels: &LabelSet) -> &[Confirmation] {
-        self.0.get(labels).map_or(&[], Vec::as_slice)
+        self.0.get(labels).map_or(&[], |states| states)
     }
 
     /// The distinct reasons why alerts are unknown.
@@ -90,7 +91,7 @@ impl ConfirmationStates {
             ConfirmationState::Unknown(reason) => Some(Arc::clone(reason)),
             _ => None,
         };
-        self.0.values().flatten().filter_map(reason).collect()
+        self.0.values().flat_map(|states| &**states).filter_map(reason).collect()
     }
 }
 
@@ -116,7 +117,7 @@ impl Confirmer {
             self.entries.clear();
             self.clock.running_since = now;
         }
-        self.clock.began_at = now;
+        let last_round = std::mem::replace(&mut self.clock.began_at, now);
         self.clock.running_since = self.clock.running_since.max(forwarded.running_since);
         self.overdue = forwarded.overdue;
         let mut old = std::mem::take(&mut self.entries);
@@ -125,7 +126,7 @@ impl Confirmer {
             let new = || Entry::new(Arc::clone(&forwarded.rules));
             let entry =
                 self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_else(new));
-            entry.begin(now, forwarded);
+            entry.begin(self.clock, last_round, forwarded);
         }
     }
 
@@ -169,7 +170,7 @@ impl Confirmer {
     pub fn listed(&mut self, from: &Destination, alerts: Result<Vec<ListedAlert>, Arc<str>>) {
         let entry = self.entries.get_mut(&from.set);
         if let Some(source) = entry.and_then(|entry| entry.sources.get_mut(&from.url)) {
-            source.listed(alerts);
+            source.listed(self.clock.began_at, alerts);
         }
     }
 
@@ -177,9 +178,14 @@ impl Confirmer {
         let mut decision = Decision { excludes_all: self.excludes_all, ..Decision::default() };
         let pagers = self.settings.pagers(&self.routings, self.excludes_all);
         let mut changes = OverdueChanges::default();
-        let mut states: HashMap<LabelSet, Vec<Confirmation>> = HashMap::new();
+        let mut states: HashMap<LabelSet, Arc<[Confirmation]>> = HashMap::new();
+        let mut texts = HashSet::<Arc<str>>::new();
         for (&set, entry) in &mut self.entries {
-            entry.decide(self.clock, pagers, &mut decision);
+            for (id, reason) in entry.decide(self.clock, pagers, &mut decision) {
+                let reason = texts.get(&*reason).cloned().unwrap_or_else(|| reason.into());
+                texts.insert(Arc::clone(&reason));
+                changes.reasons.push((id, reason));
+            }
             for (&id, firing) in &entry.alerts {
                 let Some(sequence) = firing.forwarded.firing else { continue };
                 match (firing.forwarded.is_overdue, firing.is_overdue()) {
@@ -188,7 +194,9 @@ impl Confirmer {
                     _ => {}
                 }
                 let labels = firing.forwarded.alert.labels.clone();
-                states.entry(labels).or_default().extend_from_slice(&firing.states);
+                (states.entry(labels))
+                    .and_modify(|known| *known = [&**known, &*firing.states].concat().into())
+                    .or_insert_with(|| Arc::clone(&firing.states));
             }
         }
         changes
@@ -203,6 +211,15 @@ impl Confirmer {
     #[must_use]
     pub fn states(&self) -> ConfirmationStates {
         self.states.clone()
+    }
+
+    /// The notifications since tocsin's startup of alerts that it has not received.
+    #[must_use]
+    pub fn unreceived(&self) -> Vec<Unreceived> {
+        self.entries
+            .values()
+            .flat_map(|entry| entry.logs.unreceived.notifications.clone())
+            .collect()
     }
 
     /// The configurations of all entries, as last read.

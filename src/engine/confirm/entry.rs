@@ -8,7 +8,8 @@ use smol_str::SmolStr;
 use super::acceptances::ForwardedEntry;
 use super::clock::Clock;
 use super::confirmer::Decision;
-use super::firing::Firing;
+use super::expectation::Expectations;
+use super::firing::ForwardedFiring;
 use super::logs::Logs;
 use super::pagers::{Failure, Pagers, Routing};
 use super::source::{Reading, Source, alertname};
@@ -23,10 +24,11 @@ pub(super) struct Entry {
     rules: Arc<AlertmanagerEntry>,
     /// By push URL.
     pub(super) sources: BTreeMap<Arc<str>, Source>,
-    pub(super) alerts: BTreeMap<AlertId, Firing>,
+    pub(super) alerts: BTreeMap<AlertId, Box<ForwardedFiring>>,
     /// The distinct configurations of the Alertmanagers. They differ during a rollout.
     plans: Vec<Arc<Plan>>,
-    logs: Logs,
+    expectations: Expectations,
+    pub(super) logs: Logs,
     notifications: Vec<UpstreamNotification>,
 }
 
@@ -37,12 +39,15 @@ impl Entry {
             sources: BTreeMap::new(),
             alerts: BTreeMap::new(),
             plans: Vec::new(),
+            expectations: Expectations::new(),
             logs: Logs::default(),
             notifications: Vec::new(),
         }
     }
 
-    pub(super) fn begin(&mut self, now: Timestamp, forwarded: ForwardedEntry) {
+    /// `last_round` is when the previous round began.
+    pub(super) fn begin(&mut self, clock: Clock, last_round: Timestamp, forwarded: ForwardedEntry) {
+        let now = clock.began_at;
         let mut sources = std::mem::take(&mut self.sources);
         for (url, accepted_at) in forwarded.alertmanagers {
             let mut source = sources.remove(&url).unwrap_or_else(|| Source::new(now));
@@ -50,20 +55,28 @@ impl Entry {
             source.begin();
             self.sources.insert(url, source);
         }
+        let round = round(&self.sources, clock);
         let mut alerts = std::mem::take(&mut self.alerts);
         for alert in forwarded.alerts {
-            let id = alert.id;
-            let known = alerts
-                .remove(&id)
-                .filter(|known| alert.firing.is_none() || alert.firing == known.forwarded.firing);
+            let known = alerts.remove(&alert.id);
+            let was_firing = known.as_ref().is_some_and(|known| known.is_firing());
             let firing = match known {
-                Some(known) => Some(known.with(alert)),
-                None => forwarded
-                    .rules
-                    .relabel(&alert.alert.labels)
-                    .map(|labels| Firing::new(alert, labels)),
+                Some(mut known)
+                    if alert.firing.is_none() || alert.firing == known.forwarded.firing =>
+                {
+                    known.forwarded = alert;
+                    Some(known)
+                }
+                Some(mut known) => {
+                    known.refire(alert, &round);
+                    Some(known)
+                }
+                None => (self.rules.relabel(&alert.alert.labels))
+                    .map(|labels| Box::new(ForwardedFiring::new(alert, labels))),
             };
-            self.alerts.extend(firing.map(|firing| (id, firing)));
+            let Some(mut firing) = firing else { continue };
+            self.logs.track_resolve(&mut firing, was_firing.then_some(last_round));
+            self.alerts.insert(firing.forwarded.id, firing);
         }
     }
 
@@ -103,13 +116,17 @@ impl Entry {
     /// `is_reloaded` is true if the configuration of any entry has changed.
     pub(super) fn ask(&mut self, clock: Clock, pagers: Pagers<'_>, is_reloaded: bool) {
         let round = round(&self.sources, clock);
+        if is_reloaded {
+            self.expectations.clear();
+        }
         for firing in self.alerts.values_mut() {
-            if firing.is_firing() && (is_reloaded || firing.subjects.is_empty()) {
-                firing.route(&self.plans, pagers, clock.began_at);
+            if firing.is_firing() && (is_reloaded || firing.is_unread || firing.subjects.is_empty())
+            {
+                firing.route(&self.plans, pagers, &mut self.expectations, clock.began_at);
             }
         }
         if round.sources.iter().any(|(_, source)| source.error.is_none()) {
-            let firings = self.alerts.values_mut().collect();
+            let firings = self.alerts.values_mut().map(Box::as_mut).collect();
             self.notifications = self.logs.apply(firings, &self.plans, &round);
         }
         let mut names = BTreeSet::new();
@@ -123,7 +140,14 @@ impl Entry {
         }
     }
 
-    pub(super) fn decide(&mut self, clock: Clock, pagers: Pagers<'_>, decision: &mut Decision) {
+    /// Returns the new reasons why alerts are overdue.
+    pub(super) fn decide(
+        &mut self,
+        clock: Clock,
+        pagers: Pagers<'_>,
+        decision: &mut Decision,
+    ) -> Vec<(AlertId, String)> {
+        let mut reasons = Vec::new();
         let notifications = self.notifications.drain(..).map(Box::new);
         decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
         let failures =
@@ -133,9 +157,16 @@ impl Entry {
         let (url, failure) = self.best_source();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
             let states = firing.conclude(&round, pagers, (&url, failure.as_ref()));
-            report_changes(firing, &states, decision);
-            firing.states = states;
+            let has_changed = report_changes(firing, &states, decision);
+            if *firing.states != *states {
+                firing.states = states.into();
+            }
+            if has_changed && firing.is_overdue() == Some(true) {
+                reasons.push((firing.forwarded.id, firing.reason()));
+            }
         }
+        self.sources.values_mut().for_each(Source::end);
+        reasons
     }
 }
 
@@ -159,8 +190,13 @@ fn distinct_plans(round: &Round<'_>) -> Vec<Arc<Plan>> {
     plans
 }
 
-/// A repeat, a later deadline and another peer's word for the same state are not changes.
-fn report_changes(firing: &Firing, states: &[Confirmation], decision: &mut Decision) {
+/// Returns true if a state has changed. A repeat, a later deadline and another peer's word for the
+/// same state are not changes.
+fn report_changes(
+    firing: &ForwardedFiring,
+    states: &[Confirmation],
+    decision: &mut Decision,
+) -> bool {
     use ConfirmationState::{Confirmed, Waiting};
     let is_known = |new: &&Confirmation| {
         let mut old = firing.states.iter().filter(|old| old.subject == new.subject);
@@ -169,7 +205,8 @@ fn report_changes(firing: &Firing, states: &[Confirmation], decision: &mut Decis
             (old, new) => old == new,
         })
     };
-    let changed: Vec<Confirmation> = states.iter().filter(|new| !is_known(new)).cloned().collect();
+    let mut changed: Vec<_> = states.iter().filter(|new| !is_known(new)).cloned().collect();
+    changed.shrink_to_fit();
     let accepted_at = firing.forwarded.accepted_at;
     decision.latencies.extend(changed.iter().filter_map(|new| match new.state {
         Confirmed { at } if !accepted_at.is_zero() && at >= accepted_at => {
@@ -177,8 +214,10 @@ fn report_changes(firing: &Firing, states: &[Confirmation], decision: &mut Decis
         }
         _ => None,
     }));
-    if !changed.is_empty() {
-        let alert = Arc::clone(&firing.forwarded.alert);
-        decision.reports.push(Report::Confirmations { alert, changed });
+    if changed.is_empty() {
+        return false;
     }
+    let alert = Arc::clone(&firing.forwarded.alert);
+    decision.reports.push(Report::Confirmations { alert, changed });
+    true
 }

@@ -1,19 +1,26 @@
 //! Whom the Alertmanagers should notify of an alert, and how soon.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::routing::plan::Plan;
+use crate::engine::routing::route::RouteOptions;
 use crate::model::{ConfirmationSubject, LabelSet};
 
 /// If several routes lead to an integration, the slowest one counts, because the others may be muted.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Timers {
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Expectation {
+    pub(super) subject: ConfirmationSubject,
     /// The longest time from an alert's arrival to the flush of its group.
     pub(super) flush_within: Duration,
+    pub(super) group_wait: Duration,
     pub(super) repeat_interval: Duration,
+    pub(super) sends_resolved: bool,
 }
+
+/// The distinct expectations of an entry, which its alerts share to save memory.
+pub(super) type Expectations = BTreeSet<Arc<Expectation>>;
 
 /// The integrations that any of `plans` notifies of an alert, and its receivers without any. A
 /// misrouted alert also waits for a pager, as long as for the slowest of its routes.
@@ -21,28 +28,48 @@ pub(super) fn expected(
     plans: &[Arc<Plan>],
     labels: &LabelSet,
     is_misrouted: bool,
-) -> BTreeMap<ConfirmationSubject, Timers> {
-    let mut all: BTreeMap<ConfirmationSubject, Timers> = BTreeMap::new();
+    shared: &mut Expectations,
+) -> Vec<Arc<Expectation>> {
+    let mut all: BTreeMap<ConfirmationSubject, Expectation> = BTreeMap::new();
+    let mut add = |subject: ConfirmationSubject, options: Option<&RouteOptions>, sends_resolved| {
+        let known = all.entry(subject.clone()).or_insert(Expectation {
+            subject,
+            flush_within: Duration::ZERO,
+            group_wait: Duration::ZERO,
+            repeat_interval: Duration::ZERO,
+            sends_resolved,
+        });
+        let Some(&RouteOptions { group_wait, group_interval, repeat_interval, .. }) = options
+        else {
+            return;
+        };
+        // An alert may just miss a flush that empties its group, and then wait in a new one.
+        let flush_within = group_wait.saturating_add(group_wait.max(group_interval));
+        known.flush_within = known.flush_within.max(flush_within);
+        known.group_wait = known.group_wait.max(group_wait);
+        known.repeat_interval = known.repeat_interval.max(repeat_interval);
+    };
     for plan in plans {
         for route in plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at)) {
-            let options = &route.options;
-            let Some(receiver) = plan.receiver(&options.receiver) else { continue };
+            let options = Some(&*route.options);
+            let Some(receiver) = plan.receiver(&route.options.receiver) else { continue };
             if receiver.integrations.is_empty() {
-                all.entry(ConfirmationSubject::Receiver(Arc::clone(&receiver.name))).or_default();
+                add(ConfirmationSubject::Receiver(Arc::clone(&receiver.name)), None, false);
             }
-            // An alert may just miss a flush that empties its group, and then wait in a new one.
-            let flush_within =
-                options.group_wait.saturating_add(options.group_wait.max(options.group_interval));
-            let ids = receiver.integrations.iter().map(|(id, _)| id.clone());
-            let pager = is_misrouted.then_some(ConfirmationSubject::Pager);
-            for subject in ids.map(ConfirmationSubject::Integration).chain(pager) {
-                let timers = all.entry(subject).or_default();
-                timers.flush_within = timers.flush_within.max(flush_within);
-                timers.repeat_interval = timers.repeat_interval.max(options.repeat_interval);
+            for (id, sends_resolved) in &receiver.integrations {
+                add(ConfirmationSubject::Integration(id.clone()), options, *sends_resolved);
+            }
+            if is_misrouted {
+                add(ConfirmationSubject::Pager, options, false);
             }
         }
     }
-    all
+    let share = |new: Expectation| {
+        let known = shared.get(&new).cloned().unwrap_or_else(|| Arc::new(new));
+        shared.insert(Arc::clone(&known));
+        known
+    };
+    all.into_values().map(share).collect()
 }
 
 /// The labels of the alert's group with this key. Empty if no route of `plans` has such a group.

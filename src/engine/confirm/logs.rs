@@ -1,11 +1,13 @@
 //! The notification logs of one entry's Alertmanagers, applied to its alerts.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::expectation::group_labels;
-use super::firing::Firing;
+use super::firing::ForwardedFiring;
 use super::tracked::{Evidence, EvidenceKind, Round};
+use super::unreceived::UnreceivedLog;
 use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::routing::plan::Plan;
 use crate::model::{LogEntry, LogKey, Timestamp, UpstreamNotification};
@@ -16,12 +18,15 @@ pub(super) struct Logs {
     read: BTreeMap<(LogKey, Timestamp), (Arc<str>, LogEntry)>,
     /// The timestamp of each group's newest entry. A peer may still hold an older one.
     newest: HashMap<LogKey, Timestamp>,
+    /// By hash: when each alert was explicitly resolved. It outlasts the alert in the store for as
+    /// long as an entry lists the alert as firing.
+    resolved_at: HashMap<u64, Timestamp>,
+    pub(super) unreceived: UnreceivedLog,
 }
 
-/// The alerts of an entry, indexed by their hash in the log. Relabelling can give two the same.
+/// The alerts of an entry, sorted by their hash in the log. Relabelling can give two the same.
 struct Index<'a> {
-    firings: Vec<&'a mut Firing>,
-    by_hash: HashMap<u64, Vec<usize>>,
+    firings: Vec<&'a mut ForwardedFiring>,
 }
 
 impl Logs {
@@ -31,27 +36,50 @@ impl Logs {
         }
     }
 
+    /// Notes when an alert resolves, and tells its next firing how long ago that was. A client may
+    /// backdate a resolve, so `fired_until` is when the alert was last seen firing.
+    pub(super) fn track_resolve(
+        &mut self,
+        firing: &mut ForwardedFiring,
+        fired_until: Option<Timestamp>,
+    ) {
+        if firing.forwarded.is_resolved {
+            let at = self.resolved_at.entry(firing.hash).or_insert(fired_until.unwrap_or_default());
+            *at = firing.forwarded.alert.ends_at.max(*at);
+        } else if let Some(at) = self.resolved_at.remove(&firing.hash) {
+            firing.resolved_for = firing.fired_at.since(at);
+        }
+    }
+
     /// Applies this round's entries. Returns the notifications that are news for the history.
     pub(super) fn apply(
         &mut self,
-        firings: Vec<&mut Firing>,
+        mut firings: Vec<&mut ForwardedFiring>,
         plans: &[Arc<Plan>],
         round: &Round<'_>,
     ) -> Vec<UpstreamNotification> {
-        let mut index = Index { firings, by_hash: HashMap::new() };
-        for (position, firing) in index.firings.iter().enumerate() {
-            index.by_hash.entry(firing.hash).or_default().push(position);
-        }
+        firings.sort_by_key(|firing| firing.hash);
+        let mut index = Index { firings };
         let seen = std::mem::take(&mut self.newest);
         let read = std::mem::take(&mut self.read);
         for (key, at) in read.keys() {
             // Later entries of a key come last.
             self.newest.insert(key.clone(), seen.get(key).map_or(*at, |seen| *seen.max(at)));
         }
+        let listed = read.values().flat_map(|(_, entry)| entry.firing.iter());
+        let listed: HashSet<_> =
+            listed.filter(|hash| self.resolved_at.contains_key(hash)).collect();
+        self.resolved_at.retain(|hash, _| listed.contains(hash) || index.has(*hash));
+        self.unreceived.settle(|hash| index.has(hash));
         let mut notifications = Vec::new();
         for ((key, at), (url, entry)) in read {
             let is_current = self.newest.get(&key) == Some(&at);
             let is_new = seen.get(&key).is_none_or(|seen| *seen < at);
+            // After a startup, the rule engines need some time to resend their alerts.
+            if is_new && at >= round.running_since + round.fallback_after {
+                let unknown = entry.firing.iter().copied().filter(|hash| !index.has(*hash));
+                self.unreceived.suspect(&key, at, unknown.collect());
+            }
             let notification = index.apply(url, key, &entry, (is_current, is_new), round);
             notifications.extend(notification.map(|(first, mut notification)| {
                 let labels = &index.firings[first].labels;
@@ -61,13 +89,22 @@ impl Logs {
         }
         for firing in index.firings {
             firing.is_unread = false;
-            firing.subjects.values_mut().for_each(|tracked| tracked.drop_replaced(round));
+            firing.subjects.iter_mut().for_each(|tracked| tracked.drop_replaced(round));
         }
         notifications
     }
 }
 
 impl Index<'_> {
+    fn positions(&self, hash: u64) -> Range<usize> {
+        self.firings.partition_point(|firing| firing.hash < hash)
+            ..self.firings.partition_point(|firing| firing.hash <= hash)
+    }
+
+    fn has(&self, hash: u64) -> bool {
+        !self.positions(hash).is_empty()
+    }
+
     /// Returns what the history lacks of the entry, with the position of one of its alerts.
     fn apply(
         &mut self,
@@ -85,24 +122,20 @@ impl Index<'_> {
             if notified_at.is_some_and(|notified_at| notified_at != at) {
                 continue;
             }
-            for &position in self.by_hash.get(hash).into_iter().flatten() {
+            for position in self.positions(*hash) {
                 let firing = &mut *self.firings[position];
                 let kind = match notified_at {
                     Some(at) if at >= firing.fired_at => EvidenceKind::Notified,
                     Some(_) => EvidenceKind::Listed,
                     None => EvidenceKind::Resolved,
                 };
-                let confirms = firing.at(&key.integration).is_some_and(|tracked| {
-                    tracked.observe(
-                        Evidence { url: Arc::clone(&url), at, kind },
-                        is_current,
-                        round,
-                    );
-                    tracked.is_confirmed(round)
-                });
+                let evidence = Evidence { url: Arc::clone(&url), at, kind };
+                let confirms = observe(firing, &key, entry, (evidence, is_current), round);
                 let is_news = match kind {
                     EvidenceKind::Notified => is_new || firing.is_unread,
-                    EvidenceKind::Listed => confirms && (is_new || firing.is_unread),
+                    EvidenceKind::Listed | EvidenceKind::Outdated => {
+                        confirms && (is_new || firing.is_unread)
+                    }
                     EvidenceKind::Resolved => {
                         is_new && at >= firing.fired_at.min(round.running_since)
                     }
@@ -127,4 +160,26 @@ impl Index<'_> {
         };
         Some((first?, notification))
     }
+}
+
+/// Passes an entry to the firing's state at its integration. Returns true if that is confirmed.
+fn observe(
+    firing: &mut ForwardedFiring,
+    key: &LogKey,
+    entry: &LogEntry,
+    (mut evidence, is_current): (Evidence, bool),
+    round: &Round<'_>,
+) -> bool {
+    let (hash, resolved_for, accepted_at) =
+        (firing.hash, firing.resolved_for, firing.forwarded.accepted_at);
+    let Some(tracked) = firing.at(&key.integration) else { return false };
+    // Without `send_resolved`, the receiver's incident stays open while other alerts fire.
+    if evidence.kind == EvidenceKind::Listed
+        && resolved_for > tracked.window(round)
+        && (tracked.expected.sends_resolved || entry.firing.iter().all(|other| *other == hash))
+    {
+        evidence.kind = EvidenceKind::Outdated;
+    }
+    tracked.observe(evidence, is_current, accepted_at);
+    tracked.is_confirmed(round)
 }

@@ -1,6 +1,6 @@
 //! One Alertmanager as a source of evidence: what it reported, and whether it is down.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,7 +29,9 @@ pub struct Reading {
 /// An alert in one group of `/api/v2/alerts/groups`.
 #[derive(Debug, Clone)]
 pub struct ListedAlert {
-    pub labels: LabelSet,
+    /// The [`alert_hash`](crate::engine::alert_hash) of its labels.
+    pub hash: u64,
+    pub starts_at: Timestamp,
     pub group_receiver: Arc<str>,
     /// The receivers of all the alert's routes.
     pub receivers: Vec<Arc<str>>,
@@ -40,8 +42,8 @@ pub struct ListedAlert {
 #[derive(Debug)]
 pub(super) enum Finding {
     Muted(UpstreamMute),
-    /// It is not muted, or not listed at all.
-    Unmuted,
+    /// It is not muted. This is its `startsAt`, or `None` if it is not listed at all.
+    Unmuted(Option<Timestamp>),
     Unknown(Arc<str>),
 }
 
@@ -56,7 +58,10 @@ pub(super) struct Source {
     silences: SilenceTable,
     /// The `alertname`s that it is asked about in this round.
     pub(super) asked: BTreeSet<SmolStr>,
-    listing: Result<HashMap<LabelSet, Vec<ListedAlert>>, Arc<str>>,
+    /// Sorted by hash.
+    listing: Result<Vec<ListedAlert>, Arc<str>>,
+    /// The last round in which it responded to questions.
+    pub(super) listed_at: Timestamp,
 }
 
 #[derive(Debug)]
@@ -75,7 +80,8 @@ impl Source {
             error: None,
             silences: SilenceTable::default(),
             asked: BTreeSet::new(),
-            listing: Ok(HashMap::new()),
+            listing: Ok(Vec::new()),
+            listed_at: Timestamp::ZERO,
         }
     }
 
@@ -117,14 +123,17 @@ impl Source {
         }
     }
 
-    pub(super) fn listed(&mut self, alerts: Result<Vec<ListedAlert>, Arc<str>>) {
-        self.listing = alerts.map(|alerts| {
-            let mut by_labels: HashMap<LabelSet, Vec<ListedAlert>> = HashMap::new();
-            for alert in alerts {
-                by_labels.entry(alert.labels.clone()).or_default().push(alert);
-            }
-            by_labels
-        });
+    pub(super) fn listed(&mut self, now: Timestamp, alerts: Result<Vec<ListedAlert>, Arc<str>>) {
+        self.listing = alerts;
+        if let Ok(alerts) = &mut self.listing {
+            alerts.sort_unstable_by_key(|alert| alert.hash);
+            self.listed_at = now;
+        }
+    }
+
+    /// Frees the listing at the end of a round.
+    pub(super) fn end(&mut self) {
+        self.listing = Ok(Vec::new());
     }
 
     /// Why it gave no evidence, or only part of it, in this round.
@@ -148,14 +157,20 @@ impl Source {
 
     /// `None` if it was read, but not asked about the alert. Without a `receiver`, the finding is
     /// about a misrouted alert, which no time interval mutes.
-    pub(super) fn finding(&self, labels: &LabelSet, receiver: Option<&str>) -> Option<Finding> {
+    pub(super) fn finding(
+        &self,
+        (labels, hash): (&LabelSet, u64),
+        receiver: Option<&str>,
+    ) -> Option<Finding> {
         if let Some(error) = &self.error {
             return Some(Finding::Unknown(Arc::clone(error)));
         }
         let status = self.status.as_ref().filter(|_| self.asked.contains(alertname(labels)))?;
         Some(match &self.listing {
             Ok(listing) => {
-                status.judge(labels, receiver, listing.get(labels).map_or(&[], Vec::as_slice))
+                let rest = &listing[listing.partition_point(|alert| alert.hash < hash)..];
+                let own = &rest[..rest.partition_point(|alert| alert.hash == hash)];
+                status.judge(labels, receiver, own)
             }
             Err(error) => Finding::Unknown(Arc::clone(error)),
         })
@@ -179,10 +194,11 @@ impl Status {
                     .into(),
             );
         }
+        let unmuted = Finding::Unmuted(listed.iter().map(|alert| alert.starts_at).min());
         let Some(receiver) = receiver else {
             let mut mutes = listed.iter().filter_map(|alert| alert.mute.clone());
             let mute = mutes.find(|mute| !matches!(mute, UpstreamMute::Time(_)));
-            return mute.map_or(Finding::Unmuted, Finding::Muted);
+            return mute.map_or(unmuted, Finding::Muted);
         };
         let groups = listed.iter().filter(|alert| &*alert.group_receiver == receiver);
         let mutes: Option<Vec<&UpstreamMute>> = groups.map(|alert| alert.mute.as_ref()).collect();
@@ -202,7 +218,7 @@ impl Status {
                     .into(),
             );
         }
-        Finding::Unmuted
+        unmuted
     }
 }
 

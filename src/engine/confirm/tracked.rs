@@ -1,13 +1,13 @@
 //! One firing at one integration: when it is confirmed, muted or overdue.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::expectation::Timers;
+use super::acceptances::ForwardedAlert;
+use super::expectation::Expectation;
 use super::pagers::Failure;
 use super::source::{Finding, Source};
-use crate::model::{ConfirmationState, LabelSet, Timestamp, UpstreamMute};
+use crate::model::{ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, UpstreamMute};
 
 /// What the decisions of one entry share in a round.
 #[derive(Debug)]
@@ -36,23 +36,39 @@ pub(super) enum EvidenceKind {
     /// An earlier firing was, or this one before tocsin knew it. Alertmanager does not notify again
     /// until `repeat_interval` has passed or the entry is replaced.
     Listed,
+    /// As `Listed`, but the alert was resolved for longer than a deadline in between. This firing
+    /// needs a page of its own.
+    Outdated,
     Resolved,
 }
 
 #[derive(Debug)]
+struct Mute {
+    url: Arc<str>,
+    cause: UpstreamMute,
+    /// When it is asked again whether the alert is still muted.
+    recheck_at: Timestamp,
+}
+
+#[derive(Debug)]
 pub(super) struct Tracked {
-    pub(super) timers: Timers,
-    /// The deadline counts from here, at the earliest.
+    pub(super) expected: Arc<Expectation>,
+    /// The deadline counts from here, at the earliest. Time that is carried over from an earlier
+    /// firing puts it before the acceptance.
     since: Timestamp,
     /// The newest entry that has listed the alert.
     evidence: Option<Evidence>,
-    /// The last round in which that was its group's current entry.
-    current_at: Timestamp,
-    mute: Option<(Arc<str>, UpstreamMute)>,
-    /// When it is asked again whether a muted alert still is.
-    recheck_at: Timestamp,
-    /// By push URL: the last round that found the alert neither notified nor muted.
-    absent_at: BTreeMap<Arc<str>, Timestamp>,
+    /// Whether that is its group's current entry in this round.
+    is_current: bool,
+    /// Whether the Alertmanagers are asked about the alert in this round.
+    pub(super) is_asked: bool,
+    mute: Option<Box<Mute>>,
+    /// Until when every Alertmanager was seen to neither notify nor mute the alert.
+    absent_until: Timestamp,
+    /// Whether an Alertmanager listed the alert when they were last asked.
+    is_listed: bool,
+    /// The last round in which they had all stopped listing it.
+    vanished_at: Timestamp,
     /// The first of the rounds in a row in which no Alertmanager said whether it is muted.
     blind_since: Option<Timestamp>,
     /// The deadline that has passed.
@@ -61,46 +77,76 @@ pub(super) struct Tracked {
 
 impl Tracked {
     /// `is_overdue` carries that over from before a restart or a reload, without its deadline.
-    pub(super) fn new(timers: Timers, since: Timestamp, is_overdue: bool) -> Self {
+    pub(super) fn new(expected: Arc<Expectation>, since: Timestamp, is_overdue: bool) -> Self {
         Self {
-            timers,
+            expected,
             since,
             evidence: None,
-            current_at: Timestamp::ZERO,
+            is_current: false,
+            is_asked: false,
             mute: None,
-            recheck_at: Timestamp::ZERO,
-            absent_at: BTreeMap::new(),
+            absent_until: Timestamp::ZERO,
+            is_listed: false,
+            vanished_at: Timestamp::ZERO,
             blind_since: None,
             missed: is_overdue.then_some(Timestamp::ZERO),
         }
+    }
+
+    /// Starts over for the alert's `next` firing, which may follow closely. If this one went
+    /// undelivered although its group was flushed, its time then carries over.
+    pub(super) fn refire(&mut self, next: &ForwardedAlert, round: &Round<'_>) {
+        let window = self.window(round);
+        let Expectation { flush_within, group_wait, .. } = *self.expected;
+        let waited = self.absent_until.since(self.since.max(round.running_since));
+        let is_lost = self.mute.is_none()
+            && !self.is_confirmed(round)
+            && waited >= flush_within.saturating_sub(group_wait);
+        let mut new = Self::new(Arc::clone(&self.expected), next.accepted_at, next.is_overdue);
+        if is_lost && (self.absent_until..=self.absent_until + window).contains(&next.accepted_at) {
+            // A repaired receiver is not notified before `group_wait` has passed.
+            new.since = next.accepted_at - waited.min(window.saturating_sub(group_wait));
+            new.absent_until = self.absent_until;
+        }
+        new.evidence = self.evidence.take_if(|old| old.kind == EvidenceKind::Outdated);
+        *self = new;
     }
 
     pub(super) fn count_from(&mut self, at: Timestamp) {
         self.since = self.since.max(at);
     }
 
-    fn window(&self, round: &Round<'_>) -> Duration {
-        self.timers.flush_within.saturating_add(round.fallback_after)
+    /// The length of the deadline.
+    pub(super) fn window(&self, round: &Round<'_>) -> Duration {
+        self.expected.flush_within.saturating_add(round.fallback_after)
     }
 
     /// Takes a log entry. `is_current` is false if its group has a newer one.
-    pub(super) fn observe(&mut self, new: Evidence, is_current: bool, round: &Round<'_>) {
-        if self.evidence.as_ref().is_some_and(|old| old.at > new.at)
-            || (new.kind == EvidenceKind::Listed && !is_current)
-        {
-            return;
+    pub(super) fn observe(&mut self, mut new: Evidence, is_current: bool, accepted_at: Timestamp) {
+        use EvidenceKind::{Listed, Outdated, Resolved};
+        if new.at >= self.since.min(self.absent_until) {
+            // The receiver has worked since the time that was carried over.
+            self.count_from(accepted_at);
         }
-        if new.kind == EvidenceKind::Resolved {
+        let is_earlier = |evidence: &Evidence| matches!(evidence.kind, Listed | Outdated);
+        match &self.evidence {
+            _ if is_earlier(&new) && !is_current => return,
+            Some(old) if old.at > new.at => return,
+            Some(old) if old.at == new.at && is_earlier(old) && is_earlier(&new) => {
+                new.kind = old.kind;
+            }
+            _ => {}
+        }
+        if new.kind == Resolved {
             self.count_from(new.at);
         }
-        self.current_at = round.began_at;
-        self.evidence = Some(new);
+        (self.evidence, self.is_current) = (Some(new), true);
     }
 
     /// Called after a round's entries. If the entry that merely listed the alert is gone, the
     /// Alertmanager notifies at its next flush.
     pub(super) fn drop_replaced(&mut self, round: &Round<'_>) {
-        let is_replaced = self.current_at < round.began_at;
+        let is_replaced = !std::mem::take(&mut self.is_current);
         if self.evidence.take_if(|old| old.kind == EvidenceKind::Listed && is_replaced).is_some() {
             self.count_from(round.began_at);
         }
@@ -111,8 +157,8 @@ impl Tracked {
     fn confirmation(&self, now: Timestamp, grace: Duration) -> Option<&Evidence> {
         self.evidence.as_ref().filter(|evidence| match evidence.kind {
             EvidenceKind::Notified => true,
-            EvidenceKind::Listed => now < evidence.at + self.timers.repeat_interval + grace,
-            EvidenceKind::Resolved => false,
+            EvidenceKind::Listed => now < evidence.at + self.expected.repeat_interval + grace,
+            EvidenceKind::Outdated | EvidenceKind::Resolved => false,
         })
     }
 
@@ -141,12 +187,12 @@ impl Tracked {
             Some((_, silence)) => self.count_from(silence.ends_at),
             None => {}
         }
-        self.mute.is_none() || self.recheck_at <= now
+        self.mute.as_ref().is_none_or(|mute| mute.recheck_at <= now)
     }
 
-    fn set_muted(&mut self, url: &Arc<str>, mute: UpstreamMute, recheck_at: Timestamp) {
-        self.mute = Some((Arc::clone(url), mute));
-        (self.recheck_at, self.blind_since, self.missed) = (recheck_at, None, None);
+    fn set_muted(&mut self, url: &Arc<str>, cause: UpstreamMute, recheck_at: Timestamp) {
+        self.mute = Some(Box::new(Mute { url: Arc::clone(url), cause, recheck_at }));
+        (self.blind_since, self.missed) = (None, None);
     }
 
     /// Takes what the Alertmanagers were asked in this round. Returns why that leaves the state
@@ -154,25 +200,33 @@ impl Tracked {
     /// another entry.
     pub(super) fn check_listings(
         &mut self,
-        labels: &LabelSet,
-        receiver: Option<&str>,
+        forwarded: &ForwardedAlert,
+        labels: (&LabelSet, u64),
         doubt: Option<&Failure>,
         round: &Round<'_>,
     ) -> Option<Failure> {
-        let (now, window) = (round.began_at, self.window(round));
-        let (mut unknown, mut is_absent) = (doubt.cloned(), false);
-        self.absent_at.retain(|known, _| round.sources.iter().any(|(url, _)| *url == known));
+        let (now, window, expected) =
+            (round.began_at, self.window(round), Arc::clone(&self.expected));
+        let receiver = match &expected.subject {
+            ConfirmationSubject::Integration(id) => Some(&*id.receiver),
+            _ => None,
+        };
+        let (mut unknown, mut is_doubtful) = (doubt.cloned(), doubt.is_some());
+        let (mut is_absent, mut starts_at) = (false, None);
         for &(url, source) in &round.sources {
             match source.finding(labels, receiver) {
                 Some(Finding::Muted(mute)) => {
                     self.set_muted(url, mute, now + window);
                     return None;
                 }
-                Some(Finding::Unmuted) => {
-                    self.absent_at.insert(Arc::clone(url), now);
-                    is_absent = true;
+                Some(Finding::Unmuted(start)) => {
+                    (is_absent, starts_at) = (true, starts_at.into_iter().chain(start).min());
                 }
-                Some(Finding::Unknown(reason)) => unknown = Some((Arc::clone(url), reason)),
+                Some(Finding::Unknown(reason)) => {
+                    // After a failed read, its last listing still counts.
+                    is_doubtful |= source.listed_at == now;
+                    unknown = Some((Arc::clone(url), reason));
+                }
                 None => {}
             }
         }
@@ -185,15 +239,45 @@ impl Tracked {
         if self.mute.take().is_some() || was_blind {
             self.count_from(now);
         }
+        let is_live = self.check_life(forwarded, starts_at, now);
         let deadline = self.deadline(round);
-        let has_missed = |url: &Arc<str>| self.absent_at.get(url).is_some_and(|at| *at >= deadline);
-        if doubt.is_none()
-            && !self.is_confirmed(round)
-            && round.sources.iter().all(|(url, _)| has_missed(url))
-        {
-            self.missed.get_or_insert(deadline);
+        if is_live && !is_doubtful && !self.is_confirmed(round) {
+            let listings = round.sources.iter().map(|(_, source)| source.listed_at);
+            self.absent_until = self.absent_until.max(listings.min().unwrap_or_default());
+            if self.absent_until >= deadline {
+                self.missed.get_or_insert(deadline);
+            }
         }
         unknown.filter(|_| deadline <= now)
+    }
+
+    /// Takes the alert's earliest `startsAt` at the Alertmanagers, which also receive it from other
+    /// replicas of its rule engine. Returns false if it may have ended without tocsin being told.
+    fn check_life(
+        &mut self,
+        forwarded: &ForwardedAlert,
+        starts_at: Option<Timestamp>,
+        now: Timestamp,
+    ) -> bool {
+        if let Some(old) = self.evidence.as_mut().filter(|old| old.kind == EvidenceKind::Outdated)
+            && starts_at.is_some_and(|at| at <= old.at)
+        {
+            // Another replica has kept the alert firing since that page.
+            old.kind = EvidenceKind::Listed;
+        }
+        if std::mem::replace(&mut self.is_listed, starts_at.is_some()) && !self.is_listed {
+            self.vanished_at = now;
+        }
+        let pushed_at = forwarded.alert.updated_at;
+        let is_resolve =
+            |last: &Evidence| last.kind == EvidenceKind::Resolved && last.at > pushed_at;
+        if self.evidence.as_ref().is_some_and(is_resolve) || !(forwarded.is_valid || self.is_listed)
+        {
+            // If it is pushed again, it is a new firing to the Alertmanagers.
+            self.count_from(now);
+            return false;
+        }
+        forwarded.is_valid && (self.is_listed || pushed_at > self.vanished_at)
     }
 
     fn deadline(&self, round: &Round<'_>) -> Timestamp {
@@ -216,8 +300,8 @@ impl Tracked {
         }
         match (unknown, &self.mute) {
             (Some((url, reason)), _) => (Some(url), ConfirmationState::Unknown(reason)),
-            (None, Some((url, mute))) => {
-                (Some(Arc::clone(url)), ConfirmationState::Muted(mute.clone()))
+            (None, Some(mute)) => {
+                (Some(Arc::clone(&mute.url)), ConfirmationState::Muted(mute.cause.clone()))
             }
             (None, None) => {
                 (None, ConfirmationState::Waiting { accepted_at, deadline: self.deadline(round) })

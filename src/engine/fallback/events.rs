@@ -119,6 +119,8 @@ impl Engine {
                 slots.extend(self.alerts.slot_of_id(id));
             }
         }
+        self.overdue_reasons.extend(changes.reasons.iter().cloned());
+        self.overdue_reasons.retain(|id, _| coverage.overdue.contains(*id));
         self.decide(now, slots);
     }
 

@@ -9,4 +9,5 @@ pub(super) mod coverage;
 pub(super) mod events;
 pub(super) mod overdue;
 pub(super) mod policy;
+mod reason;
 pub(super) mod timeouts;

@@ -46,7 +46,7 @@ impl PlanDefinition {
         Self {
             routes,
             receivers: (outline.integrations.iter())
-                .map(|(name, kinds)| outlined_receiver(name, kinds))
+                .map(|(name, kinds)| outlined_receiver(outline, name, kinds))
                 .collect(),
             time_intervals: (intervals.into_iter())
                 .map(|name| NamedTimeInterval { name, intervals: Vec::new() })
@@ -125,13 +125,15 @@ fn push_outline(routes: &mut Vec<RouteDefinition>, parent: usize, outline: &Rout
     }
 }
 
-fn outlined_receiver(name: &str, kinds: &[String]) -> Receiver {
+fn outlined_receiver(outline: &Outline, name: &str, kinds: &[String]) -> Receiver {
     let mut counts = BTreeMap::<&str, u32>::new();
     let integrations = kinds.iter().map(|kind| {
         let count = counts.entry(kind).or_default();
         *count += 1;
-        let kind = Arc::from(kind.as_str());
-        Integration { kind, index: *count - 1, send_resolved: true, has_timeout: false }
+        let index = *count - 1;
+        let send_resolved =
+            outline.sends_resolved.contains(&(name.to_owned(), kind.clone(), index));
+        Integration { kind: Arc::from(kind.as_str()), index, send_resolved, has_timeout: false }
     });
     Receiver { name: Arc::from(name), integrations: integrations.collect() }
 }

@@ -156,7 +156,7 @@ impl Alerts {
     }
 
     fn fits(&self, extra_bytes: usize, capacity: Capacity) -> bool {
-        self.bytes.saturating_add(extra_bytes) <= capacity.bytes
+        extra_bytes == 0 || self.bytes.saturating_add(extra_bytes) <= capacity.bytes
     }
 
     #[must_use]

@@ -41,7 +41,7 @@ impl Engine {
         exhausted: &mut Exhausted,
         record: &mut AlertsRecord,
     ) {
-        while !self.alerts.has_capacity(new, self.limits.capacity()) {
+        while !self.alerts.has_capacity(new, self.capacity()) {
             if !exhausted.settled {
                 exhausted.settled = !self.evict_oldest_resolved(now, false, record);
             } else if !exhausted.pending && !new.alert.is_resolved_at(now) {

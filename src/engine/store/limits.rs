@@ -4,7 +4,13 @@ use std::time::Duration;
 
 use super::alertname_limit::AlertnameLimit;
 use super::alerts::{Alerts, Capacity};
+use crate::engine::engine::Engine;
 use crate::model::Matchers;
+
+/// The memory that an aggregation group needs besides its members.
+const GROUP_BYTES: usize = 2000;
+/// The memory that confirmation needs for an alert at one entry.
+const CONFIRMATION_BYTES: usize = 600;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreLimits {
@@ -40,9 +46,20 @@ impl Default for StoreLimits {
     }
 }
 
-impl StoreLimits {
+impl Engine {
+    /// The approximate memory use of the alerts, their groups and their confirmation.
+    #[must_use]
+    pub fn store_bytes(&self) -> usize {
+        let dispatcher = &self.delivery.dispatcher;
+        self.alerts.bytes()
+            + (dispatcher.len() + dispatcher.waiting.len()) * GROUP_BYTES
+            + self.alerts.len() * self.acceptances.entries() * CONFIRMATION_BYTES
+    }
+
+    /// What the limits leave for the alerts themselves.
     pub(in crate::engine) fn capacity(&self) -> Capacity {
-        Capacity { alerts: self.max_alerts, bytes: self.max_bytes }
+        let bytes = self.limits.max_bytes.saturating_sub(self.store_bytes() - self.alerts.bytes());
+        Capacity { alerts: self.limits.max_alerts, bytes }
     }
 }
 

@@ -14,6 +14,7 @@ use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
+use crate::engine::store::disagreements::Disagreement;
 use crate::model::{Alert, AlertId, Change, Silence, Timestamp};
 
 /// The firing alerts and their notification status at one time.
@@ -28,6 +29,9 @@ pub struct StatusView {
     pub timed_out: Vec<Arc<Alert>>,
     /// The alerts that have timed out, and whose resolve the fallback is holding back.
     pub held: Vec<Arc<Alert>>,
+    /// The push URLs of the restarted Alertmanagers whose resolves are held back.
+    pub holding_resolves: Vec<Arc<str>>,
+    pub disagreements: Vec<Disagreement>,
     /// The aggregation groups with firing alerts, oldest first.
     pub groups: Vec<LiveGroup>,
     /// The push URLs of up to 64 Alertmanagers. An Alertmanager's index is its bit in each alert's
@@ -124,6 +128,8 @@ impl Engine {
             alerts,
             timed_out,
             held: self.delivery.held_alerts(now),
+            holding_resolves: self.ledger.holding_resolves(),
+            disagreements: self.disagreements.recent(now),
             groups,
             is_idle: self.delivery.is_idle(),
             escalations: NextEscalations::new(&self.delivery, now),

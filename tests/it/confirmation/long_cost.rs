@@ -68,7 +68,7 @@ async fn cost(alerts: usize) -> [f64; 2] {
             _ if n < silenced => silence(&api, &format!("Alert{n}"), false).await,
             _ if n % 10 == 0 => silence(&api, &format!("Other{n}.*"), true).await,
             _ => silence(&api, &format!("Other{n}"), false).await,
-        }
+        };
     }
     let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
     push_all(&tocsin, alerts).await;

@@ -143,13 +143,15 @@ async fn resolve(to: &Api, names: &[&str]) {
     push(to, names, &ago(0)).await;
 }
 
-async fn silence(at: &Api, name: &str, is_regex: bool) {
+/// Returns the ID of the new silence.
+async fn silence(at: &Api, name: &str, is_regex: bool) -> String {
     let silence = json!({
         "startsAt": ago(0), "endsAt": ago(-3600), "createdBy": "test", "comment": "maintenance",
         "matchers": [{ "name": "alertname", "value": name, "isRegex": is_regex, "isEqual": true }],
     });
     let response = at.request(Method::POST, "/api/v2/silences").json(&silence).send().await;
-    assert_eq!(response.expect("a response").status(), 200);
+    let created: Value = response.expect("a response").json().await.expect("JSON");
+    created["silenceID"].as_str().expect("an ID").to_owned()
 }
 
 async fn readiness(tocsin: &Tocsin) -> String {

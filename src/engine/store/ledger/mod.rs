@@ -30,6 +30,7 @@ mod rejected;
 pub(crate) mod state;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use self::state::{
@@ -102,6 +103,12 @@ impl Ledger {
 
     pub(in crate::engine) fn gone(&self) -> &Balance {
         &self.gone
+    }
+
+    /// The push URLs of the restarted Alertmanagers whose resolves are held back.
+    pub(in crate::engine) fn holding_resolves(&self) -> Vec<Arc<str>> {
+        let holding = self.destinations.iter().filter(|state| state.resolves_held_until.is_some());
+        holding.map(|state| Arc::clone(&state.destination.url)).collect()
     }
 
     fn of_entry(&self, set: [u8; 16]) -> impl Iterator<Item = &DestinationState> {

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use smol_str::SmolStr;
 
 use crate::engine::tests::sim::Sim;
-use crate::engine::{Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Reading};
+use crate::engine::{
+    Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Reading, alert_hash,
+};
 use crate::model::{Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute};
 
 pub(super) const ENTRY: [u8; 16] = [1; 16];
@@ -39,6 +42,14 @@ impl Alertmanager {
             broken: BTreeSet::new(),
             reports_time_mutes: true,
         }
+    }
+
+    /// Alertmanager knows only its log, and does not tell one firing from the next. The engine
+    /// begins to at each event, so that is turned off again and again.
+    pub(super) fn advance(&mut self, by: Duration) {
+        self.sim.engine.delivery.firings.suspend();
+        self.sim.advance(by);
+        self.sim.engine.delivery.firings.suspend();
     }
 
     pub(super) fn has(&self, link: Link) -> bool {
@@ -119,7 +130,8 @@ impl Alertmanager {
                 let source = status.inhibited_by.first().map(|source| source.to_string().into());
                 let time = by_time.as_ref().map(|names| UpstreamMute::Time((*names[0]).into()));
                 listed.push(ListedAlert {
-                    labels: alert.labels.clone(),
+                    hash: alert_hash(&alert.labels),
+                    starts_at: alert.starts_at,
                     group_receiver: Arc::clone(&group.receiver),
                     receivers: view.receivers(&alert.labels),
                     mute: silence.or_else(|| source.map(UpstreamMute::Inhibition)).or(time),

@@ -1,11 +1,16 @@
 //! Judges confirmation from outside: by what the receivers got, and which faults were present.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
 
 use super::alertmanager::{Alertmanager, Link};
 use super::world::{DEADLINE, FALLBACK_AFTER, MINUTE, STEP, World, labels_of};
 use crate::engine::tests::sim::{START, Sent, secs};
-use crate::model::Timestamp;
+use crate::model::{Change, Timestamp};
+
+/// An alert is certain to meet a flush of its group in this time.
+const GROUP_INTERVAL: u64 = 5 * MINUTE;
 
 #[derive(Debug, Default)]
 pub(super) struct Checker {
@@ -14,21 +19,60 @@ pub(super) struct Checker {
     accepted_at: BTreeMap<usize, Timestamp>,
     /// The last startup of the sidecar, or reload of the Alertmanagers.
     pub(super) disturbed_at: Timestamp,
-    /// How often an alert became overdue, and how often a page was demanded.
+    /// The last step in which a log could not be read.
+    unreadable_at: Timestamp,
+    /// How often an alert became overdue.
     pub(super) overdue: usize,
-    pub(super) demanded: usize,
+    /// Why each page was demanded.
+    pub(super) demanded: Vec<&'static str>,
 }
 
+/// An alert's latest firing at the sidecar.
 #[derive(Debug, Default)]
 struct Watched {
-    /// The start of its firing at the sidecar.
     fired_at: Timestamp,
+    /// The last step in which it fired.
+    fired_until: Timestamp,
+    /// Whether it has ended by an explicit resolve.
+    is_resolved: bool,
     accepted_at: Option<Timestamp>,
     silenced_at: Timestamp,
     /// The last moment at which something excused the fallback from paging.
     excused_at: Timestamp,
+    /// The last moment at which another replica had it firing.
+    elsewhere_at: Timestamp,
+    /// The last time for which it was explicitly resolved for longer than a deadline.
+    long_pause: Option<Range<Timestamp>>,
+    /// The start of the first in a series of closely spaced firings, and their time before this one.
+    series_at: Timestamp,
+    earlier: Duration,
+    /// How long the previous firing certainly waited, if this one followed it closely.
+    credit: Duration,
     was_overdue: bool,
     was_demanded: bool,
+}
+
+impl Watched {
+    fn next(self, now: Timestamp, disturbed_at: Timestamp) -> Self {
+        let pause = now.since(self.fired_until).as_secs();
+        let length = self.earlier + self.fired_until.since(self.fired_at) + secs(STEP);
+        let is_series = pause <= DEADLINE + STEP && length >= secs(GROUP_INTERVAL);
+        // The last read may have come a minute before the end.
+        let waited = (self.fired_until - secs(MINUTE)).since(self.excused_at.max(disturbed_at));
+        let has_credit = pause <= DEADLINE - 2 * MINUTE && waited >= secs(GROUP_INTERVAL);
+        Self {
+            fired_at: now - secs(STEP),
+            excused_at: now,
+            elsewhere_at: self.elsewhere_at,
+            long_pause: (self.is_resolved && pause > DEADLINE)
+                .then_some(self.fired_until..now)
+                .or(self.long_pause),
+            series_at: if is_series { self.series_at } else { now - secs(STEP) },
+            earlier: if is_series { length } else { Duration::ZERO },
+            credit: if has_credit { secs(GROUP_INTERVAL) } else { Duration::ZERO },
+            ..Self::default()
+        }
+    }
 }
 
 /// What the Alertmanagers' notifications of one alert show.
@@ -43,7 +87,11 @@ enum LastWord<'a> {
 fn last_word<'a>(world: &'a World, name: &str) -> LastWord<'a> {
     let all =
         world.alertmanagers.iter().flat_map(|it| it.sim.sent.iter().map(move |sent| (sent, it)));
-    let mut all: Vec<(&Sent, &Alertmanager)> = all.filter(|(sent, _)| sent.is_confirmed).collect();
+    let mut all: Vec<(&Sent, &Alertmanager)> = all
+        .filter(|(sent, _)| sent.is_confirmed && &*sent.notification.integration.receiver == "team")
+        .collect();
+    // The route of `d` has a group of its own.
+    all.retain(|(sent, _)| sent.notification.group_key.contains("name") == (name == "d"));
     all.sort_by_key(|(sent, _)| sent.at);
     all.into_iter().fold(LastWord::None, |last, (sent, sender)| {
         let names = sent.names();
@@ -56,7 +104,17 @@ fn last_word<'a>(world: &'a World, name: &str) -> LastWord<'a> {
     })
 }
 
+/// The receiver of an alert at the Alertmanagers.
+fn receiver(world: &World, name: &str) -> String {
+    let plan = world.alertmanagers[0].sim.engine.delivery().plan().unwrap();
+    plan.receivers_of(&labels_of(name))[0].to_string()
+}
+
 impl Checker {
+    pub(super) fn excuse(&mut self, name: &'static str, now: Timestamp) {
+        self.alerts.entry(name).or_default().excused_at = now;
+    }
+
     /// Call after every step.
     pub(super) fn check(&mut self, world: &World, names: &[&'static str]) -> Result<(), String> {
         let now = world.sidecar.now;
@@ -65,24 +123,34 @@ impl Checker {
         {
             self.accepted_at.insert(index, now);
         }
+        if !world.alertmanagers.iter().all(|it| it.has(Link::ClusterPort)) {
+            self.unreadable_at = now;
+        }
         for name in names {
             let stored = world.sidecar.engine.alerts().get(&labels_of(name));
-            if !stored.is_some_and(|stored| stored.is_firing_at(now)) {
-                self.alerts.remove(name);
-                continue;
+            let mut watched = self.alerts.remove(name).unwrap_or_default();
+            if world.elsewhere.contains_key(name) {
+                watched.elsewhere_at = now;
             }
-            // After a startup, an alert that was not resent in time continues its firing.
-            let is_restored = now < self.disturbed_at + secs(15 * MINUTE);
-            let new = || Watched {
-                fired_at: now - secs(STEP),
-                excused_at: now,
-                was_overdue: is_restored && world.is_overdue(name),
-                ..Watched::default()
-            };
-            let mut watched = self.alerts.remove(name).unwrap_or_else(new);
-            let result = self.check_alert(world, name, &mut watched);
+            let mut result = Ok(());
+            if stored.is_some_and(|stored| stored.is_firing_at(now)) {
+                if watched.fired_until + secs(STEP) < now {
+                    watched = watched.next(now, self.disturbed_at);
+                    // After a startup, an alert that was not resent in time continues its firing.
+                    let is_restored = now < self.disturbed_at + secs(15 * MINUTE);
+                    watched.was_overdue = is_restored && world.is_overdue(name);
+                }
+                watched.fired_until = now;
+                result = self.check_alert(world, name, &mut watched);
+            } else {
+                watched.is_resolved |= stored.is_some_and(|it| it.phase == Change::Resolved);
+            }
+            result.map_err(|error| {
+                let (states, notified) = (world.states(name), world.alertmanagers.iter().flat_map(|it| &it.sim.sent));
+                let notified: Vec<_> = notified.map(|sent| (sent.at, sent.is_confirmed, sent.names())).collect();
+                format!("{name} at {now}: {error}; {states:?}; {watched:?}; disturbed at {}; {notified:?}", self.disturbed_at)
+            })?;
             self.alerts.insert(name, watched);
-            result.map_err(|error| format!("{name} at {:?}: {error}", now.since(START)))?;
         }
         Ok(())
     }
@@ -105,9 +173,12 @@ impl Checker {
         {
             watched.accepted_at.get_or_insert(now);
         }
+        let stored = world.sidecar.engine.alerts().get(&labels);
+        let is_valid = stored.is_some_and(|stored| now < stored.valid_until());
         let is_overdue = world.is_overdue(name);
         if is_overdue && !watched.was_overdue {
             self.overdue += 1;
+            is_valid.then_some(()).ok_or("overdue in its grace")?;
             check_overdue(world, name, watched)?;
         }
         watched.was_overdue = is_overdue;
@@ -117,7 +188,11 @@ impl Checker {
         if is_inhibited {
             watched.excused_at = now + secs(DEADLINE);
         }
-        if watched.silenced_at == now || watched.accepted_at.is_none() || !self.is_readable(world) {
+        if !is_valid
+            || watched.silenced_at == now
+            || watched.accepted_at.is_none()
+            || !self.is_readable(world)
+        {
             watched.excused_at = watched.excused_at.max(now);
         }
         self.check_paged(world, name, watched)
@@ -145,17 +220,37 @@ impl Checker {
         let readable = world.alertmanagers.iter().filter(|it| it.has(Link::ClusterPort));
         let startup = readable.filter_map(|it| it.started_at).min().unwrap_or(now);
         let since = watched.excused_at.max(self.disturbed_at).max(startup);
-        let limit = secs(DEADLINE + 2 * MINUTE);
-        if watched.was_demanded || now < since + limit {
+        let (limit, waited) = (secs(DEADLINE + 2 * MINUTE), now.since(since));
+        let is_undisturbed =
+            |from: Timestamp| self.disturbed_at.max(self.unreadable_at).max(startup) < from;
+        let is_unexcused = since <= watched.fired_at + secs(STEP);
+        let has_credit = is_unexcused && is_undisturbed(watched.series_at);
+        if watched.was_demanded || waited + watched.credit * u32::from(has_credit) < limit {
             return Ok(());
         }
-        match last_word(world, name) {
-            // This includes an earlier firing that the log still lists.
-            LastWord::Firing(..) | LastWord::Omitted => return Ok(()),
-            LastWord::Resolved(at) if now < at + limit => return Ok(()),
-            _ => {}
-        }
-        (watched.was_demanded, self.demanded) = (true, self.demanded + 1);
+        let is_new = |paged_at: Timestamp| {
+            watched.long_pause.as_ref().is_some_and(|pause| {
+                paged_at.max(watched.elsewhere_at + secs(20 * MINUTE)) < pause.start
+                    && pause.end.since(pause.start) > secs(DEADLINE + MINUTE)
+                    && is_unexcused
+                    && pause.end == watched.fired_at + secs(STEP)
+                    && is_undisturbed(paged_at)
+            })
+        };
+        self.demanded.push(match (&*receiver(world, name), last_word(world, name)) {
+            ("null", _) => return Ok(()),
+            ("chat", _) => "misrouted",
+            (_, LastWord::Firing(at, _)) if is_new(at) && waited >= limit => "new firing",
+            (_, LastWord::Firing(..) | LastWord::Omitted) => return Ok(()),
+            (_, LastWord::Resolved(at))
+                if now < at + limit || (waited < limit && at >= watched.series_at) =>
+            {
+                return Ok(());
+            }
+            _ if waited < limit => "flapping",
+            _ => "undelivered",
+        });
+        watched.was_demanded = true;
         let mut pages = world.sidecar.sent.iter().rev().map(Sent::names);
         match pages.find(|names| names.iter().any(|listed| listed.trim_start_matches('-') == name))
         {
@@ -168,14 +263,16 @@ impl Checker {
 /// An alert has just become overdue.
 fn check_overdue(world: &World, name: &str, watched: &Watched) -> Result<(), String> {
     let now = world.sidecar.now;
-    if now < watched.fired_at.max(watched.silenced_at) + secs(DEADLINE - STEP) {
+    let since = (watched.fired_at - watched.earlier).max(watched.silenced_at);
+    if now < since + secs(DEADLINE - STEP) {
         return Err("overdue before its deadline".to_owned());
     }
-    match last_word(world, name) {
-        // The log of an Alertmanager that is down cannot be read.
-        LastWord::Firing(at, sender)
-            if at > watched.fired_at && sender.has(Link::Push) && sender.has(Link::ClusterPort) =>
-        {
+    // The log of an Alertmanager that is down cannot be read.
+    let is_up = |sender: &Alertmanager| sender.has(Link::Push) && sender.has(Link::ClusterPort);
+    let is_outdated = |at| watched.long_pause.as_ref().is_some_and(|pause| at < pause.end);
+    match (&*receiver(world, name), last_word(world, name)) {
+        ("null", _) => Err("overdue, but discarded".to_owned()),
+        ("team", LastWord::Firing(at, sender)) if is_up(sender) && !is_outdated(at) => {
             Err(format!("overdue, but delivered at {:?}", at.since(START)))
         }
         _ => Ok(()),

@@ -3,6 +3,7 @@
 
 mod alertmanager;
 mod checker;
+mod firings;
 mod must_page;
 mod rules;
 mod scenarios;

@@ -50,6 +50,10 @@ fn an_alert_that_falls_through_to_an_empty_receiver_is_paged() {
         assert_eq!(world.states("a"), ["no integrations", "waiting until 7:30"]);
         world.run(20);
         assert_eq!(world.states("a"), ["no integrations", "misrouted"]);
+        assert_eq!(
+            world.reasons(),
+            ["Alertmanager routed this alert only to null (no integrations)"]
+        );
         assert_eq!(world.pages(), ["8:00 a"]);
     }
 }
@@ -64,6 +68,7 @@ fn an_alert_that_reaches_only_chat_is_paged_until_its_route_is_fixed() {
     world.reload(&routing("chat", vec![route("name=a", "team")]));
     world.run(9 * 60);
     assert!(matches!(&world.states("a")[..], [state] if state.starts_with("confirmed")));
+    assert_eq!(world.reasons(), ["Alertmanager routed this alert only to chat (webhook)"]);
     assert_eq!(world.pages(), ["8:00 a"]);
 }
 

@@ -3,8 +3,8 @@
 use super::alertmanager::Link;
 use super::scenarios::{NOTHING, failing, firing, inhibiting, muted_at_noon, to};
 use super::world::{World, labels_of, upstream};
-use crate::engine::tests::sim::{Answer, START, secs};
-use crate::engine::{DeliveryEvent, Event, ListedAlert, Report};
+use crate::engine::tests::sim::{Answer, START, root, secs};
+use crate::engine::{DeliveryEvent, Event, ListedAlert, Report, alert_hash};
 use crate::model::{ConfirmationState, RelabelConfig};
 
 #[test]
@@ -110,7 +110,8 @@ fn time_intervals_are_unknown_if_the_alertmanager_does_not_report_them() {
 #[test]
 fn an_alert_with_other_receivers_is_unknown_and_an_unlisted_one_is_overdue() {
     let elsewhere = ListedAlert {
-        labels: labels_of("a"),
+        hash: alert_hash(&labels_of("a")),
+        starts_at: START,
         group_receiver: "elsewhere".into(),
         receivers: vec!["elsewhere".into()],
         mute: None,
@@ -118,6 +119,8 @@ fn an_alert_with_other_receivers_is_unknown_and_an_unlisted_one_is_overdue() {
     for (listed, state) in [(vec![elsewhere], "unknown: Alertmanager routes"), (vec![], "overdue")]
     {
         let mut world = failing(&upstream());
+        // No read has found the alert listed, as with `--alerts.per-alertname-limit`.
+        world.read_phase = u64::MAX;
         world.run(7);
         let (now, alertmanager) = (START + secs(8 * 60), &world.alertmanagers[0]);
         world.confirmer.begin(now, world.sidecar.engine.forwarded(now));
@@ -188,4 +191,37 @@ fn the_history_gets_each_log_entry_and_each_change_once() {
         Vec::from_iter(lines),
         ["a confirmed: false", "30 +a,short -", "a confirmed: true", "330 +a -short"]
     );
+}
+
+#[test]
+fn notifications_of_alerts_that_never_arrive_are_reported() {
+    let mut definition = upstream();
+    definition.routes[0] = root(&["name"]);
+    let mut world = firing(&definition);
+    world.run(5);
+    world.alertmanagers[0].sim.fire(&[("name", "foreign")]);
+    // This one reaches tocsin only after its notification has been read.
+    world.fire_elsewhere("late");
+    world.run(6);
+    world.fire("late");
+    world.run(20);
+    let found = world.confirmer.unreceived();
+    let found: Vec<_> = found.iter().map(|it| (&*it.key.group_key, it.alerts)).collect();
+    assert_eq!(found, [(r#"{}:{name="foreign"}"#, 1)]);
+}
+
+#[test]
+fn groups_and_confirmation_count_towards_the_stores_limit() {
+    let mut world = World::new(&upstream(), 1);
+    world.sidecar.engine.limits.max_bytes = 100_000;
+    let push = |world: &mut World, name: usize| {
+        let now = world.sidecar.now;
+        world.sidecar.push(&[("name", &name.to_string())], now, now + secs(3600)).len()
+    };
+    // Each alert has its own group, and takes about 3.2 KB with it.
+    assert_eq!((0..200).map(|name| push(&mut world, name)).sum::<usize>(), 31);
+    // A journal above the limit opens whole, and known alerts are still accepted.
+    world.kill_sidecar();
+    world.sidecar.engine.limits.max_bytes = 10_000;
+    assert_eq!([0, 30, 31].map(|name| push(&mut world, name)), [1, 1, 0]);
 }

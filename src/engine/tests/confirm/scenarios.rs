@@ -72,6 +72,7 @@ fn a_failing_receiver_pages_through_the_fallback_until_it_is_repaired() {
     // An overdue alert gets repeats, but no reminder.
     world.run(5 * 60);
     assert_eq!(world.states("a"), ["overdue"]);
+    assert_eq!(world.reasons(), ["Alertmanager has not notified team (webhook)"; 2]);
     assert_eq!(world.pages(), ["8:00 a", "253:00 a"]);
     world.answer("team", Answer::Ok);
     world.run(10 * 60);
@@ -188,6 +189,7 @@ fn an_unreadable_log_is_unknown_and_leaves_the_fallback_as_it_is() {
     assert_eq!(world.pages(), NOTHING);
     world.alertmanagers[0].started_at = None;
     world.run(33);
+    assert_eq!(world.reasons(), ["No reachable Alertmanager has accepted this alert"]);
     assert_eq!(world.pages(), ["32:00 a"]);
 }
 

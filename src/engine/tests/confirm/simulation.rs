@@ -1,15 +1,19 @@
 //! Random alerts, mutes and faults at every link, judged by the checker.
 
+use std::collections::BTreeMap;
+
 use fastrand::Rng;
 
 use super::alertmanager::Link;
 use super::checker::Checker;
-use super::scenarios::inhibiting;
+use super::must_page::{route, routing, set_flags};
 use super::world::{MINUTE, STEP, World};
+use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{Answer, secs};
 use crate::engine::tests::simulation::long_seeds;
 
-const ALERTS: [&str; 4] = ["a", "b", "c", "source"];
+/// `b` flaps, `c` also comes from a second replica, and reloads change the route of `d`.
+const ALERTS: [&str; 5] = ["a", "b", "c", "d", "source"];
 const LINKS: [Link; 4] = [Link::Push, Link::ClusterPort, Link::Groups, Link::Gossip];
 
 /// Returns true once in `minutes`, on average.
@@ -17,14 +21,34 @@ fn every(random: &mut Rng, minutes: u64) -> bool {
     random.u64(..minutes * MINUTE / STEP) == 0
 }
 
-fn change_alerts(world: &mut World, random: &mut Rng) {
+/// Sends `d` to the pager, to chat or to a route that discards it.
+fn upstream(random: &mut Rng) -> PlanDefinition {
+    let receiver = random.choice(["team", "chat", "null"]).unwrap();
+    let mut definition = routing("team", vec![route("name=d", receiver)]);
+    definition.routes[0].repeat_interval = Some(secs(random.u64(3..6) * 3600));
+    definition
+}
+
+fn change_alerts(world: &mut World, checker: &mut Checker, random: &mut Rng) {
+    match (every(random, 20), world.elsewhere.contains_key("c")) {
+        (false, _) => {}
+        (true, false) => world.fire_elsewhere("c"),
+        (true, true) => {
+            world.resolve_elsewhere("c");
+            checker.excuse("c", world.sidecar.now);
+        }
+    }
     for name in ALERTS {
         let is_firing = world.firing.contains_key(name);
-        let minutes = if is_firing == (name == "source") { 6 } else { 25 };
+        let minutes = match (name, is_firing) {
+            ("b", true) | ("source", true) | ("a" | "c" | "d", false) => 7,
+            ("b", false) => 2,
+            _ => 25,
+        };
         match (every(random, minutes), is_firing) {
             (false, _) => {}
             (true, false) => world.fire(name),
-            (true, true) if random.bool() => world.resolve(name),
+            (true, true) if random.u8(..3) > 0 => world.resolve(name),
             // The rule engine stops sending it.
             (true, true) => drop(world.firing.remove(name)),
         }
@@ -59,22 +83,22 @@ fn inject_faults(world: &mut World, checker: &mut Checker, random: &mut Rng) {
         checker.disturbed_at = now;
     }
     if every(random, 120) {
-        let mut definition = inhibiting();
-        definition.routes[0].repeat_interval = Some(secs(random.u64(3..6) * 3600));
-        world.reload(&definition);
+        world.reload(&upstream(random));
         checker.disturbed_at = now;
     }
 }
 
 fn simulate(seeds: std::ops::Range<u64>) {
-    let (mut overdue, mut demanded, mut failures) = (0, 0, Vec::new());
+    let (mut overdue, mut demanded, mut failures) = (0, BTreeMap::<_, usize>::new(), Vec::new());
     for seed in seeds.clone() {
         let mut random = Rng::with_seed(seed);
-        let mut world = World::new(&inhibiting(), random.u32(1..=3));
+        let mut world = World::new(&upstream(&mut random), random.u32(1..=3));
+        world.grace = random.u64(..2) * 15 * MINUTE;
+        set_flags(&mut world, "team/.*", "name=~.+");
         world.read_phase = random.u64(..MINUTE / STEP) * STEP;
         let mut checker = Checker::default();
         while world.elapsed() < 90 * MINUTE {
-            change_alerts(&mut world, &mut random);
+            change_alerts(&mut world, &mut checker, &mut random);
             inject_faults(&mut world, &mut checker, &mut random);
             world.step();
             if let Err(error) = checker.check(&world, &ALERTS) {
@@ -82,24 +106,17 @@ fn simulate(seeds: std::ops::Range<u64>) {
                 break;
             }
         }
-        (overdue, demanded) = (overdue + checker.overdue, demanded + checker.demanded);
+        overdue += checker.overdue;
+        checker.demanded.into_iter().for_each(|why| *demanded.entry(why).or_default() += 1);
     }
-    println!("{overdue} overdue alerts, {demanded} pages demanded");
+    println!("{overdue} overdue alerts, pages demanded: {demanded:?}");
     assert_eq!(failures, [""; 0]);
-    assert!(overdue.min(demanded) >= seeds.count() / 4);
+    assert!(overdue.min(demanded.values().sum()) >= seeds.count() / 4);
 }
 
 #[test]
 fn only_undelivered_alerts_are_overdue_and_they_are_paged() {
     simulate(0..20);
-}
-
-/// In the first, a silence ends between the sidecar's startup and its first read. In the second, an
-/// entry has only kept an alert from an earlier firing.
-#[test]
-fn rare_runs() {
-    simulate(213..214);
-    simulate(423..424);
 }
 
 #[test]

@@ -26,6 +26,10 @@ pub(super) struct World {
     pub(super) alertmanagers: Vec<Alertmanager>,
     /// What the rule engine resends every minute, and since when it fires.
     pub(super) firing: BTreeMap<&'static str, Timestamp>,
+    /// The same for another replica, which sends only to the Alertmanagers.
+    pub(super) elsewhere: BTreeMap<&'static str, Timestamp>,
+    /// `--alerts.timeout-grace`, in seconds.
+    pub(super) grace: u64,
     /// The second of each minute at which the logs are read.
     pub(super) read_phase: u64,
     pub(super) only: Option<Regex>,
@@ -72,6 +76,8 @@ impl World {
             confirmer: confirmer(None, Vec::new(), START),
             alertmanagers: alertmanagers.collect(),
             firing: BTreeMap::new(),
+            elsewhere: BTreeMap::new(),
+            grace: 0,
             read_phase: 0,
             only: None,
             must_page: Vec::new(),
@@ -86,6 +92,7 @@ impl World {
     /// Applies the sidecar's flags and `prometheus.yml`.
     pub(super) fn start(&mut self) {
         self.confirmer = confirmer(self.only.clone(), self.must_page.clone(), self.sidecar.now);
+        self.sidecar.engine.limits.timeout_grace = secs(self.grace);
         let sets = self.alertmanagers.iter().map(|it| it.destination.set);
         let entries =
             sets.map(|set| EntryDefinition::new(set, &self.relabel, NameValidation::Utf8));
@@ -127,6 +134,23 @@ impl World {
     pub(super) fn resolve(&mut self, name: &'static str) {
         let starts_at = self.firing.remove(name).unwrap();
         self.push(name, starts_at, self.sidecar.now);
+    }
+
+    pub(super) fn fire_elsewhere(&mut self, name: &'static str) {
+        let now = self.sidecar.now;
+        let starts_at = *self.elsewhere.entry(name).or_insert(now);
+        self.push_directly(name, starts_at, now + secs(4 * MINUTE));
+    }
+
+    pub(super) fn resolve_elsewhere(&mut self, name: &'static str) {
+        let starts_at = self.elsewhere.remove(name).unwrap();
+        self.push_directly(name, starts_at, self.sidecar.now);
+    }
+
+    fn push_directly(&mut self, name: &str, starts_at: Timestamp, ends_at: Timestamp) {
+        for alertmanager in self.alertmanagers.iter_mut().filter(|it| it.started_at.is_some()) {
+            alertmanager.sim.push(&[("alertname", name), ("name", name)], starts_at, ends_at);
+        }
     }
 
     fn push(&mut self, name: &str, starts_at: Timestamp, ends_at: Timestamp) {
@@ -225,10 +249,13 @@ impl World {
     pub(super) fn step(&mut self) {
         self.sidecar.advance(secs(STEP));
         let running = self.alertmanagers.iter_mut().filter(|it| it.started_at.is_some());
-        running.for_each(|alertmanager| alertmanager.sim.advance(secs(STEP)));
+        running.for_each(|alertmanager| alertmanager.advance(secs(STEP)));
         self.gossip();
         if self.elapsed().is_multiple_of(MINUTE) {
             self.firing.clone().into_keys().for_each(|name| self.fire(name));
+        }
+        if self.elapsed() % MINUTE == 20 {
+            self.elsewhere.clone().into_keys().for_each(|name| self.fire_elsewhere(name));
         }
         if self.elapsed().is_multiple_of(2 * STEP) {
             self.forward();
@@ -257,6 +284,12 @@ impl World {
             format!("{} {}", clock(START + secs(at)), names.join(" "))
         };
         self.sidecar.take_sent().into_iter().map(line).collect()
+    }
+
+    /// The annotation `fallback_reason` of each alert in the fallback's notifications.
+    pub(super) fn reasons(&self) -> Vec<&str> {
+        let alerts = self.sidecar.sent.iter().flat_map(|sent| sent.notification.alerts.iter());
+        alerts.map(|alert| alert.annotations.get("fallback_reason").unwrap_or_default()).collect()
     }
 
     /// Returns true if the fallback treats the alert as overdue.
