@@ -9,6 +9,7 @@ mod error;
 mod event;
 mod format;
 mod handle;
+mod pages;
 mod query;
 mod rebuild;
 mod records;
@@ -21,11 +22,12 @@ pub use event::{HistoryEvent, PushOrigin};
 pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};
 pub use handle::History;
+pub use pages::{Page, Sender};
+pub(crate) use pages::{PagePart, one_per_page};
 pub use query::activity::{Activity, ActivityRecord};
 pub use query::alert_history::AlertHistory;
 pub use query::configs::ConfigHistory;
 pub use query::dropped::Dropped;
-pub use query::earlier::Page;
 pub use query::names::AlertName;
 pub use query::notification::NotificationDetail;
 pub use query::outages::Outage;
@@ -40,7 +42,9 @@ pub use records::{
     describe_attempts,
 };
 pub use rules::{Rule, Rules};
-pub use types::{Firing, Gap, Settings};
+#[cfg(feature = "internals")]
+pub use types::Firing;
+pub use types::{Gap, RecordedFiring, Settings};
 pub use write::muted::mute_reason;
 pub use write::queue::Health;
 pub use write::receiver_tests::RECEIVER_TEST;

@@ -21,9 +21,13 @@ pub struct Settings {
     pub clock: fn() -> Timestamp,
 }
 
-/// One period in which an alert fired.
+/// Programs that use the `internals` feature know [`RecordedFiring`] by this name.
+#[cfg(feature = "internals")]
+pub type Firing = RecordedFiring;
+
+/// One period in which an alert fired, from its arrival to its resolve or timeout.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Firing {
+pub struct RecordedFiring {
     pub starts_at: Timestamp,
     pub accepted_at: Timestamp,
     pub resolved_at: Option<Timestamp>,
@@ -34,7 +38,7 @@ pub struct Firing {
     pub received_at: [Timestamp; 2],
 }
 
-impl Firing {
+impl RecordedFiring {
     /// Returns when the alert began to fire. It fires on arrival even if its `startsAt` is later,
     /// as it is after a push with only an `endsAt`.
     #[must_use]

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use super::files::is_as_loaded;
 use super::*;
-use crate::history::Firing;
+use crate::history::RecordedFiring;
 use crate::model::{MatchType, Silence, SilenceMatcher, Timestamp};
 
 mod random_day;
@@ -42,12 +42,12 @@ fn at(minutes: u64) -> Timestamp {
     NOON + Duration::from_mins(minutes)
 }
 
-fn fired(labels: &[(&str, &str)], from: u64, until: Option<u64>) -> (LabelSet, Firing) {
+fn fired(labels: &[(&str, &str)], from: u64, until: Option<u64>) -> (LabelSet, RecordedFiring) {
     let labels = labels.iter().copied().collect();
     let heard = [at(from), until.map_or(Timestamp::ZERO, at)];
     let accepted_at = at(from);
     let resolved_at = until.map(at);
-    let times = Firing {
+    let times = RecordedFiring {
         starts_at: at(from),
         accepted_at,
         resolved_at,
@@ -57,7 +57,7 @@ fn fired(labels: &[(&str, &str)], from: u64, until: Option<u64>) -> (LabelSet, F
     (labels, times)
 }
 
-fn recorded(firings: Vec<(LabelSet, Firing)>) -> RecordedPeriod {
+fn recorded(firings: Vec<(LabelSet, RecordedFiring)>) -> RecordedPeriod {
     RecordedPeriod {
         since: at(0),
         until: at(24 * 60),

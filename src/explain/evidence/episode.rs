@@ -4,7 +4,7 @@ use super::current::CurrentState;
 use super::types::Evidence;
 use crate::engine::{NotifyStatus, StatusView};
 use crate::history::{
-    AlertHistory, Firing, NotificationRecord, Page, UpstreamHistory, UpstreamRecord,
+    AlertHistory, NotificationRecord, Page, RecordedFiring, Sender, UpstreamHistory, UpstreamRecord,
 };
 use crate::model::LabelSet;
 
@@ -30,7 +30,10 @@ pub(super) fn reconcile(
     // An alert that is pushed with only an `endsAt` gets a later `startsAt` with each resend.
     if last.starts_at.unix_millis() < starts_at.unix_millis() && starts_at <= live.at {
         last.resolved_at.get_or_insert(starts_at);
-        past.firings.insert(0, Firing { starts_at, accepted_at: starts_at, ..Firing::default() });
+        past.firings.insert(
+            0,
+            RecordedFiring { starts_at, accepted_at: starts_at, ..RecordedFiring::default() },
+        );
         past.notifications.clear();
         past.forwards.clear();
         past.decisions.clear();
@@ -52,7 +55,7 @@ pub(super) fn reconcile(
 
 /// Returns the previous firing if the latest one claims to have started before its end. This
 /// happens when an alert times out and the rule engine resumes it with the same `startsAt`.
-pub(super) fn interrupted(firings: &[Firing]) -> Option<&Firing> {
+pub(super) fn interrupted(firings: &[RecordedFiring]) -> Option<&RecordedFiring> {
     let [last, previous, ..] = firings else { return None };
     let recorded_end = previous.resolved_at.filter(|_| !previous.received_at[1].is_zero());
     let overlaps = recorded_end.is_some_and(|end| last.starts_at < end);
@@ -91,12 +94,14 @@ impl Evidence {
             at: record.flushed_at,
             receiver: record.receiver.clone(),
             integration: record.integration.clone(),
+            sender: Sender::of(record.outcome, &record.why),
         });
         let upstream = self.past.upstream.notifications.iter().filter(|record| record.firing);
         let upstream = upstream.map(|UpstreamRecord { at, integration: id, .. }| Page {
             at: *at,
             receiver: id.receiver.to_string(),
             integration: format!("{}[{}]", id.kind, id.index),
+            sender: Sender::Alertmanager,
         });
         own.chain(upstream).filter(|page| self.is_asked_about(page)).collect()
     }

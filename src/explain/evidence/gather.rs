@@ -14,7 +14,7 @@ use super::routing::Routing;
 use super::types::{Alertmanagers, Configurations, Evidence, Missing};
 use crate::engine::DecisionReason;
 use crate::history::{
-    AlertContent, AlertHistory, ConfigHistory, Firing, Gap, History, HistoryError,
+    AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, RecordedFiring,
 };
 use crate::model::{
     ConfirmationState, Fingerprint, LabelSet, Matchers, Silence, Timestamp, UpstreamMute,
@@ -197,6 +197,9 @@ fn of_alert(
         confirmations: Confirmations::recorded(&past),
         is_resolve_held: question.at.is_none()
             && live.held.iter().any(|held| held.labels == *labels),
+        disagreement: (live.disagreements.iter())
+            .rfind(|found| question.at.is_none() && found.labels == *labels)
+            .cloned(),
         fallback_trigger: None,
         near_misses: Vec::new(),
         other_evidence: Vec::new(),
@@ -229,6 +232,9 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
         are_missing: sources.lacks_alertmanagers,
         dropped_by: sources.targets_dropped_by.clone(),
         errors: errors.unwrap_or_default(),
+        holding_resolves: question
+            .at
+            .map_or_else(|| sources.live.holding_resolves.clone(), |_| Vec::new()),
         outages: Vec::new(),
         silences: Vec::new(),
         statuses: Vec::new(),
@@ -238,7 +244,7 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
 
 /// Returns the earliest time at which a notification was possible.
 fn began(past: &AlertHistory, current: Option<&CurrentState>, at: Timestamp) -> Timestamp {
-    let recorded = past.firings.first().map(Firing::began);
+    let recorded = past.firings.first().map(RecordedFiring::began);
     let starts = recorded.into_iter().chain(current.map(|current| current.alert.starts_at));
     starts.fold(at, Timestamp::min)
 }

@@ -10,10 +10,10 @@ use super::lookup::Match;
 use super::near_misses::{self, NearMiss};
 use super::routing::{MatchedRoute, Mode, Routing, Unmatched};
 use crate::daemon::UpstreamStatus;
-use crate::engine::StatusView;
+use crate::engine::{Disagreement, StatusView};
 use crate::history::{
-    AlertContent, AlertHistory, Dropped, Firing, ForwardRecord, Gap, NotificationOutcome,
-    NotificationRecord, Outage,
+    AlertContent, AlertHistory, Dropped, ForwardRecord, Gap, NotificationOutcome,
+    NotificationRecord, Outage, RecordedFiring,
 };
 use crate::model::{
     Confirmation, ConfirmationState, Fingerprint, LabelSet, Outcome, Silence, Suppression,
@@ -43,6 +43,8 @@ pub(crate) struct Evidence {
     pub(crate) confirmations: Confirmations,
     /// True if the alert has timed out, and the fallback is holding back its resolve.
     pub(crate) is_resolve_held: bool,
+    /// Set if rule engines have recently disagreed on whether the alert fires.
+    pub(crate) disagreement: Option<Disagreement>,
     /// The name of an alert that matched `--delivery.fallback-on` when it mattered for this one.
     pub(crate) fallback_trigger: Option<String>,
     pub(crate) near_misses: Vec<NearMiss>,
@@ -98,6 +100,8 @@ pub(crate) struct Alertmanagers {
     pub(crate) dropped_by: Vec<String>,
     /// The last errors of those that get the alert, by push URL. Empty if the question is about the past.
     pub(crate) errors: HashMap<String, String>,
+    /// Those that have restarted, and whose resolves are held back.
+    pub(crate) holding_resolves: Vec<Arc<str>>,
     /// Their outages during the firing, oldest first.
     pub(crate) outages: Vec<Outage>,
     /// Their silences that match the alert during the firing, each with the push URL.
@@ -125,12 +129,12 @@ impl Evidence {
         &self.content.labels
     }
 
-    pub(crate) fn firing(&self) -> Option<&Firing> {
+    pub(crate) fn firing(&self) -> Option<&RecordedFiring> {
         self.past.firings.first()
     }
 
     /// Returns the previous firing if the latest one resumes it.
-    pub(crate) fn interrupted(&self) -> Option<&Firing> {
+    pub(crate) fn interrupted(&self) -> Option<&RecordedFiring> {
         interrupted(&self.past.firings)
     }
 
@@ -164,8 +168,9 @@ impl Evidence {
 
     /// Returns true if the alert had already ended when the history first recorded it.
     pub(crate) fn is_first_seen_resolved(&self) -> bool {
-        let is_late =
-            |firing: &Firing| firing.resolved_at.is_some_and(|end| end <= firing.accepted_at);
+        let is_late = |firing: &RecordedFiring| {
+            firing.resolved_at.is_some_and(|end| end <= firing.accepted_at)
+        };
         self.current.is_none() && self.past.lacks_start && self.firing().is_some_and(is_late)
     }
 

@@ -10,6 +10,15 @@ use crate::history::{Gap, NotificationOutcome, NotificationRecord, Rule};
 use crate::model::{Outcome, Suppression, Timestamp};
 
 /// Returns the cause and, if that lies with the Alertmanagers, why tocsin did not notify itself.
+/// The first of these that applies is the cause:
+///
+/// 1. tocsin or a peer delivered the alert.
+/// 2. A shadow withheld it. If the Alertmanagers' logs are conclusive, they come first.
+/// 3. tocsin's copy of a silence mutes it, and no Alertmanager responds.
+/// 4. An Alertmanager accepted it.
+/// 5. tocsin attempted or decided something, or no Alertmanager accepted it. The latter comes first
+///    while the fallback leaves the alert to them.
+/// 6. Nothing was attempted.
 pub(super) fn causes<'a>(
     evidence: &'a Evidence,
     failures: &[Failure<'_>],

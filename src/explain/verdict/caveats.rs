@@ -26,6 +26,7 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
     // During downtime, the rule engine may well have resent it.
     let timed_out = timed_out.filter(|_| !matches!(cause, Cause::ExpiredDuringDowntime(_)));
     let mut caveats = Vec::from_iter(timed_out.map(Caveat::TimedOut));
+    caveats.extend(evidence.disagreement.as_ref().map(Caveat::Disagreement));
     let in_grace = evidence.current.as_ref().filter(|current| current.is_in_grace);
     caveats.extend(in_grace.map(|current| Caveat::InGrace {
         pushed_at: current.alert.updated_at,
@@ -55,7 +56,9 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
         _ => {}
     }
     if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence) {
-        caveats.extend(evidence.is_first_seen_resolved().then_some(Caveat::FirstSeenResolved));
+        let firing = evidence.firing().filter(|_| evidence.is_first_seen_resolved());
+        let late = firing.and_then(|firing| Some(firing.accepted_at.since(firing.resolved_at?)));
+        caveats.extend(late.map(Caveat::FirstSeenResolved));
     }
     if !matches!(cause, Cause::NotEscalated(_)) {
         // The other reasons are evident from the verdict.
@@ -190,7 +193,14 @@ fn forward_pending(evidence: &Evidence) -> Option<Caveat<'_>> {
     };
     let error = urls.iter().find_map(|url| alertmanagers.errors.get(*url)).map(String::as_str);
     let is_resolve = evidence.current.is_none() && !evidence.accepted_by().is_empty();
-    (!urls.is_empty()).then_some(Caveat::ForwardPending { urls, error, is_resolve })
+    let is_held = |url: &&str| alertmanagers.holding_resolves.iter().any(|held| **held == **url);
+    match &urls[..] {
+        [] => None,
+        all if is_resolve && error.is_none() && all.iter().all(is_held) => {
+            Some(Caveat::ResolveHeldFor(urls))
+        }
+        _ => Some(Caveat::ForwardPending { urls, error, is_resolve }),
+    }
 }
 
 /// Returns the warnings of each integration's first delivery.

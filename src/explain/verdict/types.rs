@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::engine::{DecisionReason, RouteOptions};
+use crate::engine::{DecisionReason, Disagreement, RouteOptions};
 use crate::explain::evidence::{Evidence, Mute, MuteKind};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
 use crate::model::{Confirmation, Escalation, Matcher, Silence, Timestamp};
@@ -273,7 +273,11 @@ pub(crate) enum Caveat<'a> {
     },
     /// The alert arrived this long after its `startsAt`.
     ReceivedLate(Duration),
-    FirstSeenResolved,
+    /// The alert had ended this long before it first arrived.
+    FirstSeenResolved(Duration),
+    Disagreement(&'a Disagreement),
+    /// These Alertmanagers have restarted, and the alert's resolve waits for their firing alerts.
+    ResolveHeldFor(Vec<&'a str>),
     /// The fallback notified. `forwarded_first` if an Alertmanager had accepted the alert before.
     Fallback {
         forwarded_first: bool,

@@ -59,9 +59,25 @@ impl Sentences<'_> {
             Caveat::ReceivedLate(late) => {
                 format!("tocsin received the alert {} after it started.", seconds(*late))
             }
-            Caveat::FirstSeenResolved => {
-                "The alert had already ended when tocsin first recorded it.".to_owned()
+            Caveat::FirstSeenResolved(late) => {
+                let sender = &*self.evidence.content.origin.sender;
+                format!(
+                    "The alert had already ended when tocsin first recorded it, {} after its \
+                     endsAt. If it should be firing, check the clock of {}.",
+                    seconds(*late),
+                    if sender.is_empty() { "its client" } else { sender }
+                )
             }
+            Caveat::Disagreement(found) => format!(
+                "Two rule engines disagree: {} resolves the alert, and {} keeps it firing.",
+                host(&found.resolved_by),
+                host(&found.fired_by)
+            ),
+            Caveat::ResolveHeldFor(urls) => format!(
+                "tocsin holds the resolve until the restarted {} has the firing alerts again, for \
+                 15m at most.",
+                list(&Vec::from_iter(urls.iter().map(|url| host(url))))
+            ),
             Caveat::Fallback { forwarded_first: false } => {
                 "tocsin notified as the fallback.".to_owned()
             }

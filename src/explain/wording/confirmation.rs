@@ -16,16 +16,19 @@ use crate::model::{
 const MAX_SENTENCES: usize = 4;
 
 impl Sentences<'_> {
-    /// Returns the Alertmanagers' side. It is empty without `--delivery.confirm`.
+    /// Returns the sentences about what the Alertmanagers did. They are empty without `--delivery.confirm`.
     pub(super) fn upstream(&self) -> String {
         let notified = self.evidence.confirmations.notified.iter();
-        let notified = grouped(notified.map(|(id, at)| (self.notified_at(*at), integration(id))));
+        let notified =
+            grouped(notified.map(|(id, at)| {
+                (self.notified_at(*at), Subject::Integration(id.clone()).to_string())
+            }));
         let notified = notified
             .iter()
             .map(|(at, names)| format!("Alertmanager notified {} {at}.", list(names)));
         let states = self.verdict.unconfirmed.iter();
         let states = grouped(states.map(|one| {
-            ((&one.state, self.has_upstream_resolve(&one.subject)), subject(&one.subject))
+            ((&one.state, self.has_upstream_resolve(&one.subject)), one.subject.to_string())
         }));
         let states = states
             .iter()
@@ -148,23 +151,6 @@ fn limited(mut sentences: Vec<String>) -> Vec<String> {
     sentences
 }
 
-/// Formats `oncall (pagerduty)`, or `oncall (pagerduty[1])` for the second of its kind.
-fn integration(IntegrationId { receiver, kind, index }: &IntegrationId) -> String {
-    match index {
-        0 => format!("{receiver} ({kind})"),
-        _ => format!("{receiver} ({kind}[{index}])"),
-    }
-}
-
-/// Returns an empty string for the whole alert.
-fn subject(subject: &Subject) -> String {
-    match subject {
-        Subject::Integration(id) => integration(id),
-        Subject::Pager => "a pager".to_owned(),
-        _ => receiver_of(subject).unwrap_or_default().to_owned(),
-    }
-}
-
 /// Completes "The alert is".
 fn muted(evidence: &Evidence, mute: &UpstreamMute) -> String {
     match mute {
@@ -197,7 +183,7 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
         (notified(one.at, &one.integration, &one.url, what), &one.url)
     });
     let states = upstream.states.iter().filter_map(|(seen_at, one)| {
-        let (to, at) = (subject(&one.subject), host(&one.url));
+        let (to, at) = (one.subject.to_string(), host(&one.url));
         let state = |kind: &str, text: &str, detail: &str| {
             let detail = if to.is_empty() { detail.to_owned() } else { format!("{to}: {detail}") };
             let at = if at.is_empty() { "Alertmanager" } else { at };

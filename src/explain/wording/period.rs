@@ -9,23 +9,16 @@ use super::sentences::Sentences;
 use super::text::{Event, Zone, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, NearMiss};
 use crate::explain::verdict::Cause;
-use crate::history::{Firing, Outage, Page};
+use crate::history::{Outage, Page, RecordedFiring, one_per_page};
 use crate::model::{Timestamp, quote, truncate_for_display};
 
-/// The receivers of some pages, each with how many its most notified integration got.
-fn by_receiver<'a>(pages: impl Iterator<Item = (&'a str, &'a str)>) -> BTreeMap<&'a str, usize> {
-    let (mut targets, mut receivers) = (BTreeMap::new(), BTreeMap::new());
-    for target in pages {
-        let count = targets.entry(target).or_insert(0);
-        *count += 1;
-        let most = receivers.entry(target.0).or_insert(0);
-        *most = usize::max(*most, *count);
-    }
-    receivers
-}
-
+/// How often each receiver was paged.
 fn counts(pages: &[Page]) -> BTreeMap<&str, usize> {
-    by_receiver(pages.iter().map(|page| (&*page.receiver, &*page.integration)))
+    let mut counts = BTreeMap::new();
+    for page in one_per_page(pages.iter().collect(), Page::part) {
+        *counts.entry(&*page.receiver).or_default() += 1;
+    }
+    counts
 }
 
 /// Returns how often the most notified receiver was paged in the explained firing.
@@ -35,7 +28,7 @@ pub(super) fn pages(evidence: &Evidence) -> usize {
 
 /// Renders the firings, the earlier ones with their pages.
 pub(super) fn firings(evidence: &Evidence) -> Vec<Value> {
-    let render = |(index, firing): (usize, &Firing)| {
+    let render = |(index, firing): (usize, &RecordedFiring)| {
         let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
         let mut json = json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to });
         let Some(pages) = evidence.earlier_pages(index) else { return json };
@@ -51,13 +44,15 @@ pub(super) fn firings(evidence: &Evidence) -> Vec<Value> {
 }
 
 impl Sentences<'_> {
-    /// Names the first page of a firing that timed out, was resolved at the receiver, and returned.
-    pub(super) fn before_timeout(&self) -> String {
+    /// Names the first page of a firing that ended, was resolved at the receiver, and returned.
+    pub(super) fn before_interruption(&self) -> String {
         let mut earlier = self.evidence.earlier.iter();
         let first = earlier.rfind(|record| record.firing && record.was_delivered());
         let sentence = first.map(|first| {
             let (to, at) = (&first.receiver, self.zone.time(first.at));
-            format!("The alert paged {to} at {at}, and then timed out and returned. Since then:")
+            let has_timed_out = self.evidence.interrupted().is_some_and(|firing| firing.timed_out);
+            let ended = if has_timed_out { "timed out" } else { "was resolved" };
+            format!("The alert paged {to} at {at}, and then {ended} and returned. Since then:")
         });
         sentence.unwrap_or_default()
     }

@@ -57,7 +57,7 @@ impl Sentences<'_> {
             let is_first = upstream.is_some_and(|((_, at), own)| *at < own.at);
             parts.insert(if is_first { 0 } else { parts.len() }, self.upstream());
         }
-        parts.insert(0, self.before_timeout());
+        parts.insert(0, self.before_interruption());
         parts.push(self.period());
         parts.retain(|part| !part.is_empty());
         parts.join(" ")

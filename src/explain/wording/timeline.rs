@@ -10,7 +10,7 @@ use super::{confirmation, period, reasons};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{Evidence, Mode, Routing};
 use crate::history::{
-    AlertContent, Firing, ForwardRecord, NotificationOutcome, NotificationRecord, Origin,
+    AlertContent, ForwardRecord, NotificationOutcome, NotificationRecord, Origin, RecordedFiring,
     describe_attempts,
 };
 use crate::model::{EscalateWhen, Escalation, Outcome, Silence, Suppression, Timestamp, quote};
@@ -136,7 +136,7 @@ fn silence_events(evidence: &Evidence, silence: &Silence) -> Vec<Event> {
     events
 }
 
-fn end(firing: &Firing, at: Timestamp) -> Event {
+fn end(firing: &RecordedFiring, at: Timestamp) -> Event {
     if firing.timed_out {
         event(at, "resolved", "Timed out", "The rule engine stopped resending it")
     } else if firing.received_at[1].is_zero() {

@@ -63,14 +63,19 @@ impl RowWriter<'_> {
                 event.at,
                 event.push.as_deref(),
             ),
-            Report::Changed { alert, hash, change: Change::Resolved } => {
-                self.record_resolved(*hash, alert, ChangeKind::Resolved, event.at)
-            }
+            Report::Changed { alert, hash, change: Change::Resolved } => self.record_resolved(
+                *hash,
+                alert,
+                ChangeKind::Resolved,
+                event.at,
+                event.push.as_deref(),
+            ),
             Report::TimedOut(alert) => self.record_resolved(
                 hash_labels(&alert.labels),
                 alert,
                 ChangeKind::TimedOut,
                 alert.ends_at,
+                None,
             ),
             Report::Flushing { .. }
             | Report::Snapshot

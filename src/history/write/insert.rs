@@ -45,9 +45,10 @@ impl<'a> RowWriter<'a> {
         alert: &Alert,
         kind: ChangeKind,
         at: Timestamp,
+        push: Option<&PushOrigin>,
     ) -> rusqlite::Result<()> {
         if !self.cache.alerts.contains(key) {
-            self.record_firing(key, alert, ChangeKind::StillFiring, at, None)?;
+            self.record_firing(key, alert, ChangeKind::StillFiring, at, push)?;
         }
         let change = blocks::Change { alert: key, since: alert.ends_at, received_at: at, kind };
         self.cache.block.push(self.transaction, change, alert, None)
@@ -64,7 +65,7 @@ impl<'a> RowWriter<'a> {
         match self.cache.alerts.contains(key) {
             true => Ok(()),
             false if alert.is_resolved_at(at) => {
-                self.record_resolved(key, alert, ChangeKind::Resolved, at)
+                self.record_resolved(key, alert, ChangeKind::Resolved, at, None)
             }
             false => self.record_firing(key, alert, ChangeKind::StillFiring, at, None),
         }

@@ -1,0 +1,94 @@
+//! What counts as a page, for `explain` and `report` alike.
+//!
+//! A *page* is a delivered notification that had a firing alert, by tocsin, a peer or an
+//! Alertmanager. A receiver with several integrations is paged once per flush.
+
+use std::time::Duration;
+
+use super::records::NotificationOutcome;
+use crate::model::Timestamp;
+
+/// A log has a separate time for each integration. Entries this close belong to one flush.
+const MAX_SPREAD: Duration = Duration::from_secs(10);
+
+/// One integration's part of a page.
+#[derive(Debug, Clone)]
+pub struct Page {
+    /// The time of the flush, or of the log entry.
+    pub at: Timestamp,
+    pub receiver: String,
+    pub integration: String,
+    pub sender: Sender,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sender {
+    Tocsin,
+    Peer,
+    Alertmanager,
+}
+
+impl Sender {
+    /// `why` is the recorded reason, which only tocsin's own notifications have.
+    pub(crate) fn of(outcome: NotificationOutcome, why: &str) -> Self {
+        match why {
+            _ if outcome.is_upstream() => Self::Alertmanager,
+            "" => Self::Peer,
+            _ => Self::Tocsin,
+        }
+    }
+}
+
+/// What tells the parts of one page from those of another.
+pub(crate) struct PagePart<'a> {
+    pub(crate) at: Timestamp,
+    pub(crate) receiver: &'a str,
+    pub(crate) integration: &'a str,
+    pub(crate) sender: Sender,
+    /// A hash of the firing alerts.
+    pub(crate) alerts: u64,
+}
+
+impl Page {
+    /// A page is looked up for one alert, so the others make no difference.
+    pub(crate) fn part(&self) -> PagePart<'_> {
+        let Self { at, receiver, integration, sender } = self;
+        PagePart { at: *at, receiver, integration, sender: *sender, alerts: 0 }
+    }
+}
+
+/// Keeps one of `parts` for each page. Among those of one time, the first is preferred.
+pub(crate) fn one_per_page<'a, T>(
+    mut parts: Vec<&'a T>,
+    describe: impl Fn(&'a T) -> PagePart<'a>,
+) -> Vec<&'a T> {
+    // The fallback's page is never the same as an Alertmanager's.
+    let content = |part: &'a T| {
+        let PagePart { alerts, receiver, sender, .. } = describe(part);
+        (alerts, receiver, sender == Sender::Tocsin)
+    };
+    // An Alertmanager in tocsin's cluster has each notification recorded twice: as a peer's, and by
+    // confirmation.
+    let channel = |part: &'a T| {
+        let PagePart { integration, sender, .. } = describe(part);
+        (integration, sender)
+    };
+    parts.sort_by_cached_key(|part| (content(part), describe(part).at));
+    let mut pages = Vec::new();
+    for mut rest in parts.chunk_by(|one, other| content(one) == content(other)) {
+        while let Some(first) = rest.first() {
+            let end = describe(first).at + MAX_SPREAD;
+            let (flush, later) = rest.split_at(rest.partition_point(|it| describe(it).at <= end));
+            rest = later;
+            // As many pages as the busiest integration got.
+            let before = pages.len();
+            for (index, part) in flush.iter().enumerate() {
+                let earlier = flush[..index].iter().filter(|one| channel(one) == channel(part));
+                if earlier.count() == pages.len() - before {
+                    pages.push(*part);
+                }
+            }
+        }
+    }
+    pages
+}
