@@ -244,7 +244,7 @@ pub struct Options {
 
     /// Keep a firing alert firing for this long after its endsAt, in tocsin and in the
     /// Alertmanagers, so that a restart of Prometheus does not resolve it. 15m suits Prometheus's
-    /// defaults. An explicit resolve applies at once. Inhibition sources are not extended.
+    /// defaults. An explicit resolve applies at once.
     #[arg(long = "alerts.timeout-grace", help_heading = ALERTS, value_name = "DURATION",
         default_value = "0s", value_parser = parse_grace)]
     pub timeout_grace: Duration,

@@ -290,11 +290,21 @@ impl Alertmanager {
         self.has_new_process = self.started_at.is_none_or(|known| started_at > known);
     }
 
+    /// Records the start time of a process that has kept running while tocsin restarted.
+    pub(super) fn resumed(&mut self, at: Timestamp, now: Timestamp) {
+        self.mark_healthy(now);
+        (self.started_at, self.has_new_process) = (Some(at), false);
+    }
+
     /// Records a restart. Queued alerts then wait until the firing alerts have been resent.
     pub(super) fn restarted(&mut self, at: Timestamp, now: Timestamp) {
-        self.mark_healthy(now);
-        self.started_at = Some(at);
-        (self.has_restarted, self.has_new_process) = (true, false);
+        self.resumed(at, now);
+        self.has_restarted = true;
+    }
+
+    /// Whether resolves wait until a restarted process has the firing alerts again.
+    pub(super) fn holds_resolves(&self) -> bool {
+        self.has_restarted || self.hold_check_at.is_some()
     }
 
     /// Forgets alerts that no longer need to be sent.

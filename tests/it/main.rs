@@ -31,6 +31,7 @@ mod eventual_state;
 mod example_configs;
 mod expand_env;
 mod explain_confirmation;
+mod explain_senders;
 mod fallback;
 mod file_systems;
 mod forwarding;

@@ -42,11 +42,11 @@ pub(crate) async fn get(
     let Some(history) = sources.history.clone() else {
         return without_evidence("The history is disabled (--history.enabled=false).");
     };
-    let query = Query::new(query);
+    let (query, unreceived) = (Query::new(query), daemon.unreceived());
     let result = run_with_permit(permit, move || {
         let since = time(&query, "since")?.unwrap_or(sources.now - DEFAULT_PERIOD);
         let zone = Zone::named(query.last("tz"));
-        report(&sources, &history, since, margin, &zone).map_err(|error| match &error {
+        report(&sources, &history, unreceived, since, margin, &zone).map_err(|error| match &error {
             CompareError::TooLarge => error_response(StatusCode::BAD_REQUEST, &error.to_string()),
             CompareError::History(error) => history_error(error),
         })

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::cli::dry_run::{DryRun, FOREVER};
 use crate::engine::VirtualRun as _;
 use crate::engine::{Plan, Report, RequestStatus};
-use crate::history::{Firing, RecordedPeriod, Rule, Rules, mute_reason};
+use crate::history::{RecordedFiring, RecordedPeriod, Rule, Rules, mute_reason};
 use crate::model::{LabelSet, Silence, Timestamp, hash_labels};
 
 /// The simulation starts this much earlier than the requested period, so that groups which had
@@ -243,7 +243,7 @@ fn steps(recorded: &RecordedPeriod, start: Timestamp) -> Vec<(Timestamp, Step<'_
 
 /// Returns when the resolve was received and the alert's `endsAt`. They are equal for an alert that
 /// timed out.
-fn end(times: &Firing) -> (Timestamp, Timestamp) {
+fn end(times: &RecordedFiring) -> (Timestamp, Timestamp) {
     let Some(ends_at) = times.resolved_at else {
         return [times.received_at[0] + FOREVER; 2].into();
     };

@@ -4,7 +4,7 @@
 //! keys that decide who is notified, and when, are read. All others are ignored, including every
 //! file name and URL.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
@@ -20,6 +20,8 @@ pub struct Outline {
     pub route: RouteOutline,
     /// The kind of each integration, by receiver.
     pub integrations: BTreeMap<String, Vec<String>>,
+    /// The receiver, kind and index of each integration with `send_resolved: true`.
+    pub sends_resolved: BTreeSet<(String, String, u32)>,
 }
 
 /// Fields that are `None` are inherited.
@@ -51,10 +53,11 @@ impl Outline {
                 return None;
             };
             let receivers = root.get("receivers").map(|list| list.items()).unwrap_or_default();
-            Some(Self {
-                route: route.fields(decode_route)?,
-                integrations: receivers.iter().filter_map(decode_receiver).collect(),
-            })
+            let mut sends_resolved = BTreeSet::new();
+            let receivers =
+                receivers.iter().filter_map(|it| decode_receiver(it, &mut sends_resolved));
+            let integrations = receivers.collect();
+            Some(Self { route: route.fields(decode_route)?, integrations, sends_resolved })
         });
         read.map(|(outline, _)| outline)
     }
@@ -94,12 +97,20 @@ fn decode_all_matchers(fields: &mut Fields<'_>) -> Matchers {
 }
 
 /// The notification log names every kind after its key, so a newer kind needs no decoder.
-fn decode_receiver(receiver: &Value<'_>) -> Option<(String, Vec<String>)> {
+fn decode_receiver(
+    receiver: &Value<'_>,
+    sends_resolved: &mut BTreeSet<(String, String, u32)>,
+) -> Option<(String, Vec<String>)> {
     let name = String::decode(&receiver.get("name")?)?;
     let mut kinds = Vec::new();
     for (key, list) in receiver.entries() {
         if let Some(kind) = key.strip_suffix("_configs") {
-            kinds.extend(list.items().iter().map(|_| kind.to_owned()));
+            for (index, item) in (0..).zip(list.items()) {
+                kinds.push(kind.to_owned());
+                if item.get("send_resolved").and_then(|it| bool::decode(&it)) == Some(true) {
+                    sends_resolved.insert((name.clone(), kind.to_owned(), index));
+                }
+            }
         }
     }
     Some((name, kinds))

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Handle;
 use crate::daemon::confirm::{DeliveryStatus, Summary};
+use crate::engine::Unreceived;
 use crate::model::{Confirmation, LabelSet};
 
 impl Handle {
@@ -11,6 +12,11 @@ impl Handle {
     #[must_use]
     pub fn confirmations(&self, labels: &LabelSet) -> Option<Vec<Confirmation>> {
         Some(self.confirmation()?.states.of(labels).to_vec())
+    }
+
+    /// The Alertmanagers' notifications of alerts that this tocsin has not received.
+    pub(crate) fn unreceived(&self) -> Vec<Unreceived> {
+        self.confirmation().map(|summary| summary.unreceived.clone()).unwrap_or_default()
     }
 
     pub(super) fn confirmation(&self) -> Option<Arc<Summary>> {

@@ -10,7 +10,7 @@ use rusqlite::{Connection, params};
 use super::schema::{PAGE_PAYLOAD_BYTES, from_nanos, millis, nanos, timestamp};
 use super::texts::{ContentLocation, ContentWriter};
 use crate::history::event::PushOrigin;
-use crate::history::types::Firing;
+use crate::history::types::RecordedFiring;
 use crate::model::{Alert, HashedMap, Timestamp};
 
 const CHANGE_BYTES: usize = 25;
@@ -157,7 +157,7 @@ impl DecodedChange {
 pub(crate) struct Span {
     /// The hash of the alert's labels.
     pub(crate) alert: u64,
-    pub(crate) times: Firing,
+    pub(crate) times: RecordedFiring,
     /// True if the alert's arrival is not recorded.
     pub(crate) lacks_start: bool,
     pub(crate) texts: ContentLocation,
@@ -192,7 +192,7 @@ pub(crate) fn firings(
                 }
                 continue;
             }
-            let times = Firing {
+            let times = RecordedFiring {
                 starts_at: timestamp(change.since),
                 accepted_at: timestamp(change.received_at),
                 resolved_at: None,
@@ -245,7 +245,7 @@ pub(crate) fn firings_between(
 
 /// Keeps a firing from ending before it starts. Both times come from rule engines: `startsAt` can be
 /// in the future, and a resolve can be backdated.
-fn order_times(times: &mut Firing) {
+fn order_times(times: &mut RecordedFiring) {
     if let Some(resolved_at) = times.resolved_at.filter(|end| *end < times.starts_at) {
         times.starts_at = times.began();
         times.resolved_at = Some(resolved_at.max(times.starts_at));
@@ -457,7 +457,7 @@ mod tests {
         let shown = |of: u64, until: i64| -> Vec<_> {
             let firings = firings(&file, |alert| alert == of, until * 1000).unwrap();
             let times = |span: Span| {
-                let Firing { accepted_at, resolved_at, .. } = span.times;
+                let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
                 (span.alert, accepted_at.unix_seconds(), resolved_at.map(Timestamp::unix_seconds))
             };
             firings.into_iter().map(times).collect()

@@ -16,7 +16,7 @@ use crate::history::format::texts::ContentReader;
 use crate::history::format::{blocks, forwarded};
 use crate::history::handle::History;
 use crate::history::records::{Escalation, NotificationOutcome};
-use crate::history::types::Firing;
+use crate::history::types::RecordedFiring;
 use crate::history::write::receiver_tests::RECEIVER_TEST;
 use crate::model::{EscalateWhen, HashedMap, LabelSet, NotificationReason, Outcome, Timestamp};
 
@@ -38,7 +38,7 @@ pub struct Activity {
     /// Oldest first.
     pub notifications: Vec<ActivityRecord>,
     /// Oldest first.
-    pub firings: Vec<(u64, Firing)>,
+    pub firings: Vec<(u64, RecordedFiring)>,
     /// Only `alertname`, unless the alert has fired more than once.
     pub labels: HashedMap<LabelSet>,
     /// When each acknowledged firing began, and when it was first acknowledged.
@@ -187,7 +187,7 @@ impl Activity {
             if self.bytes + transient > limit {
                 return Ok(false);
             }
-            let Firing { accepted_at, resolved_at, .. } = span.times;
+            let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
             let next = forwarded.partition_point(|one| *one < (span.alert, millis(accepted_at)));
             let is_forwarded = forwarded.get(next).is_some_and(|(alert, at)| {
                 let ended_at = resolved_at.map(|end| end.max(accepted_at) + PUSH_TIME);

@@ -18,7 +18,7 @@ use crate::history::records::{
     DecisionRecord, ForwardRecord, NotificationOutcome, NotificationRecord,
 };
 use crate::history::rules::Rule;
-use crate::history::types::Firing;
+use crate::history::types::RecordedFiring;
 use crate::model::{HashedMap, LabelSet, Outcome, Timestamp, hash_labels};
 
 /// How many of the newest firings, notifications and forwarding outcomes are read.
@@ -35,9 +35,9 @@ pub struct AlertHistory {
     /// The alert's content when it last started firing.
     pub alert: Option<AlertContent>,
     /// Newest first.
-    pub firings: Vec<Firing>,
+    pub firings: Vec<RecordedFiring>,
     /// The first firing after the requested time.
-    pub next_firing: Option<Firing>,
+    pub next_firing: Option<RecordedFiring>,
     /// True if the latest firing was first recorded with a notification or its resolve, and not on
     /// arrival.
     pub lacks_start: bool,
@@ -88,7 +88,7 @@ impl History {
 struct Found {
     /// Oldest first. The other lists are newest first.
     firings: Vec<Span>,
-    next_firing: Option<Firing>,
+    next_firing: Option<RecordedFiring>,
     own: Vec<(IndexEntry, bool)>,
     upstream: Vec<(IndexEntry, bool)>,
     /// The notifications from before the latest firing.

@@ -5,20 +5,12 @@ use rusqlite::{Connection, OptionalExtension as _, Row};
 use crate::history::format::details;
 use crate::history::format::notified::IndexEntry;
 use crate::history::format::schema::timestamp;
+use crate::history::pages::{Page, Sender};
 use crate::history::records::NotificationOutcome;
 use crate::model::Timestamp;
 
 /// How many of the newest pages are read.
 const MAX_PAGES: usize = 200;
-
-/// A delivered notification, by tocsin or an Alertmanager, that had the alert as firing.
-#[derive(Debug, Clone)]
-pub struct Page {
-    /// The time of the flush.
-    pub at: Timestamp,
-    pub receiver: String,
-    pub integration: String,
-}
 
 /// The pages before an alert's latest firing.
 #[derive(Debug, Clone, Default)]
@@ -39,7 +31,7 @@ impl EarlierPages {
         since: i64,
     ) -> rusqlite::Result<Self> {
         let mut query = connection.prepare_cached(
-            "SELECT receiver, integration, omitted FROM notifications WHERE id = ?",
+            "SELECT receiver, integration, why, omitted FROM notifications WHERE id = ?",
         )?;
         let mut delivered = entries.iter().filter_map(|(entry, firing)| {
             let outcomes = [NotificationOutcome::Notified, NotificationOutcome::UpstreamNotified];
@@ -49,7 +41,8 @@ impl EarlierPages {
         for entry in delivered.by_ref().take(MAX_PAGES) {
             let read = |row: &Row<'_>| {
                 let (receiver, integration) = (row.get(0)?, row.get(1)?);
-                let page = Page { at: timestamp(entry.at), receiver, integration };
+                let sender = Sender::of(entry.outcome, row.get_ref(2)?.as_str()?);
+                let page = Page { at: timestamp(entry.at), receiver, integration, sender };
                 Ok((!details::is_omitted(row, alert)?).then_some(page))
             };
             pages.extend(query.query_row([entry.id], read).optional()?.flatten());

@@ -8,7 +8,7 @@ use super::recorded::{HistoryReader, RecordedNotification};
 use super::search::{SearchEntry, entry_by_id};
 use crate::history::error::HistoryError;
 use crate::history::handle::History;
-use crate::history::types::Firing;
+use crate::history::types::RecordedFiring;
 use crate::model::{Fingerprint, LabelSet, Matcher, Silence, hash_labels};
 
 /// The longest expected delay between a resolve and its notification.
@@ -20,7 +20,7 @@ pub struct NotificationDetail {
     /// The result of the requested notification.
     pub entry: SearchEntry,
     /// The firings of its alerts and of the alerts that inhibited them, oldest first.
-    pub firings: Vec<(LabelSet, Firing)>,
+    pub firings: Vec<(LabelSet, RecordedFiring)>,
     /// All notifications since the first firing. The requested one is last.
     pub notifications: Vec<RecordedNotification>,
     /// The silences and acknowledgements that matched one of the alerts.
@@ -54,7 +54,7 @@ impl History {
 fn firings(
     recording: &HistoryReader,
     notification: &RecordedNotification,
-) -> Result<Vec<(LabelSet, Firing)>, HistoryError> {
+) -> Result<Vec<(LabelSet, RecordedFiring)>, HistoryError> {
     let at = notification.at;
     let own: HashSet<u64> = notification.alerts.iter().map(|(alert, _)| *alert).collect();
     let mut newest_first = recording.firings(at - RESOLVE_LOOKBACK, at)?;

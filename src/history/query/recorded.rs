@@ -12,7 +12,7 @@ use crate::history::format::schema::{from_nanos, millis, timestamp};
 use crate::history::format::texts::ContentReader;
 use crate::history::format::{blocks, file, gaps, notified};
 use crate::history::records::NotificationOutcome;
-use crate::history::types::{Firing, Gap};
+use crate::history::types::{Gap, RecordedFiring};
 use crate::model::{Fingerprint, LabelSet, Silence, Timestamp};
 
 /// The history of one period.
@@ -22,7 +22,7 @@ pub struct RecordedPeriod {
     /// The time of the last recorded event.
     pub until: Timestamp,
     /// Oldest first. Some started before `since`.
-    pub firings: Vec<(LabelSet, Firing)>,
+    pub firings: Vec<(LabelSet, RecordedFiring)>,
     /// The latest version of each silence.
     pub silences: Vec<Silence>,
     /// Every version of every silence, with the time it was received, oldest first.
@@ -154,7 +154,7 @@ impl HistoryReader {
         &self,
         since: Timestamp,
         until: Timestamp,
-    ) -> Result<Vec<(LabelSet, Firing)>, HistoryError> {
+    ) -> Result<Vec<(LabelSet, RecordedFiring)>, HistoryError> {
         let period = (millis(since), millis(until));
         let mut firings = if self.is_copy {
             self.copied_firings(period.0, period.1)?
@@ -166,7 +166,11 @@ impl HistoryReader {
         Ok(firings)
     }
 
-    fn copied_firings(&self, since: i64, until: i64) -> rusqlite::Result<Vec<(LabelSet, Firing)>> {
+    fn copied_firings(
+        &self,
+        since: i64,
+        until: i64,
+    ) -> rusqlite::Result<Vec<(LabelSet, RecordedFiring)>> {
         let mut query = self.connection.prepare(
             "SELECT labels, starts_at, accepted_at, resolved_at, timed_out, heard_at, heard_resolved_at \
              FROM firings JOIN alerts ON alerts.id = alert \
@@ -175,7 +179,7 @@ impl HistoryReader {
         let firings = query.query_map([since, until], |row| {
             let labels: BTreeMap<String, String> =
                 serde_json::from_str(&row.get::<_, String>(0)?).unwrap_or_default();
-            let times = Firing {
+            let times = RecordedFiring {
                 starts_at: timestamp(row.get(1)?),
                 accepted_at: timestamp(row.get(2)?),
                 resolved_at: row.get::<_, Option<i64>>(3)?.map(timestamp),
@@ -269,7 +273,7 @@ impl HistoryReader {
 pub(super) fn with_labels(
     connection: &Connection,
     spans: Vec<blocks::Span>,
-) -> impl Iterator<Item = rusqlite::Result<(LabelSet, Firing)>> {
+) -> impl Iterator<Item = rusqlite::Result<(LabelSet, RecordedFiring)>> {
     let mut texts = ContentReader::new(connection);
     spans.into_iter().map(move |span| {
         let labels = texts.labels(span.texts)?.and_then(LabelSet::from_packed);

@@ -11,7 +11,7 @@ use crate::history::format::{blocks, details, notified, upstream};
 use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::history::rules::Rules;
-use crate::history::types::Firing;
+use crate::history::types::RecordedFiring;
 use crate::model::{ConfirmationState, HashedMap, LabelSet, Silence, Timestamp};
 
 /// The most memory that a comparison may take, if the process can spare it.
@@ -28,7 +28,7 @@ pub struct ShadowPeriod {
     /// When shadow mode began, or a later time before the period.
     pub started_at: Timestamp,
     /// The firings that overlap the period, oldest first.
-    pub firings: Vec<(LabelSet, Firing)>,
+    pub firings: Vec<(LabelSet, RecordedFiring)>,
     /// By the alerts' label hashes, oldest first, each with whether it lists the alert as firing.
     pub records: HashedMap<Vec<(Arc<ShadowRecord>, bool)>>,
     pub silences: Vec<Silence>,

@@ -179,6 +179,7 @@ fn events() -> Named<DeliveryEvent> {
         Overdue(OverdueChanges {
             added: vec![(AlertId(7), [1; 16], 8)],
             removed: vec![(AlertId(9), [2; 16])],
+            reasons: Vec::new(),
         }),
     )
 }
