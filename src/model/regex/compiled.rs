@@ -21,8 +21,8 @@ struct Compiled {
     source: Range<usize>,
     /// The pattern in the `regex` crate's syntax.
     pattern: String,
-    /// With [`FastPath::Literals`] or above [`MAX_PROGRAM_STEPS`], compiled on first use. `None` if
-    /// it is too large.
+    /// Compiled on first use for a trusted matcher, with [`FastPath::Literals`], or above
+    /// [`MAX_PROGRAM_STEPS`]. `None` if it is too large.
     program: OnceLock<Option<::regex::Regex>>,
     /// The automaton's size for an untrusted pattern, otherwise 0.
     steps: u64,
@@ -90,7 +90,10 @@ impl Regex {
             lazy_dfa.compiled(&rewritten.pattern).ok_or_else(too_large)?;
         } else if rewritten.literals.is_none() {
             let built = build(&rewritten.pattern, steps).ok_or_else(too_large)?;
-            program.get_or_init(|| Some(built));
+            // Of thousands of routes, the index selects few, and each automaton takes 30 KB.
+            if steps > 0 || prefix != "^(?:" {
+                program.get_or_init(|| Some(built));
+            }
         }
         let fast_path = match rewritten.literals {
             Some(literals) => FastPath::Literals(literals),
