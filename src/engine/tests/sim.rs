@@ -87,6 +87,7 @@ pub(super) fn plan(routes: Vec<RouteDefinition>) -> PlanDefinition {
 pub(super) enum Answer {
     Ok,
     Retry,
+    RateLimited,
     Refuse,
     /// Receives the request and never responds.
     Never,
@@ -322,6 +323,12 @@ impl VirtualRun for Sim {
             Answer::Retry => DeliveryOutcome::Retry {
                 error: "503 Service Unavailable".to_owned(),
                 reason: FailureReason::ServerError,
+                unconfirmed: false,
+                after: None,
+            },
+            Answer::RateLimited => DeliveryOutcome::Retry {
+                error: "429 Too Many Requests".to_owned(),
+                reason: FailureReason::RateLimited,
                 unconfirmed: false,
                 after: None,
             },

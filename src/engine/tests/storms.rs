@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, sent};
+use super::stages::silence;
 use crate::engine::{Cluster, DeliveryEvent, Event, RouteDefinition};
 use crate::model::Outcome;
 
@@ -112,6 +113,39 @@ fn a_queued_group_is_notified_after_its_alert_was_replaced() {
     sim.resolve(&[("name", "c")]);
     sim.advance(secs(210));
     assert_eq!(sim.take_sent()[2..], [sent(230, &["c"])]);
+}
+
+#[test]
+fn a_rate_limited_resolve_is_dropped_when_its_alert_fires_again() {
+    let mut sim = storm(&[]);
+    sim.latency = secs(0);
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(40));
+    sim.answers.insert("team".to_owned(), Answer::RateLimited);
+    sim.resolve(&[("name", "a")]);
+    sim.advance(secs(300));
+    sim.fire(&[("name", "a")]);
+    sim.answers.clear();
+    sim.advance(secs(600));
+    let messages = Vec::from_iter(sim.take_sent().into_iter().flat_map(|(_, names)| names));
+    assert_eq!(messages, ["a", "a"]);
+}
+
+#[test]
+fn a_retry_leaves_out_a_silenced_alert_which_is_sent_when_the_silence_ends() {
+    let mut sim = storm(&[]);
+    sim.latency = secs(0);
+    sim.answers.insert("team".to_owned(), Answer::Retry);
+    ["1", "2"].iter().for_each(|disk| sim.fire(&[("name", "a"), ("disk", disk)]));
+    sim.advance(secs(31));
+    let silence = Box::new(silence(&["disk=2"], 300));
+    sim.handle(Event::SilenceSet { silence, new_id: "id".into() });
+    sim.answers.clear();
+    sim.advance(secs(400));
+    let sizes =
+        Vec::from_iter(sim.take_sent().into_iter().map(|(at, names)| (at / 60, names.len())));
+    assert_eq!(sizes, [(1, 1), (6, 2)]);
+    assert!(sim.engine.delivery().balance().is_balanced());
 }
 
 #[test]

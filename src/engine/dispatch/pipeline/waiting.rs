@@ -43,9 +43,10 @@ fn newer_receipts(run: &IntegrationRun, context: &FlushContext<'_>) -> Option<Re
         .then(|| run.receipts(context.group, context.nflog))
 }
 
-/// Returns true if the run would close an incident although one of its alerts fires again.
+/// Returns true if a rate limit has held a run back that would close an incident, and one of its
+/// alerts fires again.
 fn is_false_resolve(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    !context.scheduler.is_suspended
+    run.ticket.is_limited
         && batch.firing(run.bit).next().is_none()
         && run.alerts(batch).any(|alert| fires_now(alert, context))
 }

@@ -204,7 +204,7 @@ impl Alertmanager {
         }
         run.was_attempted = true;
         match answer {
-            Answer::Retry | Answer::Lost => {
+            Answer::Retry | Answer::RateLimited | Answer::Lost => {
                 run.due = Some((self.now + secs(10)).min(flush.deadline))
             }
             Answer::Never => run.due = Some(flush.deadline),
