@@ -26,6 +26,9 @@ const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 const BISECT_RESET_FAILURES: u32 = 8;
 /// How often an ongoing outage is logged.
 const OUTAGE_LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// Pushes count as blocked once only empty ones have been accepted for this long. Bisecting a batch
+/// with a bad alert takes less.
+const BLOCKED_AFTER: Duration = Duration::from_secs(5);
 
 /// The result of the last request to an Alertmanager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -112,6 +115,11 @@ pub(super) struct Alertmanager {
     /// Whether the last request was a probe.
     was_probed: bool,
     outage_logged_at: Option<Instant>,
+    /// The last logged error, while it accepts empty pushes but no alerts, as behind a web application
+    /// firewall. That starts no backoff, because the next alert may pass.
+    pub(super) blocked: Option<LastResponse>,
+    /// From when another such failure sets `blocked` and is logged.
+    blocked_check_at: Option<Instant>,
     /// Whether the store was last told of an outage or of its end.
     reported_failing: Option<bool>,
     pub(super) last_response: Option<LastResponse>,
@@ -147,6 +155,8 @@ impl Alertmanager {
             accepted_at: None,
             was_probed: false,
             outage_logged_at: None,
+            blocked: None,
+            blocked_check_at: None,
             reported_failing: None,
             last_response: None,
             tocsin: None,
@@ -310,6 +320,9 @@ impl Alertmanager {
     /// Forgets alerts that no longer need to be sent.
     pub(super) fn skip(&mut self, ids: &[AlertId]) {
         self.bisector.forget(ids);
+        if self.len() == 0 {
+            self.mark_unblocked();
+        }
         if self.is_failing() {
             // The queue may be empty now, so only a handshake can show that it has recovered.
             self.needs_handshake = true;
@@ -340,12 +353,19 @@ impl Alertmanager {
                 if batch.ids.is_empty() {
                     return None;
                 }
+                self.mark_unblocked();
                 self.bisector.record_success(&batch.ids, instant);
                 return None;
             }
             PostVerdict::Rejected { reason, permanent } => {
                 self.mark_healthy(now);
-                (reason, self.bisector.record_failure(batch.ids, permanent, instant))
+                let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
+                if permanent || rejected.is_some() {
+                    self.mark_unblocked();
+                } else {
+                    self.mark_blocked(&reason, now, instant);
+                }
+                (reason, rejected)
             }
             PostVerdict::Failed { reason, is_server_error, retry_after } => {
                 let rejected = if is_server_error {
@@ -387,6 +407,26 @@ impl Alertmanager {
         self.failures = 0;
         self.backoff_until = None;
         self.outage_logged_at = None;
+    }
+
+    fn mark_blocked(&mut self, reason: &str, now: Timestamp, instant: Instant) {
+        if instant < *self.blocked_check_at.get_or_insert(instant + BLOCKED_AFTER) {
+            return;
+        }
+        self.blocked_check_at = Some(instant + OUTAGE_LOG_INTERVAL);
+        let (at, error) = (now.to_rfc3339_millis(), reason.to_owned());
+        self.blocked = Some(LastResponse { at, delivered: false, error });
+        error!(
+            component = "notifier",
+            alertmanager = %self.destination.url,
+            count = self.len(),
+            err = reason,
+            "Only empty pushes are accepted; retrying. Check any proxy or firewall in between"
+        );
+    }
+
+    fn mark_unblocked(&mut self) {
+        (self.blocked, self.blocked_check_at) = (None, None);
     }
 
     /// Starts a backoff and logs the outage.
