@@ -19,7 +19,7 @@ const EXPLAIN_BUDGET: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CompareError {
-    #[error("The period has too many notifications. Choose a shorter one with --since.")]
+    #[error("The period exceeds the memory limit. Choose a shorter one with --since.")]
     TooLarge,
     #[error(transparent)]
     History(#[from] HistoryError),

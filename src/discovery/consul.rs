@@ -16,6 +16,7 @@ use super::metrics::Metrics;
 use super::outage::{Outage, Severity};
 use super::refresh::Updates;
 use super::target_group::{ADDRESS, TargetGroup, join_host_port};
+use crate::blocking::run_sized;
 use crate::config::ConsulSdConfig;
 use crate::model::{LabelSet, to_legacy_label_name};
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
@@ -315,8 +316,8 @@ impl ConsulDiscovery {
             .headers
             .get("x-consul-index")
             .and_then(|index| index.to_str().ok()?.parse().ok());
-        let decoded = serde_json::from_slice(&response.body).map_err(|error| error.to_string())?;
-        Ok((index.unwrap_or(0), decoded))
+        let decoded = run_sized(response.body.len(), || serde_json::from_slice(&response.body));
+        Ok((index.unwrap_or(0), decoded.map_err(|error| error.to_string())?))
     }
 }
 

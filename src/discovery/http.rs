@@ -6,6 +6,7 @@ use ::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use super::metrics::{Metrics, RefreshMetrics};
 use super::refresh::{Updates, poll};
 use super::target_group::TargetGroup;
+use crate::blocking::run_sized;
 use crate::config::HttpSdConfig;
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 
@@ -86,7 +87,8 @@ fn decode(response: &Response) -> Result<Vec<TargetGroup>, String> {
     if response.truncated {
         return Err(format!("the response is larger than {} MiB", MAX_BODY_BYTES >> 20));
     }
-    TargetGroup::from_json(&response.body).map_err(|error| error.to_string())
+    run_sized(response.body.len(), || TargetGroup::from_json(&response.body))
+        .map_err(|error| error.to_string())
 }
 
 /// Accepts what Prometheus does: `application/json` with an optional UTF-8 charset, in any case.

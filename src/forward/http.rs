@@ -10,7 +10,12 @@ use tokio::time::Instant;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
 use super::post::{Api, BoxFuture, Post, PostError, PostRequest, PostResponse, StatusResponse};
+<<<<<<< Updated upstream
 use crate::config::{AlertmanagerConfig, parse_url};
+=======
+use crate::blocking::run_sized;
+use crate::config::AlertmanagerConfig;
+>>>>>>> Stashed changes
 use crate::model::{GettableAlert, LabelSet, Timestamp};
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response, SendError};
 
@@ -136,11 +141,13 @@ impl Post for HttpPost {
             request.max_response_bytes = MAX_ALERTS_BYTES;
             let response =
                 client.send(request).await.map(|response| response.body).unwrap_or_default();
-            let alerts: Vec<GettableAlert> = serde_json::from_slice(&response).unwrap_or_default();
             let labels = |alert: &GettableAlert| {
                 alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
             };
-            alerts.iter().map(|alert| (labels(alert), alert.updated_at.at)).collect()
+            run_sized(response.len(), || {
+                let alerts: Vec<_> = serde_json::from_slice(&response).unwrap_or_default();
+                alerts.iter().map(|alert| (labels(alert), alert.updated_at.at)).collect()
+            })
         })
     }
 }

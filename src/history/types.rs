@@ -15,7 +15,8 @@ pub struct Settings {
     pub retention_time: Duration,
     /// `--history.retention.size`
     pub retention_bytes: u64,
-    /// The memory limit for alerts while a lost history is rebuilt from the journal.
+    /// The memory limit for alerts while a lost history is rebuilt from the journal, and for a
+    /// report or a comparison.
     pub rebuild_memory_bytes: usize,
     /// The clock that retention uses.
     pub clock: fn() -> Timestamp,

@@ -41,7 +41,7 @@ impl Request {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReportError {
-    #[error("the period has too many notifications; use a shorter --since")]
+    #[error("the period exceeds the memory limit; use a shorter --since")]
     TooLarge,
     #[error(transparent)]
     History(#[from] HistoryError),

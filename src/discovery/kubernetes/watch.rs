@@ -15,6 +15,7 @@ use super::access::Access;
 use super::cluster::Change;
 use super::collection::{Collection, Kind};
 use super::object::Object;
+use crate::blocking::run_sized;
 use crate::discovery::metrics::Metrics;
 use crate::discovery::outage::{Outage, Severity};
 use crate::net::{Request, Response, SendError, StreamedResponse};
@@ -167,7 +168,8 @@ impl Watcher {
                 return Err(error_from_response(&response));
             }
             bytes += response.body.len();
-            let page: List<'_> = serde_json::from_slice(&response.body).map_err(|error| {
+            let page = run_sized(response.body.len(), || serde_json::from_slice(&response.body));
+            let page: List<'_> = page.map_err(|error| {
                 let what = if response.truncated {
                     "a page is too large".to_owned()
                 } else {
@@ -175,9 +177,9 @@ impl Watcher {
                 };
                 WatchError::Rejected(format!("list: {what}"))
             })?;
-            for item in page.items.unwrap_or_default() {
-                objects.push(self.read(item)?);
-            }
+            let items = page.items.into_iter().flatten().map(|item| self.read(item));
+            objects
+                .extend(run_sized(response.body.len(), || items.collect::<Result<Vec<_>, _>>())?);
             if bytes > MAX_LIST_BYTES || objects.len() > MAX_OBJECTS {
                 return Err(too_many());
             }

@@ -4,9 +4,10 @@
 //! same. Routes that share all of these are paired up by their order. A surviving group keeps its
 //! alerts, timers and requests in flight. Changed intervals apply from its next flush.
 //!
-//! All alerts are routed again, and leave the groups that their routes no longer lead to. If an
-//! integration that still exists was sent an alert as firing, or is being sent it, the alert stays
-//! as an orphan until its resolve is sent. That way no incident is left open.
+//! If the matchers have changed, all alerts are routed again. They leave the groups that their
+//! routes no longer lead to. If an integration that still exists was sent an alert as firing, or is
+//! being sent it, the alert stays as an orphan until its resolve is sent. That way no incident is
+//! left open.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -53,7 +54,9 @@ impl LocalDelivery {
         for (id, alert) in alerts {
             self.inhibitor.update(&plan, *id, alert);
         }
+        let mut matched = HashMap::new();
         if let Some(old) = old {
+            matched = self.unchanged_matches(&old, &plan);
             self.carry_over(&old, &plan, now);
         }
         for (id, counts) in &mut self.counts.integrations {
@@ -68,7 +71,7 @@ impl LocalDelivery {
             .iter_mut()
             .flatten()
             .for_each(|group| group.mark_logged(&self.nflog));
-        let groups_by_alert = self.reroute(&plan, alerts, now);
+        let groups_by_alert = self.reroute(&plan, alerts, matched, now);
         for slot in slots {
             let was_rerouted = self.remove_rerouted(slot, &groups_by_alert, now);
             let has_unnotified_alerts =
@@ -150,6 +153,26 @@ impl LocalDelivery {
         true
     }
 
+    /// The routes that each grouped alert matches, if the plans match alike. Evaluating the matchers
+    /// of many alerts can take seconds.
+    fn unchanged_matches(&self, old: &Plan, plan: &Plan) -> HashMap<AlertId, Vec<usize>> {
+        let mut matched: HashMap<AlertId, Vec<usize>> = HashMap::new();
+        let [before, after] =
+            [old, plan].map(|plan| plan.routes.iter().map(|route| (&route.id, route.continues)));
+        if before.eq(after) {
+            for group in self.dispatcher.groups() {
+                // Derived routes come after those of the tree.
+                let route = group.route.filter(|index| *index < plan.routes.iter().len());
+                let Some(route_index) = route else { continue };
+                for member in group.members.iter().filter(|member| !member.orphaned) {
+                    matched.entry(member.id).or_default().push(route_index);
+                }
+            }
+        }
+        matched.values_mut().for_each(|routes| routes.sort_unstable());
+        matched
+    }
+
     /// Attaches the groups to their new routes and receivers.
     fn carry_over(&mut self, old: &Plan, plan: &Plan, now: Timestamp) {
         let old_identities: BTreeMap<usize, RouteIdentity> = route_identities(old)
@@ -209,6 +232,7 @@ impl LocalDelivery {
         &mut self,
         plan: &Plan,
         alerts: &[(AlertId, Arc<Alert>)],
+        mut matched: HashMap<AlertId, Vec<usize>>,
         now: Timestamp,
     ) -> HashMap<AlertId, Vec<GroupSlot>> {
         let mut groups_by_alert: HashMap<AlertId, Vec<GroupSlot>> =
@@ -227,7 +251,8 @@ impl LocalDelivery {
             *began_at = member.firing.began_at.max(*began_at);
         }
         for (id, alert) in alerts {
-            for route_index in plan.routes.matching(&alert.labels) {
+            let routes = matched.remove(id).filter(|_| self.grace.is_firing(alert, now));
+            for route_index in routes.unwrap_or_else(|| plan.routes.matching(&alert.labels)) {
                 let Some(route) = plan.routes.get(route_index) else { continue };
                 let labels = route.options.group_labels(&alert.labels);
                 let found = self.dispatcher.find(route_index, &labels);

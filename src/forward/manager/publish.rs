@@ -38,10 +38,9 @@ impl Manager {
                 .behind
                 .with_label_values(label)
                 .set(f64::from(u8::from(alertmanager.queue.is_behind())));
-            metrics
-                .failing
-                .with_label_values(label)
-                .set(f64::from(u8::from(alertmanager.is_failing())));
+            metrics.failing.with_label_values(label).set(f64::from(u8::from(
+                alertmanager.is_failing() || alertmanager.blocked.is_some(),
+            )));
         }
     }
 }

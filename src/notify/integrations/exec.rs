@@ -15,6 +15,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command};
 
+use crate::blocking::run_blocking;
 use crate::config::Secret;
 use crate::config::alertmanager::ExecConfig;
 use crate::model::{FailureReason, format_duration};
@@ -93,7 +94,9 @@ impl Notifier for Exec {
                 attempt.add_secret(value);
             }
             attempt.permit_sending()?;
-            let child = self.spawn().map_err(|error| spawn_failure(&self.program, &error))?;
+            // This waits until the program is loaded, and its disk may hang.
+            let child = run_blocking(|| self.spawn())
+                .map_err(|error| spawn_failure(&self.program, &error))?;
             match tokio::time::timeout(self.timeout, run(child, input)).await {
                 Ok(Ok((status, stdout, stderr))) => self.check_exit(status, stdout, &stderr),
                 Ok(Err(error)) => Err(Failure::retryable(format!("{}: {error}", self.program))),

@@ -150,6 +150,24 @@ async fn a_failing_alert_stays_pending_while_nothing_else_is_accepted() {
     assert_eq!(rig.network.names("am"), numbered(0..1));
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_alertmanager_that_accepts_only_empty_pushes_is_failing() {
+    for code in [403, 502] {
+        let rig = Rig::with(&["am"], |_| {}).await;
+        rig.network.set("am", Behavior::FailsOn("alert", code));
+        rig.push(rig.firing(numbered(0..3)));
+        for (seconds, failing) in [(2, 0.0), (20, 1.0), (100, 1.0)] {
+            tokio::time::sleep(Duration::from_secs(seconds)).await;
+            assert_eq!(rig.metric("tocsin_alertmanager_failing", "am"), Some(failing), "{code}");
+        }
+        let queue = rig.manager.queues().await.remove(0);
+        assert!(queue.failing && queue.last_response.unwrap().error.contains(&code.to_string()));
+        rig.network.set("am", Behavior::Up);
+        tokio::time::sleep(Duration::from_secs(31)).await;
+        assert_eq!(rig.metric("tocsin_alertmanager_failing", "am"), Some(0.0), "{code}");
+    }
+}
+
 /// If this counted as delivered, neither the Alertmanager nor the fallback would notify.
 #[tokio::test(start_paused = true)]
 async fn a_login_page_is_not_a_delivery() {
