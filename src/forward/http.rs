@@ -10,12 +10,8 @@ use tokio::time::Instant;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
 use super::post::{Api, BoxFuture, Post, PostError, PostRequest, PostResponse, StatusResponse};
-<<<<<<< Updated upstream
-use crate::config::{AlertmanagerConfig, parse_url};
-=======
 use crate::blocking::run_sized;
-use crate::config::AlertmanagerConfig;
->>>>>>> Stashed changes
+use crate::config::{AlertmanagerConfig, parse_url};
 use crate::model::{GettableAlert, LabelSet, Timestamp};
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response, SendError};
 
