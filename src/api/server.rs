@@ -255,6 +255,8 @@ impl Api {
                 metrics::render(&self.config.registry)
             }
             Route::Alertmanagers => operations::alertmanagers(daemon),
+            Route::Check => v1::check::get(daemon, query).await,
+            Route::Drill => v1::check::drill(daemon, query).await,
             Route::Queues => operations::queues(daemon, intake.drops()).await,
             Route::RetryRejected => operations::retry_rejected(daemon, query, mode).await,
             Route::History => v1::history::list(daemon, query, headers, mode).await,

@@ -100,7 +100,7 @@ pub(super) async fn serve_on(
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     tracing::info!(version = env!("CARGO_PKG_VERSION"), "Starting tocsin");
-    if is_standalone(&options.config_files) {
+    if is_standalone(&options) {
         options.cluster = options.cluster.with_default_listen_address();
     }
     let web =

@@ -51,6 +51,7 @@ pub struct Coordinator {
     environment: Box<Environment>,
     matcher_mode: MatcherMode,
     expand_env: bool,
+    default_prometheus: Option<Arc<PrometheusConfig>>,
     subscribers: Vec<Prepare>,
     current: Arc<Config>,
     status: ReloadStatus,
@@ -82,6 +83,7 @@ impl Coordinator {
             environment,
             matcher_mode: MatcherMode::default(),
             expand_env: false,
+            default_prometheus: None,
             subscribers: Vec::new(),
             current: Arc::default(),
             status: ReloadStatus::default(),
@@ -99,6 +101,13 @@ impl Coordinator {
     #[must_use]
     pub fn with_expand_env(mut self, expand_env: bool) -> Self {
         self.expand_env = expand_env;
+        self
+    }
+
+    /// Sets what applies if no file is a `prometheus.yml`.
+    #[must_use]
+    pub fn with_default_prometheus(mut self, config: Option<Arc<PrometheusConfig>>) -> Self {
+        self.default_prometheus = config;
         self
     }
 
@@ -159,7 +168,8 @@ impl Coordinator {
     fn try_reload(&mut self, on_parsed: impl FnOnce(&Config)) -> Result<u64, ConfigError> {
         let loaded =
             load(&self.paths, &self.kinds, &self.environment, self.matcher_mode, self.expand_env)?;
-        let config = Arc::new(loaded.config);
+        let prometheus = loaded.config.prometheus.or_else(|| self.default_prometheus.clone());
+        let config = Arc::new(Config { prometheus, ..loaded.config });
         on_parsed(&config);
         let prepared = self.subscribers.iter_mut().map(|prepare| {
             prepare(&config).map_err(|rejection| match rejection.downcast::<ConfigError>() {

@@ -2,6 +2,7 @@
 //! configuration reloads. The server reaches it through [`Handle`].
 
 mod actor;
+mod check;
 pub mod clock;
 mod cluster;
 mod confirm;
@@ -10,6 +11,7 @@ mod handle;
 mod heartbeat;
 mod host;
 mod options;
+mod prometheus;
 mod receiver_tests;
 mod reload;
 mod start;
@@ -18,13 +20,16 @@ mod telemetry;
 mod ui_folder;
 mod upstream;
 
+pub use check::{DrillError, DrillResult, LinkStatus, Verdict};
 #[cfg(feature = "internals")]
 pub use confirm::DeliveryStatus;
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};
 pub(crate) use heartbeat::monitor::Monitor as HeartbeatMonitor;
 pub use host::systemd;
-pub use options::{BOOLEAN_FLAGS, DeliveryMode, Options, SIDECAR_ADDRESS, UiMode};
+pub use options::{
+    BOOLEAN_FLAGS, COMMAND_USER_AGENT, DeliveryMode, Options, SIDECAR_ADDRESS, UiMode,
+};
 pub use reload::check::{CheckedConfig, check};
 pub(crate) use reload::delivery::ESCALATION_IN_FALLBACK;
 pub use reload::intake_rules::IntakeRules;

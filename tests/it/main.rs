@@ -53,6 +53,7 @@ mod ntfy;
 mod odd_input;
 mod operations;
 mod paging;
+mod protection;
 mod real_peers;
 mod receiver_tests;
 mod regexes;

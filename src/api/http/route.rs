@@ -20,6 +20,10 @@ pub enum Route {
     Metrics,
     /// `GET /api/v1/alertmanagers`, as in Prometheus
     Alertmanagers,
+    /// `GET /api/v1/check`
+    Check,
+    /// `POST /api/v1/check/drill`
+    Drill,
     /// `GET /api/v1/queues`
     Queues,
     /// `POST /api/v1/rejected/retry`
@@ -103,6 +107,8 @@ impl Route {
             Self::Reload => "/-/reload",
             Self::Metrics => "/metrics",
             Self::Alertmanagers => "/api/v1/alertmanagers",
+            Self::Check => "/api/v1/check",
+            Self::Drill => "/api/v1/check/drill",
             Self::Queues => "/api/v1/queues",
             Self::RetryRejected => "/api/v1/rejected/retry",
             Self::History => "/api/v1/history",
@@ -151,6 +157,9 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/-/reload" => Err(NoRoute::Method("POST,PUT")),
         "/metrics" => read(Route::Metrics),
         "/api/v1/alertmanagers" => read(Route::Alertmanagers),
+        "/api/v1/check" => read(Route::Check),
+        "/api/v1/check/drill" if *method == Method::POST => Ok(Route::Drill),
+        "/api/v1/check/drill" => Err(NoRoute::Method("POST")),
         "/api/v1/queues" => read(Route::Queues),
         "/api/v1/rejected/retry" if *method == Method::POST => Ok(Route::RetryRejected),
         "/api/v1/rejected/retry" => Err(NoRoute::Method("POST")),
