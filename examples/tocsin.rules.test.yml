@@ -6,6 +6,25 @@ rule_files:
 evaluation_interval: 1m
 
 tests:
+  - name: only a tocsin that was set up to protect is reported
+    interval: 1m
+    input_series:
+      - series: 'tocsin_protected{job="tocsin", instance="a", expected="true"}'
+        values: 0x20
+      - series: 'tocsin_protected{job="tocsin", instance="b", expected="false"}'
+        values: 0x20
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: TocsinNotProtected
+      - eval_time: 15m
+        alertname: TocsinNotProtected
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, expected: "true", severity: warning }
+            exp_annotations:
+              summary: "tocsin a may not page if Alertmanager does not"
+              description: "Run `tocsin check` to see which link is broken."
+              runbook: docs/runbooks.md#tocsinnotprotected
+
   - name: a fallback from minute 3 to minute 7
     interval: 1m
     input_series:

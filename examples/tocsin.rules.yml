@@ -17,6 +17,16 @@ groups:
           description: "It neither forwards nor notifies. Alerts that it had accepted are delivered when it restarts."
           runbook: docs/runbooks.md#tocsindown
 
+      - alert: TocsinNotProtected
+        expr: tocsin_protected{job="tocsin", expected="true"} == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "tocsin {{ $labels.instance }} may not page if Alertmanager does not"
+          description: "Run `tocsin check` to see which link is broken."
+          runbook: docs/runbooks.md#tocsinnotprotected
+
       - alert: TocsinJournalNotDurable
         expr: tocsin_journal_durable{job="tocsin"} == 0
         for: 1m
@@ -99,7 +109,7 @@ groups:
           runbook: docs/runbooks.md#tocsinalertsstranded
 
       - alert: TocsinAlertsOverdue
-        expr: tocsin_confirmation_alerts{job="tocsin", state="overdue"} > 0
+        expr: tocsin_confirmation_alerts{job="tocsin", state=~"overdue|misrouted"} > 0
         labels:
           severity: critical
         annotations:

@@ -19,7 +19,7 @@ use crate::net::{HttpClient, Request, Response};
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 /// The flags that locate the server.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(super) struct Connection {
     /// URL of the running tocsin: http://HOST:PORT, optionally with USER:PASSWORD@ before the host,
     /// or unix:PATH. Also read from TOCSIN_URL.
@@ -41,6 +41,11 @@ pub(super) struct Connection {
 }
 
 impl Connection {
+    /// For a request that is known to be slow.
+    pub(super) fn with_min_timeout(&self, timeout: Duration) -> Self {
+        Self { timeout: self.timeout.max(timeout), ..self.clone() }
+    }
+
     /// Sends a GET request and returns the status and the JSON body.
     pub(super) fn get(
         &self,

@@ -18,7 +18,7 @@ pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     }
     let socket = SocketOptions { mode: options.socket_mode, group: options.socket_group.clone() };
     let addresses = if options.listen_addresses.is_empty() {
-        default_addresses(&options.config_files)
+        default_addresses(options)
     } else {
         options.listen_addresses.clone()
     };
@@ -29,17 +29,19 @@ pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     Ok(listeners)
 }
 
-/// Returns true if there is an `alertmanager.yml` and no `prometheus.yml`.
-pub(super) fn is_standalone(config_files: &[PathBuf]) -> bool {
+/// Returns true if there is an `alertmanager.yml` and neither a `prometheus.yml` nor
+/// `--prometheus.url`.
+pub(super) fn is_standalone(options: &Options) -> bool {
     let kind = |path: &PathBuf| FileKind::of(path, &text_file::read(path).ok()?).ok();
-    let kinds = config_files.iter().map(kind).filter(|kind| *kind != Some(FileKind::Tocsin));
-    kinds.eq([Some(FileKind::Alertmanager)])
+    let kinds =
+        options.config_files.iter().map(kind).filter(|kind| *kind != Some(FileKind::Tocsin));
+    options.prometheus_url.is_none() && kinds.eq([Some(FileKind::Alertmanager)])
 }
 
 /// Standalone, tocsin listens on Alertmanager's port. A sidecar listens on loopback, and on a Unix
 /// socket if the socket's directory is writable.
-fn default_addresses(config_files: &[PathBuf]) -> Vec<ListenAddress> {
-    if is_standalone(config_files) {
+fn default_addresses(options: &Options) -> Vec<ListenAddress> {
+    if is_standalone(options) {
         return vec![ListenAddress::Tcp { host: String::new(), port: 9093 }];
     }
     let mut addresses = vec![ListenAddress::Tcp {

@@ -13,6 +13,7 @@ macro_rules! println {
 mod ack;
 mod alert;
 mod amtool;
+mod check;
 mod check_config;
 mod cluster;
 mod compare;
@@ -56,6 +57,8 @@ use crate::model::printable;
 const EXAMPLES: &str = "\
 Examples:
   tocsin demo                                    Try tocsin with simulated alerts
+  tocsin --prometheus.url=URL --config.file=FILE Page this file's receivers if Alertmanager does not
+  tocsin check --drill                           Prove that a page would arrive
   tocsin --config.file=prometheus.yml            Forward alerts to this file's Alertmanagers
   tocsin --config.file=alertmanager.yml          Notify receivers, in place of Alertmanager
   tocsin explain alertname=DiskFull --at 03:12   Find out why an alert did or did not page";
@@ -87,6 +90,7 @@ enum Command {
     /// terminal, it exits 0 once an alert has been notified as firing and as resolved, or 1 after
     /// two minutes.
     Demo(demo::Demo),
+    Check(check::Check),
     /// Validate configuration files exactly as startup and reload do.
     CheckConfig(check_config::CheckConfig),
     /// List, add and resolve alerts (amtool-compatible).
@@ -156,6 +160,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let result = match command_line.command {
         None => serve::run(command_line.options),
         Some(Command::Demo(command)) => command.run(),
+        Some(Command::Check(command)) => command.run(),
         Some(Command::CheckConfig(command)) => command.run(),
         Some(Command::Alert(command)) => command.run(),
         Some(Command::Ack(command)) => command.run(),

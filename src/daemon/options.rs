@@ -5,12 +5,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::builder::{OsStringValueParser, TypedValueParser as _};
+use clap::builder::{ArgPredicate, OsStringValueParser, TypedValueParser};
+use clap::error::ErrorKind;
 use clap::{Args, FromArgMatches as _};
+use url::Url;
 
 use super::clock;
 use super::features::Features;
 use super::host::{memory, open_files};
+use super::prometheus::SILENT_ALERT;
 use super::storage::fallback_name;
 use super::telemetry::log::{LogFormat, LogLevel};
 use crate::engine::{self, MatcherDefinition, StoreLimits};
@@ -24,6 +27,9 @@ use crate::{history, journal};
 
 /// The default listen address, unless tocsin replaces an Alertmanager.
 pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9095);
+
+/// The `User-Agent` of tocsin's commands. Their pushes do not show that a rule engine works.
+pub const COMMAND_USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (command)");
 
 /// Boolean flags, which can be negated as `--no-FLAG`.
 pub const BOOLEAN_FLAGS: [&str; 12] = [
@@ -59,8 +65,25 @@ pub struct Options {
     /// section), an alertmanager.yml (notify its receivers) or a tocsin.yml (escalations and
     /// heartbeats). Pass the flag once for each file.
     #[arg(long = "config.file", help_heading = CONFIGURATION, value_name = "FILE",
-        default_value = "prometheus.yml")]
+        default_value = "prometheus.yml",
+        default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]
     pub config_files: Vec<PathBuf>,
+
+    /// URL of the Prometheus to protect. tocsin pages when it is down, and turns on
+    /// --delivery.confirm. Without a prometheus.yml, tocsin forwards to its Alertmanagers.
+    #[arg(long = "prometheus.url", help_heading = CONFIGURATION, value_name = "URL",
+        value_parser = PrometheusUrl)]
+    pub prometheus_url: Option<Url>,
+
+    /// File with the CA and the credentials for --prometheus.url, in http_config format.
+    #[arg(long = "prometheus.http.config.file", help_heading = CONFIGURATION, value_name = "FILE",
+        requires = "prometheus_url")]
+    pub prometheus_http_config: Option<PathBuf>,
+
+    /// Interval between polls of --prometheus.url, for tests. Its other timers are multiples of it.
+    #[arg(long = "prometheus.poll-interval", help_heading = CONFIGURATION, value_name = "DURATION",
+        default_value = "15s", value_parser = parse_poll_interval, hide = true)]
+    pub prometheus_interval: Duration,
 
     /// Reload automatically when a config or template file changes, after 2s without further writes.
     #[arg(long = "config.auto-reload", help_heading = CONFIGURATION, num_args = 0..=1,
@@ -317,6 +340,7 @@ pub struct Options {
     /// uses --cluster.label and --cluster.tls-config, and tocsin does not join their cluster.
     #[arg(long = "delivery.confirm", help_heading = DELIVERY, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", default_value_t = false,
+        default_value_if("prometheus_url", ArgPredicate::IsPresent, "true"),
         action = clap::ArgAction::Set, value_name = "BOOL")]
     pub confirm: bool,
 
@@ -429,6 +453,12 @@ impl Options {
         self.confirm_only.take_if(|regex| regex.source().is_empty());
         self.external_url.take_if(|url| url.is_empty());
         self
+    }
+
+    /// If any alert must page, so must `RuleEngineSilent`.
+    pub(crate) fn with_silent_must_page(&self) -> Self {
+        let silent = parse_one_selector(SILENT_ALERT).ok().filter(|_| !self.must_page.is_empty());
+        Self { must_page: self.must_page.iter().cloned().chain(silent).collect(), ..self.clone() }
     }
 
     pub(crate) fn journal(&self) -> journal::Options {
@@ -553,6 +583,39 @@ fn negative_is_zero<T: Default, E>(
     move |text| match text.strip_prefix('-') {
         Some(magnitude) => parse(magnitude).map(|_| T::default()),
         None => parse(text),
+    }
+}
+
+/// Parses `--prometheus.url`. The usual error would repeat a password in the value.
+#[derive(Clone)]
+struct PrometheusUrl;
+
+impl TypedValueParser for PrometheusUrl {
+    type Value = Url;
+
+    fn parse_ref(
+        &self,
+        _command: &clap::Command,
+        _flag: Option<&clap::Arg>,
+        value: &std::ffi::OsStr,
+    ) -> Result<Url, clap::Error> {
+        let url = Url::parse(&value.to_string_lossy()).ok().filter(|url| {
+            matches!(url.scheme(), "http" | "https")
+                && (url.username(), url.password()) == ("", None)
+                && (url.query(), url.fragment()) == (None, None)
+        });
+        let message = "--prometheus.url must be like http://localhost:9090, with an optional path. \
+                       Credentials go in --prometheus.http.config.file\n";
+        url.ok_or_else(|| clap::Error::raw(ErrorKind::ValueValidation, message))
+    }
+}
+
+fn parse_poll_interval(text: &str) -> Result<Duration, String> {
+    let interval = parse_positive(text)?;
+    if interval > Duration::from_mins(1) {
+        Err("the maximum is 1m".to_owned())
+    } else {
+        Ok(interval)
     }
 }
 

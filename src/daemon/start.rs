@@ -15,14 +15,16 @@ use tokio_util::task::AbortOnDropHandle;
 use super::actor::live_cache::LiveCache;
 use super::actor::mailbox::{EngineHandle, Mailbox};
 use super::actor::task;
+use super::check::CheckTask;
 use super::cluster::ClusterPeer;
 use super::confirm::ConfirmTask;
 use super::handle::Handle;
 use super::heartbeat::monitor::{Monitor, States};
 use super::heartbeat::state_file;
 use super::host::allocator::release_freed_memory;
+use super::prometheus::{PrometheusTask, Pushes, is_implied};
 use super::receiver_tests::ReceiverTests;
-use super::reload::delivery::PreparedDelivery;
+use super::reload::delivery::{DeliverySwitch, PreparedDelivery};
 use super::reload::reloader::Reloader;
 use super::reload::wiring::Wiring;
 use super::storage::maintenance::Maintenance;
@@ -89,8 +91,10 @@ impl Daemon {
             saving_heartbeats,
             copies_silences,
             confirm,
+            prometheus,
+            check,
             discovery,
-            targets,
+            mut targets,
         } = assemble(options, files, listeners, external_url, registry).await?;
 
         // The engine needs all of the above for its first decisions, and the cluster is joined with
@@ -133,12 +137,20 @@ impl Daemon {
         )));
 
         // Forwarding starts last.
+        if let Some((task, delivery)) = prometheus {
+            let (sender, listed) = mpsc::channel(1);
+            if is_implied(&handle.prepared.borrow().config) {
+                targets = listed;
+            }
+            background.push(spawn(task.run(Arc::clone(&handle), delivery, sender)));
+        }
         let discovering = CancellationToken::new();
         tokio::spawn(discovery.run(discovering.clone()));
         let manager = handle.manager.clone();
         let forwarding = tokio::spawn(async move { manager.run(targets).await });
         let (engine, prepared) = (handle.engine.clone(), handle.prepared.clone());
         let tests = ReceiverTests::start(&options.storage_path, engine, prepared).await?;
+        background.push(spawn(check.run(Arc::clone(&handle))));
         Ok(Self {
             handle,
             maintenance,
@@ -217,6 +229,8 @@ struct Components {
     saving_heartbeats: JoinHandle<()>,
     copies_silences: bool,
     confirm: Option<ConfirmTask>,
+    prometheus: Option<(PrometheusTask, Arc<DeliverySwitch>)>,
+    check: CheckTask,
     discovery: ManagerTask,
     targets: mpsc::Receiver<TargetSets>,
 }
@@ -233,10 +247,15 @@ async fn assemble(
 
     // The configuration comes first, so that a bad one fails before any state is touched.
     let (engine, commands) = EngineHandle::new();
+    let prometheus = PrometheusTask::new(options, &listeners).await?;
+    let (check_handle, check) = CheckTask::new(options, listeners.first().copied(), registry)?;
     let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
+    wiring.delivery_switch.set_proven(prometheus.as_ref().is_some_and(PrometheusTask::is_proven));
     let reloader =
         Reloader::start(wiring.coordinator, options.auto_reload, options.web_config_file.as_ref())?;
-    let confirm = ConfirmTask::new(options, &engine, &wiring.upstream, registry)?;
+    let confirm =
+        ConfirmTask::new(&options.with_silent_must_page(), &engine, &wiring.upstream, registry)?;
+    let prometheus_handle = prometheus.as_ref().map(|task| task.handle(&wiring.rules.borrow()));
 
     // Recover the last run's state and open the cluster sockets.
     let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
@@ -264,6 +283,9 @@ async fn assemble(
         discovery_failures: wiring.discovery_failures,
         upstream: wiring.upstream,
         confirmation: confirm.as_ref().map(ConfirmTask::watch),
+        prometheus: prometheus_handle,
+        pushes: Pushes::default(),
+        check: check_handle,
         metrics: DaemonMetrics::new(registry)?,
         delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),
         ready: AtomicBool::new(true),
@@ -294,6 +316,8 @@ async fn assemble(
         saving_heartbeats,
         copies_silences: wiring.copies_silences,
         confirm,
+        prometheus: prometheus.map(|task| (task, wiring.delivery_switch)),
+        check,
         discovery: wiring.discovery,
         targets: wiring.targets,
     })
@@ -341,7 +365,7 @@ fn start_engine(
     let deps = task::Dependencies {
         engine,
         journal: handle.journal.clone(),
-        rules: handle.rules.clone(),
+        rules: handle.own_rules().clone(),
         manager: handle.manager.clone(),
         upstream: Arc::clone(&handle.upstream),
         runner,

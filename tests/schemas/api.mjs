@@ -142,7 +142,7 @@ async function raiseAlerts() {
 async function callEverything(tocsin) {
   const [filter, state] = ['{job="db"}', 'firing,acknowledged,silenced,inhibited,muted'];
   const [since, tz] = [new Date(Date.now() - 3_600_000).toISOString(), 'Europe/Berlin'];
-  for (const path of ['/alertmanagers', '/queues', '/silenced', '/history/copy']) await call(tocsin, path);
+  for (const path of ['/alertmanagers', '/check', '/queues', '/silenced', '/history/copy']) await call(tocsin, path);
   for (const path of ['/compare', '/report']) await call(tocsin, path, { since, tz });
   await call(tocsin, '/groups', { state, filter, text: 'down', limit: 20, expand: 'job' });
   await call(tocsin, '/groups', { state, group: 'job', open: '{"job":"db"}', offset: 1 });
@@ -171,6 +171,8 @@ test('every operation responds as described', async () => {
   await main.push([{ ...alert('Resolved'), startsAt: new Date() }]);
   await until(main, '/explain?filter=alertname=Resolved', '"firstPageAt"');
   await callEverything(main);
+  await call(main, '/check/drill', { receiver: 'broken' });
+  await call(shadow, '/check/drill', { status: 400 });
   await main.stop();
   await until(sidecar, '/groups', '"unreadable"');
   for (const tocsin of [shadow, sidecar]) await callEverything(tocsin);

@@ -6,6 +6,7 @@
 mod ack_matchers;
 pub mod acknowledgements;
 pub mod alert_table;
+pub mod check;
 pub mod compare;
 pub mod config_preview;
 mod error;

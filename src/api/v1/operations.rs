@@ -39,7 +39,9 @@ pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Response {
         return response::text(status, summary);
     }
     let mut body = format!("{summary}\n");
-    for (part, state) in readiness.details.into_iter().chain(daemon.delivery_health().await) {
+    let (health, verdict) = tokio::join!(daemon.delivery_health(), daemon.check(false));
+    let check = verdict.lines().into_iter().map(|line| ("check".to_owned(), line));
+    for (part, state) in readiness.details.into_iter().chain(health).chain(check) {
         body.push_str(&part);
         body.push_str(": ");
         body.push_str(&state);

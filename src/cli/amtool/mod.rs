@@ -157,6 +157,7 @@ pub(super) fn http_client(
         config.authentication = Some(Authentication::BasicAuth(login));
     }
     let options = ClientOptions {
+        user_agent: crate::daemon::COMMAND_USER_AGENT.to_owned(),
         unix_socket: endpoint.unix_socket().map(Into::into),
         ..ClientOptions::default()
     };

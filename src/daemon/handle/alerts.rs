@@ -6,8 +6,8 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::Handle;
-use crate::daemon::clock;
 use crate::daemon::reload::intake_rules::IntakeRules;
+use crate::daemon::{COMMAND_USER_AGENT, clock};
 use crate::engine::{AlertView, DeliveryView, GroupView, Report, StateVersion, StatusView};
 use crate::history::{HistoryEvent, PushOrigin, Rules};
 use crate::model::{Alert, LabelSet, Timestamp, truncate_for_display};
@@ -44,10 +44,19 @@ impl Handle {
         &self.rules
     }
 
+    /// The rules that label the alerts that tocsin raises itself.
+    pub(crate) fn own_rules(&self) -> &watch::Receiver<Arc<IntakeRules>> {
+        self.prometheus.as_ref().map_or(&self.rules, |prometheus| &prometheus.own_rules)
+    }
+
     /// Passes alerts to the engine and waits until they are durable. `path` is the comma-separated
     /// list of tocsins that they came through, and is empty for a rule engine.
     pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: PushOrigin) -> PushOutcome {
         let path = (!path.is_empty()).then_some(path);
+        if let Some(alert) = alerts.first().filter(|_| !push.sender.starts_with(COMMAND_USER_AGENT))
+        {
+            self.pushes.record(alert);
+        }
         let push = Arc::new(push);
         let mut last = None;
         let mut rejected = 0;

@@ -19,7 +19,7 @@ impl Handle {
         self.confirmation().map(|summary| summary.unreceived.clone()).unwrap_or_default()
     }
 
-    pub(super) fn confirmation(&self) -> Option<Arc<Summary>> {
+    pub(crate) fn confirmation(&self) -> Option<Arc<Summary>> {
         self.confirmation.as_ref().map(|summary| Arc::clone(&summary.borrow()))
     }
 

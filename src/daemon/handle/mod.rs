@@ -17,9 +17,11 @@ pub use self::alerts::PushOutcome;
 pub use self::silences::SilenceEditError;
 use super::actor::live_cache::LiveCache;
 use super::actor::mailbox::EngineHandle;
+use super::check::CheckHandle;
 use super::cluster::ClusterPeer;
 use super::confirm::Summary;
 use super::heartbeat::monitor::States;
+use super::prometheus::{PrometheusHandle, Pushes};
 use super::reload::delivery::PreparedDelivery;
 use super::reload::intake_rules::IntakeRules;
 use super::reload::reloader::Reloader;
@@ -55,6 +57,10 @@ pub struct Handle {
     pub(super) upstream: Arc<Upstream>,
     /// `None` without `--delivery.confirm`.
     pub(super) confirmation: Option<watch::Receiver<Arc<Summary>>>,
+    /// `None` without `--prometheus.url`.
+    pub(super) prometheus: Option<PrometheusHandle>,
+    pub(super) pushes: Pushes,
+    pub(super) check: CheckHandle,
     pub(super) reloader: Reloader,
     pub(super) cluster: Option<ClusterPeer>,
     pub(super) metrics: DaemonMetrics,

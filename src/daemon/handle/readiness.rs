@@ -105,7 +105,7 @@ impl Handle {
         fallback_name::warning(prepared.plan.as_ref()?.definition().options.fallback_name.as_ref()?)
     }
 
-    fn journal_state(&self) -> String {
+    pub(crate) fn journal_state(&self) -> String {
         let mut notes = vec![match self.journal.status() {
             Status::Durable => "durable".to_owned(),
             Status::NotDurable { reason, since } => {

@@ -1,7 +1,7 @@
 //! Applies an `alertmanager.yml` to local delivery. The plan, templates and integrations are built
 //! first and then take effect together.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -10,6 +10,7 @@ use super::template_files::load_templates;
 use super::warnings;
 use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, TocsinFile, Warning};
 use crate::daemon::options::DeliveryMode;
+use crate::daemon::prometheus::{is_implied, unproven_entry};
 use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
 use crate::engine::{self, EntryDefinition, Plan, PlanDefinition};
@@ -18,8 +19,9 @@ use crate::notify::{Integration, NotifyContext, build_receiver_integrations};
 use crate::template::Zone;
 
 /// Everything that the engine task needs from one configuration.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct PreparedDelivery {
+    pub(crate) config: Arc<Config>,
     /// `None` without an `alertmanager.yml`.
     pub(crate) plan: Option<Arc<Plan>>,
     /// The integrations of receivers that a route, an escalation rule or a test uses.
@@ -39,14 +41,46 @@ pub(crate) struct PreparedDelivery {
     pub(crate) warnings: Vec<Warning>,
 }
 
+/// Publishes the configuration. A fallback for the Alertmanagers that Prometheus lists has a second
+/// version, which applies until forwarding to them has worked.
+#[derive(Debug, Default)]
+pub(crate) struct DeliverySwitch {
+    publish: watch::Sender<Arc<PreparedDelivery>>,
+    versions: Mutex<Versions>,
+}
+
+#[derive(Debug, Default)]
+struct Versions {
+    normal: Arc<PreparedDelivery>,
+    unproven: Option<Arc<PreparedDelivery>>,
+    is_proven: bool,
+}
+
+impl DeliverySwitch {
+    pub(crate) fn set_proven(&self, is_proven: bool) {
+        self.update(|versions| versions.is_proven = is_proven);
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Versions)) {
+        let mut versions = self.versions.lock().unwrap_or_else(PoisonError::into_inner);
+        change(&mut versions);
+        let unproven = versions.unproven.as_ref().filter(|_| !versions.is_proven);
+        let active = unproven.unwrap_or(&versions.normal);
+        self.publish.send_if_modified(|old| {
+            !Arc::ptr_eq(&std::mem::replace(old, Arc::clone(active)), active)
+        });
+    }
+}
+
 /// Rebuilds local delivery at each reload. Everything that can fail happens before the commit.
 pub(crate) fn subscribe(
     coordinator: &mut Coordinator,
     options: Options,
     external_url: Arc<str>,
-) -> watch::Receiver<Arc<PreparedDelivery>> {
+) -> (watch::Receiver<Arc<PreparedDelivery>>, Arc<DeliverySwitch>) {
     let name = OnceLock::new();
-    let (publish, prepared) = watch::channel(Arc::default());
+    let switch = Arc::<DeliverySwitch>::default();
+    let subscribed = (switch.publish.subscribe(), Arc::clone(&switch));
     coordinator.subscribe(move |config: &Arc<Config>| {
         let entries = || {
             let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
@@ -75,12 +109,14 @@ pub(crate) fn subscribe(
         let templates = prepared.context.as_ref().map(|context| &context.templates);
         let warnings = warnings::collect(config, templates, &prepared.integrations);
         let prepared = Arc::new(PreparedDelivery {
+            config: Arc::clone(config),
             tocsin: config.tocsin.clone(),
             confirmed_entries: options.confirm.then(entries),
             warnings,
             ..prepared
         });
-        let publish = publish.clone();
+        let unproven = prepared.unproven()?.map(Arc::new);
+        let switch = Arc::clone(&switch);
         let config = Arc::clone(config);
         let forwards = config.forwards();
         let is_fallback =
@@ -104,10 +140,10 @@ pub(crate) fn subscribe(
             for warning in &prepared.warnings {
                 tracing::warn!(component = "configuration", "{warning}");
             }
-            publish.send_replace(prepared);
+            switch.update(|versions| (versions.normal, versions.unproven) = (prepared, unproven));
         }))
     });
-    prepared
+    subscribed
 }
 
 fn prepare(
@@ -205,6 +241,18 @@ fn log_unused(config: &Config) {
 }
 
 impl PreparedDelivery {
+    /// See [`DeliverySwitch`].
+    fn unproven(&self) -> Result<Option<Self>, SubscriberError> {
+        let is_fallback = |plan: &&Arc<Plan>| plan.options().fallback_after.is_some();
+        let plan = self.plan.as_ref().filter(is_fallback).filter(|_| is_implied(&self.config));
+        let Some(plan) = plan else { return Ok(None) };
+        let entries = self.config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+        let entries = entries.map(|entry| unproven_entry(*entry.hash().as_bytes())).collect();
+        let definition = PlanDefinition { entries, ..plan.definition().clone() };
+        let plan = Some(Arc::new(Plan::new(definition)?));
+        Ok(Some(Self { rules: Rules::of(&self.config, plan.clone()), plan, ..self.clone() }))
+    }
+
     /// Returns true for a fallback or a shadow. Cluster peers must not wait for either.
     pub(crate) fn comes_last(&self) -> bool {
         let options = self.plan.as_ref().map(|plan| plan.options());

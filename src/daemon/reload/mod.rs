@@ -3,7 +3,7 @@
 pub(super) mod check;
 pub(super) mod delivery;
 pub(super) mod intake_rules;
-mod referenced_files;
+pub(super) mod referenced_files;
 pub(super) mod reloader;
 mod target_rules;
 pub(super) mod template_files;

@@ -7,7 +7,7 @@ use crate::discovery::check_targets_file;
 use crate::model::name_invisible;
 
 /// Returns a warning for each file that is missing or unusable. A wildcard may match nothing.
-pub(super) fn check(reference: &FileReference) -> Vec<Warning> {
+pub(crate) fn check(reference: &FileReference) -> Vec<Warning> {
     let is_pattern = matches!(reference.role, FileRole::Templates | FileRole::Targets);
     let paths = if is_pattern && glob::has_meta(&reference.path.to_string_lossy()) {
         glob::files(&reference.path)

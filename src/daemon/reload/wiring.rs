@@ -9,12 +9,13 @@ use std::sync::Arc;
 use prometheus::Registry;
 use tokio::sync::{mpsc, watch};
 
-use super::delivery::{self, PreparedDelivery};
+use super::delivery::{self, DeliverySwitch, PreparedDelivery};
 use super::intake_rules::{self, IntakeRules};
 use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
 use crate::daemon::actor::forward_store::ForwardStore;
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::options::DeliveryMode;
+use crate::daemon::prometheus::implied_config;
 use crate::daemon::upstream::Upstream;
 use crate::daemon::{Options, clock, confirm};
 use crate::discovery::{self, DiscoverySet, TargetSets};
@@ -34,6 +35,7 @@ pub(crate) struct Wiring {
     /// The configuration text for the status API.
     pub(crate) status_text: watch::Receiver<Arc<str>>,
     pub(crate) delivery: watch::Receiver<Arc<PreparedDelivery>>,
+    pub(crate) delivery_switch: Arc<DeliverySwitch>,
     pub(crate) upstream: Arc<Upstream>,
     /// Whether to copy the Alertmanagers' silences, as a fallback and a shadow do.
     pub(crate) copies_silences: bool,
@@ -52,12 +54,14 @@ impl Wiring {
         listeners: Vec<SocketAddr>,
         external_url: &str,
         registry: &Registry,
-    ) -> Result<Self, prometheus::Error> {
+    ) -> anyhow::Result<Self> {
+        let implied = options.prometheus_url.as_ref().map(|_| implied_config()).transpose()?;
         let mut coordinator = Coordinator::new(
             options.config_files.clone(),
             Box::new(|name| std::env::var(name).ok()),
         )
         .with_matcher_mode(options.features.matcher_mode)
+        .with_default_prometheus(implied)
         .with_expand_env(options.expand_env);
         if let Some(file) = options.web_config_file.clone() {
             // The server reads this file itself. Reading it here makes a reload report its errors.
@@ -77,7 +81,8 @@ impl Wiring {
         let copies_silences = options.local != DeliveryMode::Always;
         let upstream =
             Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
-        let delivery = delivery::subscribe(&mut coordinator, options.clone(), external_url.into());
+        let (delivery, delivery_switch) =
+            delivery::subscribe(&mut coordinator, options.clone(), external_url.into());
         let manager = forward::Manager::new(
             forward_options(options, Arc::clone(&id), listeners.clone()),
             Arc::new(ForwardStore {
@@ -96,6 +101,7 @@ impl Wiring {
             rules,
             status_text,
             delivery,
+            delivery_switch,
             upstream,
             copies_silences,
             manager,

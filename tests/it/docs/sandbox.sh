@@ -10,6 +10,7 @@ unit=prometheus-alertmanager
 service_user=65534
 tocsin_pid=''
 service_pid=''
+prometheus_pid=''
 trap '[ $? = 0 ] || { set +x; tail -n 15 "$work"/*.log >&2; }' EXIT
 
 mkdir layers
@@ -56,6 +57,11 @@ shows() { [[ $(curl -sf "$1") == *"$2"* ]]; }
 save() {
   mkdir -p "$(dirname "$1")"
   printf %s "$2" >"$1"
+  # The guides show only the part of a running Prometheus's file that changes.
+  if [ "$1" = /etc/prometheus/prometheus.yml ] && [ -n "$prometheus_pid" ]; then
+    printf '%s\n' 'global: {evaluation_interval: 1s}' 'rule_files: [rules.yml]' >>"$1"
+    kill -HUP "$prometheus_pid"
+  fi
 }
 
 stop() {
@@ -114,35 +120,42 @@ ThreadingHTTPServer(("hooks.example.org", 80), Handler).serve_forever()
 ' >"$work/webhook.log" 2>/dev/null &
 retry curl -sf hooks.example.org
 
-before_getting_started() { :; }
-
-after_getting_started() {
-  [ "$(notifications_of DiskFull)" = 1 ]
-  shows localhost:9095/api/v2/alerts '"state":"suppressed"'
-}
-
-# The Alertmanagers get their own network namespace, so that tocsin can listen on port 9093 of all interfaces.
-before_deployment() {
+# A Prometheus with two Alertmanagers. They get their own network namespace, so that tocsin can listen on port 9093 of all
+# interfaces.
+before_getting_started() {
   ip netns add alertmanagers
   ip link add local type veth peer name remote netns alertmanagers
   ip address add 10.0.1.1/24 dev local
   ip link set local up
   ip -n alertmanagers link set remote up
-  save null.yml $'route: {receiver: none}\nreceivers: [{name: none}]\n'
+  ip -n alertmanagers link set lo up
+  save paging.yml $'route: {receiver: on-call}\nreceivers: [{name: on-call, pagerduty_configs: [{routing_key: key, url: "http://10.0.1.1:1"}]}]\n'
   for index in 0 1; do
     ip -n alertmanagers address add 10.0.1.1$index/24 dev remote
-    ip netns exec alertmanagers $unit --config.file=null.yml --storage.path="$work/alertmanager-$index" \
-      --web.listen-address=10.0.1.1$index:9093 --cluster.listen-address= 2>"$work/alertmanager-$index.log" &
+    ip netns exec alertmanagers $unit --config.file=paging.yml --storage.path="$work/alertmanager-$index" \
+      --web.listen-address=10.0.1.1$index:9093 --cluster.listen-address=10.0.1.1$index:9094 --cluster.peer=10.0.1.10:9094 \
+      2>"$work/alertmanager-$index.log" &
     retry shows alertmanager-$index:9093/-/ready OK
   done
+  save /etc/prometheus/rules.yml 'groups: [{name: all, rules: [{alert: Watchdog, expr: vector(1)},
+    {alert: DiskFull, expr: vector(0) > 1, labels: {severity: critical}}]}]'
+  save /etc/prometheus/prometheus.yml ''
+  "$PROMETHEUS" --config.file=/etc/prometheus/prometheus.yml --storage.tsdb.path="$work/tsdb" --rules.alert.resend-delay=5s \
+    2>"$work/prometheus.log" &
+  prometheus_pid=$!
+  retry shows localhost:9090/-/ready Ready
 }
 
+after_getting_started() {
+  [ "$(notifications_of TocsinTestNotification)" = 2 ]
+}
+
+before_deployment() { before_getting_started; }
+
 after_deployment() {
-  retry shows alertmanager-0:9093/api/v2/alerts Hello
-  retry shows alertmanager-1:9093/api/v2/alerts Hello
-  [ "$(notifications_of TocsinTestNotification)" = 1 ]
+  shows alertmanager-1:9093/api/v2/alerts Watchdog
+  [ "$(notifications_of TocsinTestNotification)" = 4 ]
   shows localhost:9093/api/v2/receivers on-call
-  prometheus_finds 127.0.0.1:9095 alertmanager-0:9093 alertmanager-1:9093
 }
 
 # An Alertmanager with a silence and an alert that it has notified.

@@ -90,10 +90,10 @@ async fn the_migration_and_its_rollback_work() {
     follow("migration").await;
 }
 
-/// `.ci/run` runs the README's demo and test commands. Anything else belongs in a guide.
+/// `.ci/run` runs the README's demo and test commands, and `getting_started_works` its recipe.
 #[test]
-fn the_readme_has_only_cargo_commands() {
-    assert_eq!(script(&Page::read("README.md")), "");
+fn the_readme_has_the_recipe_of_getting_started() {
+    assert_eq!(script(&Page::read("README.md")), script(&Page::read("docs/getting-started.md")));
 }
 
 #[tokio::test]

@@ -1,0 +1,131 @@
+//! `tocsin check`: asks the running server whether a page would arrive.
+
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, bail};
+use clap::Args;
+use http::StatusCode;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::connection::Connection;
+use crate::daemon::{DrillResult, LinkStatus, Verdict};
+use crate::model::{parse_flag_duration, printable, printable_line};
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// The server needs up to 30s for a drill.
+const DRILL_TIMEOUT: Duration = Duration::from_secs(35);
+
+/// Check that a page would arrive, and show what to change if not.
+///
+/// The running server checks each link from the rule engine to the pager. Exit codes: 0 PROTECTED,
+/// even with warnings; 1 NOT PROTECTED, a failed drill, or no response.
+#[derive(Debug, Args)]
+pub(super) struct Check {
+    /// First make the server send a test notification and its resolve. This opens a real incident.
+    #[arg(long)]
+    drill: bool,
+    /// The receiver for --drill. Default: each one that a route names.
+    #[arg(long, value_name = "NAME", requires = "drill")]
+    receiver: Option<String>,
+    /// Repeat the check for this long, until it passes.
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_flag_duration)]
+    wait: Duration,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+impl Check {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let began = Instant::now();
+        let mut results = Vec::new();
+        if self.drill {
+            // The server may still be starting.
+            self.repeat(began, |_| true)?;
+            eprintln!("Sending a test page. This opens a real incident, and then resolves it.");
+            results = self.run_drill()?;
+        }
+        let is_delivered = results.iter().all(|result| result.delivered);
+        if self.drill && !self.json {
+            println!("{}", results.iter().map(render_result).collect::<String>());
+        }
+        let verdict = self.repeat(began, |verdict| verdict.protected || !is_delivered)?;
+        if self.json {
+            let mut output = json!(verdict);
+            if self.drill {
+                output["drill"] = json!(results);
+            }
+            println!("{}", printable(&output.to_string()));
+        } else {
+            print!("{}", printable(&render(&verdict)));
+        }
+        Ok(if verdict.protected && is_delivered { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+
+    /// Checks until the verdict `is_final`, or `--wait` has passed.
+    fn repeat(
+        &self,
+        began: Instant,
+        is_final: impl Fn(&Verdict) -> bool,
+    ) -> anyhow::Result<Verdict> {
+        loop {
+            let response = self.connection.get("/api/v1/check", &[("refresh", "true".to_owned())]);
+            let verdict = response.and_then(|response| self.decode(response, ""));
+            let left = self.wait.saturating_sub(began.elapsed());
+            if left.is_zero() || verdict.as_ref().is_ok_and(&is_final) {
+                return verdict;
+            }
+            std::thread::sleep(RETRY_INTERVAL.min(left));
+        }
+    }
+
+    fn run_drill(&self) -> anyhow::Result<Vec<DrillResult>> {
+        let query = Vec::from_iter(self.receiver.clone().map(|name| ("receiver", name)));
+        let connection = self.connection.with_min_timeout(DRILL_TIMEOUT);
+        self.decode(connection.post("/api/v1/check/drill", &query, &json!({}))?, "/drill")
+    }
+
+    /// Decodes the part of a response at `pointer`.
+    fn decode<T: DeserializeOwned>(
+        &self,
+        (status, body): (StatusCode, Value),
+        pointer: &str,
+    ) -> anyhow::Result<T> {
+        let url = self.connection.display_url();
+        if !status.is_success() {
+            let error = body["error"].as_str().or_else(|| body.as_str()).unwrap_or_default();
+            bail!("{url} returned {status}: {error}");
+        }
+        let part = body.pointer(pointer).unwrap_or(&Value::Null);
+        T::deserialize(part).with_context(|| format!("{url} is not a tocsin of this version"))
+    }
+}
+
+fn render_result(result: &DrillResult) -> String {
+    let DrillResult { integration, state, delivered, response } = result;
+    let (mark, outcome) = if *delivered { ('✓', "delivered") } else { ('✗', "failed") };
+    let colon = if response.is_empty() { "" } else { ": " };
+    printable_line(&format!("{mark} {integration} {state} {outcome}{colon}{response}")) + "\n"
+}
+
+fn render(verdict: &Verdict) -> String {
+    let mut lines = vec![verdict.headline(), String::new()];
+    for link in &verdict.links {
+        let mark = match link.status {
+            LinkStatus::Ok => '✓',
+            LinkStatus::Warning => '!',
+            LinkStatus::Unknown => '?',
+            LinkStatus::Failed => '✗',
+        };
+        let mut label = format!("{mark} {}", link.name);
+        let texts = link.findings.iter().flat_map(|finding| [&finding.message, &finding.fix]);
+        for text in texts.filter(|text| !text.is_empty()) {
+            lines.push(format!("{:17}{text}", std::mem::take(&mut label)));
+        }
+    }
+    lines.join("\n") + "\n"
+}

@@ -1,0 +1,118 @@
+//! The Receivers link: whether the server can use each integration, and has delivered through it.
+//! This reads the secret files, so it runs on a blocking thread.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::verdict::{Finding, ago, list};
+use crate::config::{Config, ConfigHash, FileRole, text_file};
+use crate::daemon::reload::delivery::PreparedDelivery;
+use crate::daemon::reload::referenced_files;
+use crate::engine::IntegrationCounts;
+use crate::model::{IntegrationId, Timestamp};
+use crate::notify::Integration;
+
+const DRILL: &str = "Run `tocsin check --drill`.";
+
+/// When an integration's present settings were first seen. This is a stored format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SettingsVersion {
+    hash: String,
+    /// Unix milliseconds.
+    since: i64,
+}
+
+/// By integration name.
+pub(super) type Versions = BTreeMap<String, SettingsVersion>;
+
+/// The integrations of the receivers that a route names.
+pub(super) fn routed(prepared: &PreparedDelivery) -> impl Iterator<Item = &Arc<Integration>> {
+    let is_routed = |name: &str| prepared.file.as_ref().is_some_and(|file| file.is_routed(name));
+    prepared.integrations.iter().filter(move |integration| is_routed(&integration.id().receiver))
+}
+
+/// A fallback is rarely used, so it `needs_delivery` as proof. Other modes need no failure.
+pub(super) fn findings(
+    prepared: &PreparedDelivery,
+    counts: &BTreeMap<IntegrationId, IntegrationCounts>,
+    needs_delivery: bool,
+    versions: &mut Versions,
+    now: Timestamp,
+) -> Vec<Finding> {
+    let mut old = std::mem::take(versions);
+    let (mut findings, mut working) = (Vec::new(), Vec::new());
+    for integration in routed(prepared) {
+        let id = integration.id();
+        let index = if id.index == 0 { String::new() } else { format!("[{}]", id.index) };
+        let name = format!("{} ({}{index})", id.receiver, id.kind);
+        let known = old.remove(&id.name());
+        let hash = integration.broken_reason().map(str::to_owned);
+        let hash = match hash.map_or_else(|| hash_settings(&prepared.config, id), Err) {
+            Ok(hash) => hash,
+            Err(problem) => {
+                versions.extend(known.map(|known| (id.name(), known)));
+                findings.push(Finding::failed(format!("{name} is unusable: {problem}"), ""));
+                continue;
+            }
+        };
+        let since =
+            known.filter(|known| known.hash == hash).map_or(now.unix_millis(), |it| it.since);
+        if needs_delivery {
+            versions.insert(id.name(), SettingsVersion { hash, since });
+        }
+        let counts = counts.get(id);
+        let streak = counts.and_then(|counts| counts.failure_streak.as_ref());
+        match (streak, counts.and_then(|counts| counts.succeeded_at)) {
+            (Some(streak), _) => findings.push(Finding::failed(
+                format!("{name} is failing: {}", streak.error),
+                "Repair it, and run `tocsin check --drill`.",
+            )),
+            (None, Some(at)) if !needs_delivery || at.unix_millis() >= since => {
+                working.push(format!("{name} delivered {}", ago(now, at)));
+            }
+            (None, _) if !needs_delivery => working.push(format!("{name} has not failed")),
+            (None, None) => {
+                findings.push(Finding::unknown(format!("{name} has never delivered"), DRILL));
+            }
+            (None, Some(_)) => findings.push(Finding::unknown(
+                format!("{name} has not delivered with its present settings"),
+                DRILL,
+            )),
+        }
+    }
+    if !working.is_empty() {
+        findings.push(Finding::ok(list(working)));
+    } else if findings.is_empty() {
+        let fix = "Add a pager to the alertmanager.yml, and a route to it.";
+        findings.push(Finding::failed("no route leads to an integration", fix));
+    }
+    findings
+}
+
+/// Hashes an integration's settings and the secrets in its files. Fails if a file is unusable.
+fn hash_settings(config: &Config, id: &IntegrationId) -> Result<String, String> {
+    let receivers = config.receivers().filter(|receiver| *receiver.name == *id.receiver);
+    let mut integrations = receivers.flat_map(|receiver| &receiver.integrations);
+    let integration = integrations.find(|it| *it.kind == *id.kind && it.index == id.index);
+    let settings = integration.map(|it| (&it.settings, &it.http_config));
+    // An integration can inherit a file from `global`, so its files are found by their paths.
+    let text = serde_json::to_string(&settings).unwrap_or_default();
+    let mut secrets = Vec::new();
+    for file in config.remarks().flat_map(|remarks| &remarks.files) {
+        if !serde_json::to_string(&file.path).is_ok_and(|path| text.contains(&path)) {
+            continue;
+        }
+        if let Some(warning) = referenced_files::check(file).pop() {
+            return Err(config.redact(&warning.message));
+        }
+        // Reading a pipe could block.
+        if file.role == FileRole::Secret && file.path.is_file() {
+            secrets.push(text_file::read(&file.path).unwrap_or_default().trim().to_owned());
+        }
+    }
+    secrets.sort();
+    secrets.dedup();
+    Ok(ConfigHash::of(&(settings, secrets)).to_string())
+}

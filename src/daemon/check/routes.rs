@@ -1,0 +1,148 @@
+//! Routes a class of alerts, of which only some labels are known.
+
+use std::collections::BTreeSet;
+
+use crate::engine::Plan;
+use crate::model::{LabelSet, LabelSetBuilder, MatchType, Matcher, Matchers};
+
+const MAX_CASES: usize = 64;
+
+/// The alerts that have the `known` labels and satisfy the `assumed` matchers.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Class<'a> {
+    pub(super) known: &'a LabelSet,
+    pub(super) assumed: &'a [Matcher],
+}
+
+/// Where the alerts of a class may end.
+#[derive(Debug, Default)]
+pub(super) struct Reach {
+    /// Every route that one of them may match.
+    pub(super) routes: BTreeSet<usize>,
+    /// If one of them may match no wanted route: a route that it matches instead.
+    pub(super) miss: Option<usize>,
+}
+
+impl Class<'_> {
+    /// `None` if it depends on an unknown label.
+    pub(super) fn matches(self, matchers: &Matchers) -> Option<bool> {
+        let mut result = Some(true);
+        for matcher in matchers {
+            match self.known.get(matcher.name()) {
+                Some(value) if !matcher.matches_value(value) => return Some(false),
+                None if !self.assumed.contains(matcher) => result = None,
+                _ => {}
+            }
+        }
+        result
+    }
+
+    pub(super) fn reach(self, plan: &Plan, is_wanted: &dyn Fn(usize) -> bool) -> Reach {
+        let mut routes = BTreeSet::new();
+        let miss = self.search(plan, 0, is_wanted, &mut routes);
+        Reach { routes, miss }
+    }
+
+    /// Follows every branch that an alert at this route may take. Returns [`Reach::miss`].
+    fn search(
+        self,
+        plan: &Plan,
+        index: usize,
+        is_wanted: &dyn Fn(usize) -> bool,
+        routes: &mut BTreeSet<usize>,
+    ) -> Option<usize> {
+        // The misses of the alerts that have stopped at a child, and of those that continue.
+        let (mut stopped, mut continuing) = (None, None);
+        let mut may_match_none = true;
+        for &at in &plan.routes.get(index)?.children {
+            let Some(child) = plan.routes.get(at) else { continue };
+            let matches = self.matches(&child.matchers);
+            if matches == Some(false) {
+                continue;
+            }
+            let may_be_unserved = may_match_none || continuing.is_some();
+            let miss = self.search(plan, at, is_wanted, routes).filter(|_| may_be_unserved);
+            let is_certain = matches == Some(true);
+            may_match_none &= !is_certain;
+            if child.continues {
+                continuing = if is_certain { miss } else { continuing.or(miss) };
+            } else if is_certain {
+                return stopped.or(miss);
+            } else {
+                stopped = stopped.or(miss);
+            }
+        }
+        routes.extend(may_match_none.then_some(index));
+        (may_match_none && !is_wanted(index)).then_some(index).or(stopped).or(continuing)
+    }
+}
+
+/// The values that a selector fixes, once for each alternative of a regex such as `a|b`.
+pub(super) fn cases(selector: &Matchers) -> Vec<LabelSet> {
+    let mut cases = vec![LabelSet::default()];
+    for matcher in selector.iter().filter(|matcher| matcher.kind().is_positive()) {
+        let text = matcher.value();
+        let inner = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(text);
+        let is_literal = inner.chars().all(|it| it.is_alphanumeric() || "|_-".contains(it));
+        let values: Vec<&str> = match matcher.kind() {
+            MatchType::Equal => vec![text],
+            _ if is_literal => inner.split('|').collect(),
+            _ => continue,
+        };
+        if cases.len() * values.len() > MAX_CASES {
+            continue;
+        }
+        let with = |case: &LabelSet, value: &str| {
+            let mut labels = LabelSetBuilder::new(case);
+            labels.set(matcher.name(), value);
+            labels.build()
+        };
+        cases =
+            values.iter().flat_map(|value| cases.iter().map(|case| with(case, value))).collect();
+    }
+    cases
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::alertmanager::Outline;
+    use crate::engine::PlanDefinition;
+    use crate::model::MatcherMode;
+
+    /// Returns true if every alert of `selector` reaches the receiver `pager`.
+    fn is_covered(selector: &str, routes: &str) -> bool {
+        let text = format!(
+            "route: {{receiver: none, routes: [{routes}]}}\n\
+             receivers: [{{name: none}}, {{name: pager, webhook_configs: [{{url: x}}]}}]"
+        );
+        let plan =
+            Plan::new(PlanDefinition::from_outline(&Outline::parse(&text).unwrap())).unwrap();
+        let selector = MatcherMode::default().parse_list(selector).unwrap().value;
+        cases(&selector).iter().all(|known| {
+            let class = Class { known, assumed: selector.as_slice() };
+            class.reach(&plan, &|route| plan.has_pager(route, None)).miss.is_none()
+        })
+    }
+
+    #[test]
+    fn an_alert_is_covered_only_if_no_other_label_can_divert_it() {
+        let page = "{matchers: [s=a], receiver: pager}";
+        for (selector, routes, expected) in [
+            ("s=a", page.to_owned(), true),
+            ("s=b", page.to_owned(), false),
+            ("s=a", "{matchers: [s=a, t=x], receiver: pager}".to_owned(), false),
+            ("s=a", format!("{{matchers: [t=x]}}, {page}"), false),
+            ("s=a", format!("{page}, {{matchers: [t=x]}}"), true),
+            ("s=a", format!("{{matchers: [t=x], continue: true}}, {page}"), true),
+            ("s=a", "{receiver: pager, continue: true}, {matchers: [t=x]}".to_owned(), true),
+            ("s=a", "{receiver: pager, routes: [{matchers: [t=x], receiver: none}]}".into(), false),
+            ("s=~\"a|b\"", page.to_owned(), false),
+            ("s=~\"a|b\"", format!("{page}, {{matchers: [s=b], receiver: pager}}"), true),
+            ("s!=info", "{matchers: [s!=info], receiver: pager}".to_owned(), true),
+            ("s!=info", page.to_owned(), false),
+        ] {
+            assert_eq!(is_covered(selector, &routes), expected, "{selector} in {routes}");
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! The result of a check. The field names are part of the JSON API.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::{Timestamp, format_duration, printable_line};
+
+/// How many items a message names.
+const MAX_NAMED: usize = 5;
+
+/// Ordered from best to worst. Only the first two pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LinkStatus {
+    Ok,
+    Warning,
+    Unknown,
+    Failed,
+}
+
+/// One statement about a link.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Finding {
+    pub status: LinkStatus,
+    pub message: String,
+    /// What to change. May be empty.
+    pub fix: String,
+}
+
+impl Finding {
+    fn new(status: LinkStatus, message: impl AsRef<str>, fix: &str) -> Self {
+        Self { status, message: printable_line(message.as_ref()), fix: printable_line(fix) }
+    }
+
+    pub(super) fn ok(message: impl AsRef<str>) -> Self {
+        Self::new(LinkStatus::Ok, message, "")
+    }
+
+    pub(super) fn warning(message: impl AsRef<str>, fix: &str) -> Self {
+        Self::new(LinkStatus::Warning, message, fix)
+    }
+
+    pub(super) fn unknown(message: impl AsRef<str>, fix: &str) -> Self {
+        Self::new(LinkStatus::Unknown, message, fix)
+    }
+
+    pub(super) fn failed(message: impl AsRef<str>, fix: &str) -> Self {
+        Self::new(LinkStatus::Failed, message, fix)
+    }
+}
+
+/// One part of the path from a rule to a pager.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Link {
+    /// For programs, such as `ruleEngine`.
+    pub id: String,
+    pub name: String,
+    /// The worst among the findings.
+    pub status: LinkStatus,
+    /// Worst first. Never empty.
+    pub findings: Vec<Finding>,
+}
+
+impl Link {
+    /// `None` without findings: the link does not apply.
+    pub(super) fn new(id: &str, name: &str, mut findings: Vec<Finding>) -> Option<Self> {
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.status));
+        let status = findings.first()?.status;
+        Some(Self { id: id.to_owned(), name: name.to_owned(), status, findings })
+    }
+}
+
+/// Whether tocsin protects the alerts, and the evidence.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Verdict {
+    pub protected: bool,
+    /// One sentence: what is protected, or the first reason why not.
+    pub summary: String,
+    pub checked_at: String,
+    pub links: Vec<Link>,
+}
+
+impl Verdict {
+    /// `promise` is the summary if every link passes.
+    pub(super) fn new(links: Vec<Link>, promise: &str, now: Timestamp) -> Self {
+        let first = |status| links.iter().find(|link| link.status == status);
+        let broken = first(LinkStatus::Failed).or_else(|| first(LinkStatus::Unknown));
+        let reason = broken
+            .and_then(|link| Some(format!("{}: {}", link.name, link.findings.first()?.message)));
+        Self {
+            protected: reason.is_none(),
+            summary: reason.unwrap_or_else(|| promise.to_owned()),
+            checked_at: now.to_rfc3339_millis(),
+            links,
+        }
+    }
+
+    /// The first line of `tocsin check`.
+    #[must_use]
+    pub fn headline(&self) -> String {
+        format!("{}  {}", if self.protected { "PROTECTED" } else { "NOT PROTECTED" }, self.summary)
+    }
+
+    /// The lines of `/-/ready?verbose`: the headline, and each finding that is not `Ok`.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        let problems = self.links.iter().flat_map(|link| {
+            let findings = link.findings.iter().filter(|it| it.status != LinkStatus::Ok);
+            findings
+                .map(|it| format!("{}: {}. {}", link.name, it.message, it.fix).trim().to_owned())
+        });
+        std::iter::once(self.headline()).chain(problems).collect()
+    }
+}
+
+/// The time since `at` in its largest unit, as in `3h ago`.
+pub(super) fn ago(now: Timestamp, at: Timestamp) -> String {
+    let seconds = now.since(at).as_secs();
+    let unit = [86_400, 3_600, 60].into_iter().find(|unit| seconds >= *unit).unwrap_or(1);
+    format!("{} ago", format_duration(Duration::from_secs(seconds / unit * unit)))
+}
+
+/// Joins the first few items, and counts the rest.
+pub(super) fn list(items: impl IntoIterator<Item = String>) -> String {
+    let mut items = items.into_iter();
+    let named = items.by_ref().take(MAX_NAMED).collect::<Vec<_>>().join(", ");
+    match items.count() {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
+}

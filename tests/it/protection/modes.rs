@@ -1,0 +1,77 @@
+//! The check and the drill without `--prometheus.url`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{notified, paging, wait_for_check};
+use crate::harness::{MockServer, Sink, TocsinBuilder, eventually, firing, ok};
+
+#[tokio::test]
+async fn a_standalone_tocsin_needs_a_push_from_a_rule_engine() {
+    let sink = Sink::start().await;
+    let mut tocsin = TocsinBuilder::new(&paging(&sink, "/pager")).start().await;
+    assert!(tocsin.command(&["alert", "add", "Manual"]).await.status.success());
+    wait_for_check(&tocsin, 1, &["? Rule engine    no rule engine has ever pushed"]).await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_check(&tocsin, 0, &["✓ Receivers      pager (webhook) has not failed"]).await;
+    tocsin.stop().await;
+    tocsin.start().await;
+    let verdict: Value =
+        serde_json::from_str(&tocsin.printed(&["check", "--json"]).await).expect("JSON");
+    let links = verdict["links"].as_array().expect("links").iter();
+    let links: Value = links.map(|link| json!([link["id"], link["status"]])).collect();
+    assert_eq!(links, json!([["ruleEngine", "ok"], ["receivers", "ok"], ["storage", "ok"]]));
+    assert_eq!(tocsin.metric("tocsin_protected", &["expected=\"false\""]).await, Some(1.0));
+}
+
+#[tokio::test]
+async fn a_sidecar_without_a_fallback_is_not_protected() {
+    let alertmanager = Sink::start().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
+    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a fallback"]).await;
+    let output = tocsin.command(&["check", "--drill"]).await;
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("no route of the server leads to an integration"), "{error}");
+}
+
+#[tokio::test]
+async fn one_drill_runs_at_a_time_and_resolves_without_its_client() {
+    let sink = Sink::start().await;
+    let tocsin = TocsinBuilder::new(&paging(&sink, "/pager")).start().await;
+    let drill = |query: &str| tocsin.request(Method::POST, &format!("/api/v1/check/drill{query}"));
+    let status = async |request: reqwest::RequestBuilder| {
+        request.send().await.expect("a response").status().as_u16()
+    };
+    assert_eq!(status(drill("?receiver=none")).await, 400);
+    assert_eq!(status(drill("").header("origin", "https://other.example.org")).await, 403);
+    let first = tokio::spawn(drill("?receiver=pager").send());
+    eventually("the test page", || async { (sink.count() == 1).then_some(()) }).await;
+    first.abort();
+    assert_eq!(status(drill("")).await, 409);
+    eventually("its resolve", || async { (sink.count() == 2).then_some(()) }).await;
+    assert_eq!(notified(&sink, "/pager"), ["+TocsinTestNotification", "-TocsinTestNotification"]);
+    assert_eq!(tocsin.firing("alertname").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn an_alertmanager_that_accepts_only_empty_pushes_is_failing() {
+    let is_blocking = Arc::new(AtomicBool::new(true));
+    let blocks = Arc::clone(&is_blocking);
+    let firewall = MockServer::start(move |request| match request.method {
+        Method::POST if *request.body != *b"[]" && blocks.load(Ordering::Relaxed) => {
+            (403, Vec::new(), String::new())
+        }
+        Method::POST => ok(""),
+        _ => (404, Vec::new(), String::new()),
+    })
+    .await;
+    let tocsin = TocsinBuilder::forwarding_to(&[firewall.address()]).start().await;
+    assert_eq!(tocsin.push(&firing(0..4)).await, Ok(200));
+    tocsin.wait_for_metric("tocsin_alertmanager_failing", 1.0).await;
+    wait_for_check(&tocsin, 1, &["✗ Alertmanagers", "accepts no alerts", "403"]).await;
+    is_blocking.store(false, Ordering::Relaxed);
+    tocsin.wait_for_metric("tocsin_alertmanager_failing", 0.0).await;
+}
