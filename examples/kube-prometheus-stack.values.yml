@@ -7,8 +7,11 @@
 # Prometheus sends to the chart's Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager
 # accepts or delivers a critical alert, tocsin pages for it.
 #
-# First set the image, the receiver, --cluster.label and the name of the data volume. The last two are written for a release
-# and a namespace called monitoring. Your own values need prometheus.prometheusSpec.storageSpec, or the volume is an emptyDir.
+# Set the image, and create the Secret first. Its pager needs another key or service than your Alertmanager uses:
+#
+#   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=fallback.yml
+#
+# Your own values need prometheus.prometheusSpec.storageSpec, or the data volume is an emptyDir.
 #
 # Also install the alert rules and the dashboard. With tocsin in Prometheus's list of Alertmanagers, the chart's
 # PrometheusErrorSendingAlertsToAnyAlertmanager and PrometheusNotConnectedToAlertmanagers cannot fire.
@@ -17,8 +20,19 @@
 
 alertmanager:
   alertmanagerSpec:
-    # --delivery.confirm reads the cluster port, which a single replica does not open otherwise.
+    # tocsin reads the cluster port, which a single replica does not open otherwise. Changing this restarts such a
+    # replica, and on an emptyDir it loses its silences: export them first, as docs/kubernetes.md shows.
     forceEnableClusterMode: true
+  # Applies only if you have enabled the chart's network policy.
+  networkPolicy:
+    additionalIngress:
+      - from:
+          - podSelector:
+              matchLabels:
+                app.kubernetes.io/name: prometheus
+        ports:
+          - port: 9094
+            protocol: TCP
 
 prometheus:
   prometheusSpec:
@@ -35,19 +49,23 @@ prometheus:
             labels:
               instance: $(POD_NAME)
               pod: $(POD_NAME)
+              # The routes of an AlertmanagerConfig match only alerts of its namespace.
+              namespace: '{{ include "kube-prometheus-stack.namespace" . }}'
 
     containers:
       - name: tocsin
         # Build it from packaging/Dockerfile.
         image: registry.example.org/tocsin:0.3.0
         args:
-          - --config.file=/etc/tocsin/prometheus.yml
-          - --config.file=/etc/tocsin/alertmanager.yml
+          - --prometheus.url=http://127.0.0.1:9090{{ .Values.prometheus.prometheusSpec.routePrefix }}
+          - --config.file=/etc/tocsin/fallback.yml
+          - --delivery.must-page=severity="critical"
+          # Your Alertmanagers' pagers, as RECEIVER/INTEGRATION.
+          - --delivery.confirm-only=.*/(pagerduty|opsgenie|victorops|pushover|incidentio|webhook)
           - --storage.path=/data
           - --alerts.timeout-grace=15m
-          - --delivery.confirm
-          # The same as your Alertmanagers' flag. The operator sets it to NAMESPACE/NAME of the Alertmanager resource.
-          - --cluster.label=monitoring/monitoring-kube-prometheus-alertmanager
+          # The same as the operator gives your Alertmanagers.
+          - --cluster.label={{ .Values.alertmanager.alertmanagerSpec.clusterLabel | default (printf "%s/%s" (include "kube-prometheus-stack-alertmanager.namespace" .) (include "kube-prometheus-stack.alertmanager.crname" .)) }}
           # Links in notifications work through `kubectl port-forward POD 9095`.
           - --web.external-url=http://localhost:9095
           - --web.listen-address=127.0.0.1:9095
@@ -72,47 +90,12 @@ prometheus:
         volumeMounts:
           - name: tocsin-config
             mountPath: /etc/tocsin
-          # Prometheus's data volume. With a wrong name, the pod cannot be created.
-          - name: prometheus-monitoring-kube-prometheus-prometheus-db
+          # Prometheus's data volume.
+          - name: '{{ dig "volumeClaimTemplate" "metadata" "name" (printf "prometheus-%s-db" (include "kube-prometheus-stack.prometheus.crname" .)) (.Values.prometheus.prometheusSpec.storageSpec | default dict) }}'
             subPath: tocsin
             mountPath: /data
 
     volumes:
       - name: tocsin-config
         secret:
-          secretName: tocsin
-
-extraManifests:
-  - apiVersion: v1
-    kind: Secret
-    metadata:
-      name: tocsin
-      namespace: '{{ include "kube-prometheus-stack.namespace" . }}'
-    stringData:
-      # The Alertmanagers that the chart gives Prometheus. If you set alertingEndpoints, list those instead.
-      prometheus.yml: |
-        alerting:
-          alertmanagers:
-            - path_prefix: "{{ .Values.alertmanager.alertmanagerSpec.routePrefix }}"
-              kubernetes_sd_configs:
-                - role: endpointslice
-                  namespaces:
-                    own_namespace: true
-              relabel_configs:
-                - source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name]
-                  regex: {{ include "kube-prometheus-stack.fullname" . }}-alertmanager;{{ .Values.alertmanager.alertmanagerSpec.portName }}
-                  action: keep
-      # The fallback: who is paged when no Alertmanager is reachable, or none delivers. Replace the receiver with yours.
-      # Helm renders this text as a template, so escape any notification templates in it.
-      alertmanager.yml: |
-        route:
-          receiver: ignore
-          group_by: [alertname, namespace]
-          routes:
-            - matchers: [severity="critical"]
-              receiver: on-call
-        receivers:
-          - name: ignore
-          - name: on-call
-            webhook_configs:
-              - url: http://hooks.example.org/on-call
+          secretName: tocsin-fallback

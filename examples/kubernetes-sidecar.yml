@@ -1,6 +1,6 @@
-# Prometheus with tocsin as its sidecar. Prometheus pushes to 127.0.0.1:9095, and tocsin forwards to the Alertmanagers
-# that it finds by DNS. Prometheus also sends to them directly, in case tocsin is down. Alertmanager deduplicates the
-# two copies. If no Alertmanager accepts or delivers a critical alert, tocsin pages for it.
+# Prometheus with tocsin as its sidecar. Prometheus sends to 127.0.0.1:9095 and to the Alertmanagers. tocsin forwards to
+# the same Alertmanagers, which deduplicate the two copies. If none accepts or delivers a critical alert, tocsin pages for
+# it. Network policies must let this pod reach their port 9094.
 #
 # First create the ConfigMap with tocsin's alert rules:
 #
@@ -45,13 +45,8 @@ kind: Secret
 metadata:
   name: tocsin
 stringData:
-  prometheus.yml: |
-    alerting:
-      alertmanagers:
-        - dns_sd_configs:
-            - names: [_web._tcp.alertmanager-operated.monitoring.svc.cluster.local]
-  # The fallback: who is paged when no Alertmanager is reachable, or none delivers. Replace the receiver with yours.
-  alertmanager.yml: |
+  # Who is paged when no Alertmanager is reachable, or none delivers. Use another key or service than your Alertmanager does.
+  fallback.yml: |
     route:
       receiver: ignore
       group_by: [alertname, namespace]
@@ -130,11 +125,13 @@ spec:
           # Build it from packaging/Dockerfile.
           image: registry.example.org/tocsin:0.3.0
           args:
-            - --config.file=/etc/tocsin/prometheus.yml
-            - --config.file=/etc/tocsin/alertmanager.yml
+            - --prometheus.url=http://127.0.0.1:9090
+            - --config.file=/etc/tocsin/fallback.yml
+            - --delivery.must-page=severity="critical"
+            # Your Alertmanagers' pagers, as RECEIVER/INTEGRATION.
+            - --delivery.confirm-only=.*/(pagerduty|opsgenie|victorops|pushover|incidentio|webhook)
             - --storage.path=/var/lib/tocsin
             - --alerts.timeout-grace=15m
-            - --delivery.confirm
             # The same as your Alertmanagers' flag. Remove it if they have none.
             - --cluster.label=monitoring/main
             # Links in notifications work through `kubectl port-forward POD 9095`.

@@ -3,7 +3,8 @@
 # two, append to the Secret that it names instead.
 #
 # Prometheus sends to the Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager accepts
-# or delivers a critical alert, tocsin pages for it. A single Alertmanager needs `forceEnableClusterMode: true`.
+# or delivers a critical alert, tocsin pages for it. A single Alertmanager needs `forceEnableClusterMode: true`, which
+# restarts it: export its silences first, as docs/kubernetes.md shows. Network policies must let Prometheus reach its port 9094.
 #
 # Also install the alert rules and the dashboard, with a label that your `ruleSelector` matches:
 #
@@ -27,22 +28,10 @@ stringData:
           labels:
             instance: $(POD_NAME)
             pod: $(POD_NAME)
-  # For tocsin: the same namespace, service, port and path prefix as in `alerting` below. Prometheus's service account
-  # must be allowed to list and watch endpointslices, services and pods there.
-  prometheus.yml: |
-    alerting:
-      alertmanagers:
-        - path_prefix: /
-          kubernetes_sd_configs:
-            - role: endpointslice
-              namespaces:
-                names: [monitoring]
-          relabel_configs:
-            - source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name]
-              regex: alertmanager-operated;web
-              action: keep
-  # The fallback: who is paged when no Alertmanager is reachable, or none delivers. Replace the receiver with yours.
-  alertmanager.yml: |
+            # The routes of an AlertmanagerConfig match only alerts of its namespace.
+            namespace: monitoring
+  # Who is paged when no Alertmanager is reachable, or none delivers. Use another key or service than your Alertmanager does.
+  fallback.yml: |
     route:
       receiver: ignore
       group_by: [alertname, namespace]
@@ -97,11 +86,13 @@ spec:
       # Build it from packaging/Dockerfile.
       image: registry.example.org/tocsin:0.3.0
       args:
-        - --config.file=/etc/tocsin/prometheus.yml
-        - --config.file=/etc/tocsin/alertmanager.yml
+        - --prometheus.url=http://127.0.0.1:9090
+        - --config.file=/etc/tocsin/fallback.yml
+        - --delivery.must-page=severity="critical"
+        # Your Alertmanagers' pagers, as RECEIVER/INTEGRATION.
+        - --delivery.confirm-only=.*/(pagerduty|opsgenie|victorops|pushover|incidentio|webhook)
         - --storage.path=/data
         - --alerts.timeout-grace=15m
-        - --delivery.confirm
         # The same as your Alertmanagers' flag. The operator sets it to NAMESPACE/NAME of the Alertmanager resource.
         - --cluster.label=monitoring/main
         # Links in notifications work through `kubectl port-forward POD 9095`.

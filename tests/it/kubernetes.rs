@@ -8,14 +8,16 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Stdio;
 
+use regex::Regex;
 use serde_json::{Value, json};
 use tocsin::config::yaml::reinterpret;
 use tokio::process::Command;
 
 use crate::harness::{
     Api, ApiServer, Authority, Fault, LOOPBACK, Reply, Sink, Tocsin, TocsinBuilder, eventually,
-    firing, free_port, in_own_network, server_config,
+    firing, free_port, server_config,
 };
+use crate::protection::mock_prometheus;
 
 /// The service that the operator creates for all Alertmanagers of a namespace.
 const OPERATED: &str = "alertmanager-operated";
@@ -266,13 +268,14 @@ fn mount(root: &str, container: &Value, volumes: &Value, all: &[&Value]) {
 fn example(file: &str) -> Vec<Value> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples").join(file);
     let mut text = std::fs::read_to_string(path).expect("the example");
-    for (expression, value) in [
-        (r#"include "kube-prometheus-stack.namespace" ."#, "monitoring"),
-        (r#"include "kube-prometheus-stack.fullname" ."#, "stack"),
-        (".Values.alertmanager.alertmanagerSpec.portName", "web"),
-        (".Values.alertmanager.alertmanagerSpec.routePrefix", "/am"),
+    for (word, value) in [
+        ("routePrefix", "/"),
+        ("clusterLabel", "monitoring/stack"),
+        ("volumeClaimTemplate", "prometheus-stack-db"),
+        ("namespace", "monitoring"),
     ] {
-        text = text.replace(&format!("{{{{ {expression} }}}}"), value);
+        let expression = Regex::new(&format!(r"\{{\{{.*{word}.*\}}\}}")).expect("a regex");
+        text = expression.replace_all(&text, value).into_owned();
     }
     let documents: Vec<Value> =
         text.split("\n---\n").map(|document| reinterpret(document.to_owned())).collect();
@@ -282,7 +285,7 @@ fn example(file: &str) -> Vec<Value> {
 
 /// Points the fallback's receiver at a new sink, and removes the wait before its first page.
 async fn start_pager(root: &str) -> Sink {
-    let (pager, path) = (Sink::start().await, format!("{root}/etc/tocsin/alertmanager.yml"));
+    let (pager, path) = (Sink::start().await, format!("{root}/etc/tocsin/fallback.yml"));
     let text = std::fs::read_to_string(&path).expect("the fallback's file");
     let text = text.replace("hooks.example.org", &pager.address().to_string());
     std::fs::write(path, text.replace("route:\n", "route:\n  group_wait: 0s\n")).expect("a file");
@@ -308,11 +311,14 @@ async fn assert_probe_succeeds(container: &Value, tocsin: &Api) {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// Runs the tocsin container of an example with its arguments and files. It must page when the
-/// Alertmanager fails, pass its liveness probe, and discover only `service`, with this path
-/// prefix.
-async fn example_runs(file: &str, service: Option<(&str, &str)>) {
-    let documents = example(file);
+/// Runs the tocsin container of an example with its arguments and files. It must forward to the
+/// Alertmanager that Prometheus lists, page when that fails, and pass its liveness probe.
+async fn example_runs(file: &str) {
+    let mut documents = example(file);
+    // The Secret that a user of the chart creates.
+    let mut secret = example("prometheus-operator.yml").remove(0);
+    secret["metadata"]["name"] = json!("tocsin-fallback");
+    documents.push(secret);
     let all: Vec<&Value> = documents.iter().flat_map(mappings).collect();
     let is_manifest = documents[0]["kind"].is_string();
     let replicas = all.iter().find_map(|one| one["replicas"].as_u64());
@@ -331,18 +337,13 @@ async fn example_runs(file: &str, service: Option<(&str, &str)>) {
     let root = directory.path().display().to_string();
     mount(&root, container, volumes, &all);
     let pager = start_pager(&root).await;
-    let (server, sink, port) =
-        (start_server(directory.path()).await, Sink::start().await, free_port());
-    let other = Sink::start().await;
-    for name in [OPERATED, "stack-alertmanager"] {
-        server.set("services", json!({ "metadata": metadata(name, json!({})) }));
-        let is_wanted = service.is_some_and(|(wanted, _)| wanted == name);
-        point_to(&server, name, if is_wanted { &sink } else { &other });
-    }
+    let (sink, port) = (Sink::start().await, free_port());
+    let prometheus = mock_prometheus(sink.address().to_string(), "{}".to_owned()).await;
     let arguments = container["args"].as_array().expect("arguments").iter().map(|argument| {
         let argument = argument
             .as_str()
             .expect("a string")
+            .replace("127.0.0.1:9090", &prometheus.address())
             .replace("127.0.0.1:9095", &format!("127.0.0.1:{port}"));
         argument.replacen("=/", &format!("={root}/"), 1).replacen(
             "unix:/",
@@ -350,37 +351,25 @@ async fn example_runs(file: &str, service: Option<(&str, &str)>) {
             1,
         )
     });
-    let _running = Command::new(AS_A_POD[0])
-        .args(&AS_A_POD[1..])
-        .arg(env!("CARGO_BIN_EXE_tocsin"))
+    let _running = Command::new(env!("CARGO_BIN_EXE_tocsin"))
         .args(arguments)
-        .arg("--delivery.fallback-after=1s")
+        .args(["--delivery.fallback-after=1s", "--prometheus.poll-interval=200ms"])
         .current_dir(&root)
-        .env("KUBERNETES_SERVICE_HOST", "127.0.0.1")
-        .env("KUBERNETES_SERVICE_PORT", server.address.port().to_string())
         .stderr(Stdio::null())
         .kill_on_drop(true)
         .spawn()
         .expect("the binary");
     let tocsin = Api::new(port);
     eventually(file, || async { tocsin.get("/-/ready").await }).await;
-    if let Some((_, prefix)) = service {
-        wait_for_active(&tocsin, &[format!("{}{prefix}", sink.address())]).await;
-    }
+    wait_for_active(&tocsin, &[sink.address().to_string()]).await;
     sink.set_reply(Reply::Status(503));
     assert_fallback_pages(&tocsin, &pager).await;
     assert_probe_succeeds(container, &tocsin).await;
 }
 
 #[tokio::test]
-#[ignore = "needs root"]
 async fn the_example_manifests_run_unchanged() {
-    // Confirmation connects to the Alertmanagers' fixed cluster port.
-    in_own_network(module_path!(), "the_example_manifests_run_unchanged", async {
-        example_runs("kube-prometheus-stack.values.yml", Some(("stack-alertmanager", "/am"))).await;
-        example_runs("prometheus-operator.yml", Some((OPERATED, ""))).await;
-        // This example needs the cluster's DNS, which the test does not provide.
-        example_runs("kubernetes-sidecar.yml", None).await;
-    })
-    .await;
+    example_runs("kube-prometheus-stack.values.yml").await;
+    example_runs("prometheus-operator.yml").await;
+    example_runs("kubernetes-sidecar.yml").await;
 }

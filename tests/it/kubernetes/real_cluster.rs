@@ -61,15 +61,14 @@ async fn examples_pass_the_restricted_profile(cluster: &ControlPlane) {
     operator.push(pod_of_prometheus(name, &prometheus["spec"]));
 
     let values = example("kube-prometheus-stack.values.yml").remove(0);
-    let mut chart = values["extraManifests"].as_array().expect("manifests").clone();
     let mut spec = values["prometheus"]["prometheusSpec"].clone();
-    let name = "monitoring-kube-prometheus-prometheus";
+    let name = "stack";
     let unrestricted = pod_of_prometheus(name, &spec);
     // The chart's default, which the values leave alone.
     spec["securityContext"] = json!({
         "runAsNonRoot": true, "runAsUser": 1000, "seccompProfile": { "type": "RuntimeDefault" },
     });
-    chart.push(pod_of_prometheus(name, &spec));
+    let chart = vec![pod_of_prometheus(name, &spec)];
 
     for (namespace, objects) in [("plain", plain), ("monitoring", operator), ("chart", chart)] {
         cluster.create_namespace(namespace).await;
@@ -133,9 +132,16 @@ async fn discovery_needs_a_role_and_follows_endpoints(cluster: &ControlPlane) {
     for object in [service, endpoint_slice(&first)] {
         cluster.create("monitoring", &object).await.expect("an object");
     }
-    let secret = example("prometheus-operator.yml").remove(0);
-    let builder =
-        TocsinBuilder::new(secret["stringData"]["prometheus.yml"].as_str().expect("a file"));
+    let builder = TocsinBuilder::new(
+        "alerting:
+  alertmanagers:
+    - kubernetes_sd_configs: [{role: endpointslice, namespaces: {names: [monitoring]}}]
+      relabel_configs:
+        - source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name]
+          regex: alertmanager-operated;web
+          action: keep
+",
+    );
     cluster.create_account("monitoring", "prometheus", &builder.directory().join("account")).await;
     let tocsin = builder
         .environment("KUBERNETES_SERVICE_HOST", "127.0.0.1")
