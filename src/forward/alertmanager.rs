@@ -359,23 +359,11 @@ impl Alertmanager {
             }
             PostVerdict::Rejected { reason, permanent } => {
                 self.mark_healthy(now);
-<<<<<<< Updated upstream
                 let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
                 if permanent || rejected.is_some() {
                     self.mark_unblocked();
                 } else {
                     self.mark_blocked(&reason, now, instant);
-=======
-                let was_blocked = self.bisector.is_blocked();
-                let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
-                if self.bisector.is_blocked() && !was_blocked {
-                    error!(
-                        component = "notifier",
-                        alertmanager = %self.destination.url,
-                        err = reason,
-                        "Only empty requests are accepted; retrying. Check any proxy or firewall"
-                    );
->>>>>>> Stashed changes
                 }
                 (reason, rejected)
             }
@@ -402,11 +390,6 @@ impl Alertmanager {
             }
         };
         rejected.map(|(id, is_repeat)| RejectedAlert { id, sequence, reason, is_repeat })
-    }
-
-    /// Returns true if no alert gets through, even if empty requests do.
-    pub(super) fn accepts_no_alerts(&self) -> bool {
-        self.is_failing() || self.bisector.is_blocked()
     }
 
     /// Ends the backoff after a response that shows the Alertmanager is up.

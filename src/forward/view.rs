@@ -102,17 +102,12 @@ impl QueueView {
             in_flight: alertmanager.in_flight.map_or(0, |in_flight| in_flight.count),
             oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
-<<<<<<< Updated upstream
             holds_resolves: alertmanager.holds_resolves(),
             failing: alertmanager.is_failing() || alertmanager.blocked.is_some(),
             // An accepted probe must not hide that alerts are blocked.
             last_response: (alertmanager.last_response.clone()).map(|last| {
                 alertmanager.blocked.clone().filter(|_| last.delivered).unwrap_or(last)
             }),
-=======
-            failing: alertmanager.accepts_no_alerts(),
-            last_response: alertmanager.last_response.clone(),
->>>>>>> Stashed changes
             back_off_until: back_off_until.map(Timestamp::to_rfc3339_millis),
             tocsin: alertmanager.tocsin.as_ref().map(|tocsin| tocsin.id.to_string()),
             warnings: alertmanager.observed.warnings(),

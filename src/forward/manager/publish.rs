@@ -11,7 +11,7 @@ impl Manager {
     pub(super) fn publish(&self, state: &State) {
         let mut discovered = Discovered::default();
         for set in state.sets.values() {
-            let healthy = set.active().filter(|am| !am.accepts_no_alerts());
+            let healthy = set.active().filter(|am| !am.is_failing());
             discovered.healthy.extend(healthy.map(|am| am.tocsin.clone()));
             discovered.active.extend(set.active().map(|am| Arc::clone(&am.destination.url)));
             discovered.dropped.extend(set.dropped().iter().cloned());
@@ -38,16 +38,9 @@ impl Manager {
                 .behind
                 .with_label_values(label)
                 .set(f64::from(u8::from(alertmanager.queue.is_behind())));
-<<<<<<< Updated upstream
             metrics.failing.with_label_values(label).set(f64::from(u8::from(
                 alertmanager.is_failing() || alertmanager.blocked.is_some(),
             )));
-=======
-            metrics
-                .failing
-                .with_label_values(label)
-                .set(f64::from(u8::from(alertmanager.accepts_no_alerts())));
->>>>>>> Stashed changes
         }
     }
 }
