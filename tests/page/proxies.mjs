@@ -1,4 +1,4 @@
-// Follows docs/proxies.md with a real browser, nginx and Caddy. Only the guide's addresses, paths and hashes are replaced.
+// Follows docs/security.md with a real browser, nginx and Caddy. Only the guide's addresses, paths and hashes are replaced.
 //
 //   cargo build && npm ci && node --test proxies.mjs
 
@@ -16,7 +16,7 @@ import { chromium } from 'playwright-core';
 import { newPage } from './browser.mjs';
 
 const BINARY = process.env.TOCSIN ?? new URL('../../target/debug/tocsin', import.meta.url).pathname;
-const GUIDE = readFileSync(new URL('../../docs/proxies.md', import.meta.url), 'utf8');
+const GUIDE = readFileSync(new URL('../../docs/security.md', import.meta.url), 'utf8').split('## Reverse proxies')[1];
 const PASSWORD = 'some-secret';
 /** Of PASSWORD. `caddy hash-password` uses a cost that takes a second for each login. */
 const HASH = '$2b$04$70dEEINB18D4/ATKS58BuOSF5pzj2zL028O0O122Os8n0Hjcdr2Gy';
