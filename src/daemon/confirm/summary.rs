@@ -23,7 +23,6 @@ pub(crate) struct Summary {
     pub(super) other_reasons: Vec<Arc<str>>,
     pub(crate) excludes_all: bool,
     /// The distinct configurations of the Alertmanagers, as last read.
-    #[allow(dead_code, reason = "for the audit of routes")]
     pub(crate) plans: Vec<Arc<Plan>>,
     pub(crate) unreceived: Vec<Unreceived>,
 }
