@@ -132,6 +132,9 @@ async fn pages_that_resolve_while_they_wait_for_open_files_are_sent() {
     let mut resolved = storm(60);
     resolved.iter_mut().for_each(|alert| alert["endsAt"] = crate::harness::ago(0).into());
     push(&tocsin, &resolved).await;
-    hook.set_handler(|_| Reply::Ok);
-    assert_each_once(&tocsin, &hook, 60).await;
+    hook.release();
+    let messages = eventually("every page is sent", || async {
+        Some(hook.messages("/team")).filter(|messages| messages.len() >= 60)
+    });
+    assert_eq!(messages.await, ["Storm firing"; 60]);
 }

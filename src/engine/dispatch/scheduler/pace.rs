@@ -8,8 +8,8 @@ use crate::model::{DeliveryOutcome, Timestamp};
 
 /// The gap after the first rejection.
 pub(super) const INITIAL_GAP: Duration = Duration::from_millis(500);
-/// A smaller gap counts as none.
-const MIN_GAP: Duration = Duration::from_millis(1);
+/// A smaller gap counts as none. A service that has got this far can take the whole backlog.
+const MIN_GAP: Duration = Duration::from_micros(10);
 /// Also the cap on `Retry-After`. Maintenance pages often ask for an hour and are gone in a second.
 pub(super) const MAX_GAP: Duration = Duration::from_secs(30);
 const MAX_FRESH_GAP: Duration = Duration::from_secs(5);
