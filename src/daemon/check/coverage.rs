@@ -48,7 +48,7 @@ impl Coverage<'_> {
             ));
         }
         if let Some(Err(error)) = self.rules {
-            findings.push(Finding::warning(format!("the rules are unknown: {error}"), ""));
+            findings.push(Finding::unknown(format!("the rules are unknown: {error}"), ""));
         }
         findings.extend(self.confirmation.iter().flat_map(|summary| self.audit(summary, &rules)));
         findings
@@ -107,10 +107,10 @@ impl Coverage<'_> {
         let problem = (!unmatched.is_empty()).then(|| {
             let message = format!("no rule or received alert matches {}", list(unmatched));
             let fix = "Correct --delivery.must-page, or the labels of your rules.";
-            if are_all_unmatched {
-                Finding::failed(message, fix)
-            } else {
-                Finding::warning(message, fix)
+            match self.rules {
+                _ if !are_all_unmatched => Finding::warning(message, fix),
+                Some(Ok(_)) => Finding::failed(message, fix),
+                _ => Finding::unknown(message, "tocsin needs --prometheus.url to see the rules."),
             }
         });
         let count = rules.iter().filter(|(_, labels)| self.must_page(labels)).count();
@@ -123,11 +123,22 @@ impl Coverage<'_> {
 
     /// Fails if some alert of this selector would reach no integration of the fallback.
     fn gap(&self, selector: &Matchers) -> Option<Finding> {
-        let plan = self.fallback;
-        let miss = cases(selector).iter().find_map(|known| {
-            let class = Class { known, assumed: selector.as_slice() };
-            class.reach(plan, &|route| plan.has_pager(route, None)).miss
-        })?;
+        let (plan, cases) = (self.fallback, cases(selector));
+        let find_miss = |is_wanted: &dyn Fn(usize) -> bool| {
+            let class = |known| Class { known, assumed: selector.as_slice() };
+            cases.iter().find_map(|known| class(known).reach(plan, is_wanted).miss)
+        };
+        let Some(miss) = find_miss(&|route| plan.has_pager(route, None)) else {
+            let is_always_open = |route: usize| {
+                plan.routes.get(route).map(|route| &route.options).is_some_and(|options| {
+                    options.mute_time_intervals.is_empty()
+                        && options.active_time_intervals.is_empty()
+                })
+            };
+            find_miss(&|route| plan.has_pager(route, None) && is_always_open(route))?;
+            let message = format!("time intervals can mute {selector} in the fallback");
+            return Some(Finding::warning(message, ""));
+        };
         let route = plan.routes.get(miss)?;
         let place =
             if miss == 0 { "root route".into() } else { format!("route {}", route.matchers) };

@@ -1,13 +1,14 @@
 //! The Receivers link: whether the server can use each integration, and has delivered through it.
 //! This reads the secret files, so it runs on a blocking thread.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::verdict::{Finding, ago, list};
-use crate::config::{Config, ConfigHash, FileRole, text_file};
+use crate::config::alertmanager::ReceiverConfig;
+use crate::config::{Config, ConfigHash, FileReference, FileRole, text_file};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::reload::referenced_files;
 use crate::engine::IntegrationCounts;
@@ -29,8 +30,9 @@ pub(super) type Versions = BTreeMap<String, SettingsVersion>;
 
 /// The integrations of the receivers that a route names.
 pub(super) fn routed(prepared: &PreparedDelivery) -> impl Iterator<Item = &Arc<Integration>> {
-    let is_routed = |name: &str| prepared.file.as_ref().is_some_and(|file| file.is_routed(name));
-    prepared.integrations.iter().filter(move |integration| is_routed(&integration.id().receiver))
+    let routes = prepared.plan.iter().flat_map(|plan| plan.routes.iter());
+    let names: HashSet<&str> = routes.map(|route| &*route.options.receiver).collect();
+    prepared.integrations.iter().filter(move |it| names.contains(&*it.id().receiver))
 }
 
 /// A fallback is rarely used, so it `needs_delivery` as proof. Other modes need no failure.
@@ -43,13 +45,14 @@ pub(super) fn findings(
 ) -> Vec<Finding> {
     let mut old = std::mem::take(versions);
     let (mut findings, mut working) = (Vec::new(), Vec::new());
+    let index = Index::new(&prepared.config);
     for integration in routed(prepared) {
         let id = integration.id();
-        let index = if id.index == 0 { String::new() } else { format!("[{}]", id.index) };
-        let name = format!("{} ({}{index})", id.receiver, id.kind);
+        let number = if id.index == 0 { String::new() } else { format!("[{}]", id.index) };
+        let name = format!("{} ({}{number})", id.receiver, id.kind);
         let known = old.remove(&id.name());
         let hash = integration.broken_reason().map(str::to_owned);
-        let hash = match hash.map_or_else(|| hash_settings(&prepared.config, id), Err) {
+        let hash = match hash.map_or_else(|| index.hash_settings(id), Err) {
             Ok(hash) => hash,
             Err(problem) => {
                 versions.extend(known.map(|known| (id.name(), known)));
@@ -91,28 +94,41 @@ pub(super) fn findings(
     findings
 }
 
-/// Hashes an integration's settings and the secrets in its files. Fails if a file is unusable.
-fn hash_settings(config: &Config, id: &IntegrationId) -> Result<String, String> {
-    let receivers = config.receivers().filter(|receiver| *receiver.name == *id.receiver);
-    let mut integrations = receivers.flat_map(|receiver| &receiver.integrations);
-    let integration = integrations.find(|it| *it.kind == *id.kind && it.index == id.index);
-    let settings = integration.map(|it| (&it.settings, &it.http_config));
-    // An integration can inherit a file from `global`, so its files are found by their paths.
-    let text = serde_json::to_string(&settings).unwrap_or_default();
-    let mut secrets = Vec::new();
-    for file in config.remarks().flat_map(|remarks| &remarks.files) {
-        if !serde_json::to_string(&file.path).is_ok_and(|path| text.contains(&path)) {
-            continue;
-        }
-        if let Some(warning) = referenced_files::check(file).pop() {
-            return Err(config.redact(&warning.message));
-        }
-        // Reading a pipe could block.
-        if file.role == FileRole::Secret && file.path.is_file() {
-            secrets.push(text_file::read(&file.path).unwrap_or_default().trim().to_owned());
+/// The receivers by name, and the files that the configuration names by path.
+struct Index<'a> {
+    config: &'a Config,
+    receivers: HashMap<&'a str, &'a ReceiverConfig>,
+    files: HashMap<&'a str, &'a FileReference>,
+}
+
+impl<'a> Index<'a> {
+    fn new(config: &'a Config) -> Self {
+        let files = config.remarks().flat_map(|remarks| &remarks.files);
+        Self {
+            config,
+            receivers: config.receivers().map(|it| (it.name.as_str(), it)).collect(),
+            files: files.filter_map(|file| Some((file.path.to_str()?, file))).collect(),
         }
     }
-    secrets.sort();
-    secrets.dedup();
-    Ok(ConfigHash::of(&(settings, secrets)).to_string())
+
+    /// Hashes an integration's settings and the secrets in its files. Fails if a file is unusable.
+    fn hash_settings(&self, id: &IntegrationId) -> Result<String, String> {
+        let receiver = self.receivers.get(&*id.receiver).into_iter();
+        let mut integrations = receiver.flat_map(|receiver| &receiver.integrations);
+        let integration = integrations.find(|it| *it.kind == *id.kind && it.index == id.index);
+        let settings = integration.map(|it| (&it.settings, &it.http_config));
+        // An integration can inherit a file from `global`, so its files are found by their paths.
+        let text = serde_json::to_string(&settings).unwrap_or_default();
+        let mut secrets = Vec::new();
+        for file in text.split('"').filter_map(|part| self.files.get(part)) {
+            if let Some(warning) = referenced_files::check(file).pop() {
+                return Err(self.config.redact(&warning.message));
+            }
+            // Reading a pipe could block.
+            if file.role == FileRole::Secret && file.path.is_file() {
+                secrets.push(text_file::read(&file.path).unwrap_or_default().trim().to_owned());
+            }
+        }
+        Ok(ConfigHash::of(&(settings, secrets)).to_string())
+    }
 }

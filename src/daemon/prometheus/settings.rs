@@ -24,9 +24,8 @@ pub(crate) struct Settings {
 
 impl Settings {
     /// Reads only what tocsin needs, because the rest may use any kind of discovery.
-    pub(super) fn from_status(mut status: Value) -> Result<Self, String> {
-        let Value::String(yaml) = status["yaml"].take() else { return Err("no YAML".to_owned()) };
-        let mut file = reinterpret(yaml);
+    pub(super) fn from_status(status: Value) -> Result<Self, String> {
+        let mut file = reinterpret(status["yaml"].as_str().unwrap_or_default().to_owned());
         if !file["global"].is_object() {
             return Err("not a Prometheus configuration".to_owned());
         }

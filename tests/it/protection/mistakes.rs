@@ -43,6 +43,9 @@ async fn a_receiver_must_deliver_with_its_present_settings() {
         tocsin.set_config(&config);
         assert_eq!(tocsin.reload().await.0, 200);
     };
+    let timed = usual.replace("receiver: pager}", "receiver: pager, active_time_intervals: [day]}");
+    reload(timed + "time_intervals: [{name: day, time_intervals: [{weekdays: [monday]}]}]\n").await;
+    wait_for_check(&tocsin, 0, &["! Coverage       time intervals can mute"]).await;
     reload(usual.replace("critical", "critcal")).await;
     let gap = "can end at the fallback's root route";
     wait_for_check(&tocsin, 1, &["✗ Coverage", gap, "✓ Receivers"]).await;
@@ -175,5 +178,5 @@ async fn rules_beyond_the_size_limit_are_unknown() {
     let builder = TocsinBuilder::new(&paging(&sink, "/fallback"));
     let tocsin = builder.flag(format!("--prometheus.url=http://{}", prometheus.address()));
     let reason = "the rules are unknown: /api/v1/rules: the response is larger than 32 MiB";
-    wait_for_check(&tocsin.start().await, 1, &[reason]).await;
+    wait_for_check(&tocsin.start().await, 1, &["? Coverage", reason]).await;
 }
