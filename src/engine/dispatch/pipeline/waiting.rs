@@ -1,5 +1,7 @@
 //! Keeps a notification true while it waits for its turn or for a retry.
 
+use std::collections::HashSet;
+
 use super::context::FlushContext;
 use super::escalation::has_withdrawn;
 use super::fallback::is_left_to_alertmanagers;
@@ -8,7 +10,7 @@ use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::IntegrationRun;
 use crate::engine::dispatch::receipts::Receipts;
 use crate::engine::routing::integration_set::IntegrationSet;
-use crate::model::{NotifiedBy, Outcome, Suppression};
+use crate::model::{AlertId, NotifiedBy, Outcome, Suppression};
 
 /// Returns true if the next flush must decide again, because a retry would be a duplicate or send
 /// an older state after a newer one.
@@ -43,10 +45,9 @@ fn newer_receipts(run: &IntegrationRun, context: &FlushContext<'_>) -> Option<Re
         .then(|| run.receipts(context.group, context.nflog))
 }
 
-/// Returns true if a rate limit has held a run back that would close an incident, and one of its
-/// alerts fires again.
+/// Returns true if the run would close an incident although one of its alerts fires again.
 fn is_false_resolve(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    run.ticket.is_limited
+    !context.scheduler.is_suspended
         && batch.firing(run.bit).next().is_none()
         && run.alerts(batch).any(|alert| fires_now(alert, context))
 }
@@ -74,7 +75,7 @@ pub(super) fn due_pages(
 }
 
 /// Leaves out the firing alerts that have been silenced or inhibited since the muting stages ran.
-/// Returns false, and changes nothing, if that is all of them: the rest would read as a resolve.
+/// Returns false, and changes nothing, if the rest would read as a resolve or hold nothing new.
 pub(super) fn leave_out_muted(
     run: &IntegrationRun,
     batch: &mut FlushBatch,
@@ -95,6 +96,14 @@ pub(super) fn leave_out_muted(
     let reasons: Vec<Option<Suppression>> = batch.firing(run.bit).map(&mut muted_by).collect();
     if reasons.iter().all(Option::is_some) {
         return reasons.is_empty();
+    }
+    if reasons.iter().any(Option::is_some) && run.alerts(batch).count() == reasons.len() {
+        let rest = batch.firing(run.bit).zip(&reasons).filter(|(_, reason)| reason.is_none());
+        let rest: HashSet<AlertId> = rest.map(|(alert, _)| alert.id).collect();
+        let due = run.due(batch, context);
+        if !due.is_empty() && !due.iter().any(|alert| rest.contains(&alert.id)) {
+            return false;
+        }
     }
     let alerts = batch.alerts.iter_mut();
     let firing = alerts.filter(|alert| alert.muted.is_none() && alert.firing_for.contains(run.bit));
