@@ -21,7 +21,7 @@ const RESOLVE_DELAY: Duration = Duration::from_secs(8);
 /// One request of a drill. The field names are part of the JSON API.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct DrillResult {
-    /// Such as `backup/pushover/0`.
+    /// Such as `backup/pushover[0]`.
     pub integration: String,
     /// `firing` or `resolved`.
     pub state: String,

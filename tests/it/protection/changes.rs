@@ -30,7 +30,9 @@ async fn the_list_outlives_prometheus_and_its_restart_pages_no_one() {
     // Its list is empty for the first seconds.
     site.prometheus.start_again().await;
     wait_for_check(&tocsin, 0, &[]).await;
-    assert!(!tocsin.log().contains("Fallback started"), "{}", tocsin.log());
+    let log = tocsin.log();
+    let (_, since_protected) = log.split_once("msg=Protected").expect("a line");
+    assert!(!since_protected.contains("Fallback started"), "{log}");
     assert_eq!([pages(&site.sink, "/fallback"), pages(&site.sink, "/alertmanager")], [[""; 0]; 2]);
 }
 

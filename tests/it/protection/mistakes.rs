@@ -3,7 +3,8 @@
 use serde_json::json;
 
 use super::{
-    FALLBACK_AFTER, Site, flags, pages, paging, prove, rules, wait_for_check, wait_for_pages,
+    FALLBACK_AFTER, MUST_PAGE, Site, flags, pages, paging, prove, rules, wait_for_check,
+    wait_for_pages,
 };
 use crate::harness::{
     MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, ok,
@@ -24,8 +25,10 @@ async fn each_broken_link_is_named() {
         ("--delivery.local=shadow", "NOT PROTECTED  Mode", "a shadow sends no notifications"),
     ] {
         tocsin.stop().await;
-        tocsin
-            .set_flags(&flags(&prometheus, &[flag]).iter().map(String::as_str).collect::<Vec<_>>());
+        let mut all = flags(&prometheus, &[flag]);
+        // tocsin does not start with both.
+        all.retain(|other| flag != "--delivery.confirm=false" || other != MUST_PAGE);
+        tocsin.set_flags(&all.iter().map(String::as_str).collect::<Vec<_>>());
         tocsin.start().await;
         wait_for_check(&tocsin, 1, &[link, cause]).await;
     }
@@ -62,7 +65,7 @@ async fn a_receiver_must_deliver_with_its_present_settings() {
 
     site.sink.set_reply_at("/gone", Reply::Status(404));
     let printed = tocsin.printed(&["check", "--drill"]).await;
-    assert!(printed.starts_with("✗ pager/webhook/0 firing failed"), "{printed}");
+    assert!(printed.starts_with("✗ pager/webhook[0] firing failed"), "{printed}");
     wait_for_check(&tocsin, 1, &["✗ Receivers      pager (webhook) is failing", "404"]).await;
 }
 
