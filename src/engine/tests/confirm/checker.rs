@@ -19,7 +19,7 @@ pub(super) struct Checker {
     accepted_at: BTreeMap<usize, Timestamp>,
     /// The last startup of the sidecar, or reload of the Alertmanagers.
     pub(super) disturbed_at: Timestamp,
-    /// The last step in which a log could not be read.
+    /// The last step in which an Alertmanager could not be read or sent to.
     unreadable_at: Timestamp,
     /// How often an alert became overdue.
     pub(super) overdue: usize,
@@ -64,7 +64,7 @@ impl Watched {
             fired_at: now - secs(STEP),
             excused_at: now,
             elsewhere_at: self.elsewhere_at,
-            long_pause: (self.is_resolved && pause > DEADLINE)
+            long_pause: (self.is_resolved && pause + STEP > DEADLINE)
                 .then_some(self.fired_until..now)
                 .or(self.long_pause),
             series_at: if is_series { self.series_at } else { now - secs(STEP) },
@@ -104,6 +104,11 @@ fn last_word<'a>(world: &'a World, name: &str) -> LastWord<'a> {
     })
 }
 
+fn has_alert(alertmanager: &Alertmanager, name: &str) -> bool {
+    let stored = alertmanager.sim.engine.alerts().get(&labels_of(name));
+    stored.zip(alertmanager.started_at).is_some_and(|(it, _)| it.is_firing_at(alertmanager.sim.now))
+}
+
 /// The receiver of an alert at the Alertmanagers.
 fn receiver(world: &World, name: &str) -> String {
     let plan = world.alertmanagers[0].sim.engine.delivery().plan().unwrap();
@@ -111,8 +116,9 @@ fn receiver(world: &World, name: &str) -> String {
 }
 
 impl Checker {
-    pub(super) fn excuse(&mut self, name: &'static str, now: Timestamp) {
-        self.alerts.entry(name).or_default().excused_at = now;
+    pub(super) fn excuse(&mut self, name: &'static str, until: Timestamp) {
+        let watched = self.alerts.entry(name).or_default();
+        watched.excused_at = watched.excused_at.max(until);
     }
 
     /// Call after every step.
@@ -123,7 +129,7 @@ impl Checker {
         {
             self.accepted_at.insert(index, now);
         }
-        if !world.alertmanagers.iter().all(|it| it.has(Link::ClusterPort)) {
+        if !world.alertmanagers.iter().all(|it| it.has(Link::ClusterPort) && it.has(Link::Push)) {
             self.unreadable_at = now;
         }
         for name in names {
@@ -133,8 +139,13 @@ impl Checker {
                 watched.elsewhere_at = now;
             }
             let mut result = Ok(());
-            if stored.is_some_and(|stored| stored.is_firing_at(now)) {
-                if watched.fired_until + secs(STEP) < now {
+            // To the Alertmanagers, a pause lasts until the alert can reach them.
+            let is_paused = watched.fired_until + secs(STEP) < now;
+            let can_have = |it: &Alertmanager| it.has(Link::Push) || has_alert(it, name);
+            if stored.is_some_and(|stored| stored.is_firing_at(now))
+                && (!is_paused || world.alertmanagers.iter().any(can_have))
+            {
+                if is_paused {
                     watched = watched.next(now, self.disturbed_at);
                     // After a startup, an alert that was not resent in time continues its firing.
                     let is_restored = now < self.disturbed_at + secs(15 * MINUTE);
@@ -168,9 +179,7 @@ impl Checker {
         if statuses.iter().any(|status| !status.silenced_by.is_empty()) {
             watched.silenced_at = now;
         }
-        if running()
-            .any(|it| it.sim.engine.alerts().get(&labels).is_some_and(|it| it.is_firing_at(now)))
-        {
+        if running().any(|it| it.has(Link::Push) && has_alert(it, name)) {
             watched.accepted_at.get_or_insert(now);
         }
         let stored = world.sidecar.engine.alerts().get(&labels);
@@ -188,7 +197,10 @@ impl Checker {
         if is_inhibited {
             watched.excused_at = now + secs(DEADLINE);
         }
+        // Another replica may have resolved it since the last push.
+        let may_have_ended = !watched.elsewhere_at.is_zero() && !world.firing.contains_key(name);
         if !is_valid
+            || may_have_ended
             || watched.silenced_at == now
             || watched.accepted_at.is_none()
             || !self.is_readable(world)
@@ -251,6 +263,10 @@ impl Checker {
             _ => "undelivered",
         });
         watched.was_demanded = true;
+        if waited < limit {
+            // The page may still wait for the fallback's `group_interval`.
+            return watched.was_overdue.then_some(()).ok_or("flapping, and not overdue".to_owned());
+        }
         let mut pages = world.sidecar.sent.iter().rev().map(Sent::names);
         match pages.find(|names| names.iter().any(|listed| listed.trim_start_matches('-') == name))
         {

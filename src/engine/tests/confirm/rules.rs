@@ -54,6 +54,34 @@ fn a_silence_between_two_reads_restarts_the_deadline() {
 }
 
 #[test]
+fn a_silence_that_ends_between_startup_and_the_first_read_restarts_the_deadline() {
+    let mut world = failing(&upstream());
+    world.silence("a", 5 * 60 + 40);
+    world.run(5);
+    world.kill_sidecar();
+    world.run(20);
+    assert_eq!(world.pages(), ["14:00 a"]);
+}
+
+/// A tocsin lists an alert twice if its notification did not have it.
+#[test]
+fn an_entry_that_has_only_kept_an_alert_does_not_confirm_it() {
+    let mut world = firing(&upstream());
+    world.read_phase = u64::MAX;
+    world.run(1);
+    let (now, alertmanager) = (world.sidecar.now, &world.alertmanagers[0]);
+    let mut reading = alertmanager.read().unwrap();
+    reading.log[0].1.firing = reading.log[0].1.firing.repeat(2).into();
+    world.confirmer.begin(now, world.sidecar.engine.forwarded(now));
+    world.confirmer.read(&alertmanager.destination, Ok(reading));
+    for (from, names) in world.confirmer.questions() {
+        world.confirmer.listed(&from, alertmanager.list(&names));
+    }
+    world.confirmer.decide();
+    assert_eq!(world.states("a"), ["waiting until 7:30"]);
+}
+
+#[test]
 fn a_silence_ends_the_stranding_of_an_overdue_alert() {
     let mut world = failing(&upstream());
     world.run(10);

@@ -53,7 +53,9 @@ fn change_alerts(world: &mut World, checker: &mut Checker, random: &mut Rng) {
             (true, true) => drop(world.firing.remove(name)),
         }
         if every(random, 90) {
-            world.silence(name, world.elapsed() + random.u64(10..900));
+            let length = random.u64(10..900);
+            world.silence(name, world.elapsed() + length);
+            checker.excuse(name, world.sidecar.now + secs(length));
         }
     }
 }
