@@ -1,13 +1,14 @@
 //! `tocsin check`: asks the running server whether a page would arrive.
 
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
 use http::StatusCode;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::connection::Connection;
 use crate::daemon::{DrillResult, LinkStatus, Verdict};

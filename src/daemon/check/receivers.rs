@@ -60,8 +60,9 @@ pub(super) fn findings(
                 continue;
             }
         };
-        let since =
-            known.filter(|known| known.hash == hash).map_or(now.unix_millis(), |it| it.since);
+        let since = known
+            .filter(|known| known.hash == hash)
+            .map_or_else(|| now.unix_millis(), |it| it.since);
         if needs_delivery {
             versions.insert(id.name(), SettingsVersion { hash, since });
         }

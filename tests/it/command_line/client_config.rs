@@ -92,6 +92,8 @@ impl Server {
         ] {
             check(command, arguments, code).await;
         }
+        // No rule engine has pushed.
+        assert!(check("check", "", 1).await.starts_with("NOT PROTECTED"));
         let id = check("silence update", &format!("-q -d 2h {}", id.trim()), 0).await;
         check("silence expire", id.trim(), 0).await;
         assert_eq!(untested, BTreeSet::new());
