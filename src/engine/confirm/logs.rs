@@ -44,7 +44,8 @@ impl Logs {
         fired_until: Option<Timestamp>,
     ) {
         if firing.forwarded.is_resolved {
-            let at = self.resolved_at.entry(firing.hash).or_insert(fired_until.unwrap_or_default());
+            let earliest = fired_until.unwrap_or_default();
+            let at = self.resolved_at.entry(firing.hash).or_insert(earliest);
             *at = firing.forwarded.alert.ends_at.max(*at);
         } else if let Some(at) = self.resolved_at.remove(&firing.hash) {
             firing.resolved_for = firing.fired_at.since(at);

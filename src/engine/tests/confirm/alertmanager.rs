@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use smol_str::SmolStr;
 
+use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Reading, alert_hash,
@@ -47,6 +48,8 @@ impl Alertmanager {
     /// Alertmanager knows only its log, and does not tell one firing from the next. The engine
     /// begins to at each event, so that is turned off again and again.
     pub(super) fn advance(&mut self, by: Duration) {
+        // Otherwise an alert that arrives 15m after startup counts as new.
+        self.sim.engine.delivery.grace = RestartGrace::default();
         self.sim.engine.delivery.firings.suspend();
         self.sim.advance(by);
         self.sim.engine.delivery.firings.suspend();
