@@ -156,17 +156,24 @@ impl Run {
         // An earlier firing is credited only with pages that arrived while it was the latest.
         for pair in response["firings"].as_array().unwrap().windows(2) {
             let Some(pages) = pair[1]["pages"].as_u64() else { continue };
-            let mut counts = BTreeMap::new();
+            let (mut counts, mut flushes) = (BTreeMap::new(), Vec::new());
             for (_, request, confirmed) in requests().filter(|(_, request, _)| {
                 self.tocsin.answered.contains(&(request.delivery, request.attempt))
             }) {
                 if has_alert(request, *confirmed)
                     .is_some_and(|alert| alert.starts_at == time(&pair[1]["from"]))
                 {
-                    *counts.entry(&request.integration).or_insert(0) += 1;
+                    *counts.entry(&request.integration).or_insert(0_u64) += 1;
+                    flushes.push((&request.group_key, request.at));
                 }
             }
-            assert_eq!(pages, counts.into_values().max().unwrap_or(0), "{}: {response:#}", pair[1]);
+            // Integrations that succeed in different flushes are paged separately, unless those
+            // flushes are seconds apart.
+            flushes.sort_unstable();
+            flushes.dedup();
+            let least = counts.into_values().max().unwrap_or(0);
+            let expected = least..=least.max(flushes.len() as u64);
+            assert!(expected.contains(&pages), "{}, not {expected:?}: {response:#}", pair[1]);
         }
         // A timer is blamed only if the alert did not outlast it.
         let text = response["verdict"]["text"].as_str().unwrap();
