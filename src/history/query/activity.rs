@@ -204,7 +204,8 @@ impl Activity {
 
     /// Only an alert that fires again can flap and be listed in full. The others share `names`.
     fn add_labels(&mut self, alert: u64, mut labels: LabelSet, names: &mut HashSet<LabelSet>) {
-        if !self.labels.contains_key(&alert) {
+        let is_first_firing = !self.labels.contains_key(&alert);
+        if is_first_firing {
             labels = labels.only(|name| name == "alertname");
             if let Some(shared) = names.get(&labels) {
                 self.labels.insert(alert, shared.clone());
