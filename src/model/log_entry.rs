@@ -1,6 +1,6 @@
 //! Notification log entries: the last notification per group and integration.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -93,29 +93,4 @@ pub struct LogEntry {
     /// The name of the sending peer, for display. Only tocsin peers set it.
     #[serde(default)]
     pub peer: Option<Arc<str>>,
-}
-
-impl LogEntry {
-    /// Whether all of `hashes` were notified as firing.
-    #[must_use]
-    pub fn is_firing_subset(&self, hashes: &[u64]) -> bool {
-        is_subset(hashes, &self.firing)
-    }
-
-    /// Whether all of `hashes` were notified as resolved.
-    #[must_use]
-    pub fn is_resolved_subset(&self, hashes: &[u64]) -> bool {
-        is_subset(hashes, &self.resolved)
-    }
-}
-
-/// Lists up to this length are compared by linear scan instead of through a set.
-const MAX_LINEAR_SCAN: usize = 16;
-
-fn is_subset(part: &[u64], whole: &[u64]) -> bool {
-    if part.len() <= MAX_LINEAR_SCAN || whole.len() <= MAX_LINEAR_SCAN {
-        return part.iter().all(|hash| whole.contains(hash));
-    }
-    let whole: BTreeSet<u64> = whole.iter().copied().collect();
-    part.iter().all(|hash| whole.contains(hash))
 }
