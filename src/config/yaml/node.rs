@@ -90,6 +90,8 @@ fn measure<'a>(children: impl Iterator<Item = &'a Arc<Node>>) -> (u64, u32) {
     (size.saturating_add(NODE_BYTES), depth.saturating_add(1))
 }
 
+pub(super) type LineColumn = (u32, u32);
+
 /// Input that is not valid YAML or exceeds a limit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyntaxError {
@@ -106,7 +108,7 @@ pub fn parse(text: &str) -> Result<Arc<Node>, SyntaxError> {
 }
 
 /// Like [`parse`], but also returns the line and column of any content after the first document.
-pub(super) fn parse_first(text: &str) -> Result<(Arc<Node>, Option<(u32, u32)>), SyntaxError> {
+pub(super) fn parse_first(text: &str) -> Result<(Arc<Node>, Option<LineColumn>), SyntaxError> {
     if text.len() > MAX_FILE_BYTES {
         let message = format!("the file is larger than {} MiB", MAX_FILE_BYTES >> 20);
         return Err(SyntaxError { line: 1, column: 1, message });
