@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use url::{Host, Url};
+use url::Host;
 
 use super::blocking;
 use super::status::{PlanCache, Status};
+use crate::config::{NUMERIC_HOST_SUFFIX, parse_url};
 use crate::daemon::upstream::Client;
 use crate::engine::Reading;
 use crate::gossip::{PulledState, StateKey, StateReader};
@@ -92,12 +93,13 @@ impl Source {
 }
 
 async fn host_addresses(url: &str, port: u16) -> Vec<SocketAddr> {
-    let Ok(url) = Url::parse(url) else { return Vec::new() };
+    let Ok(url) = parse_url(url) else { return Vec::new() };
     match url.host() {
         None => Vec::new(),
         Some(Host::Ipv4(ip)) => vec![(ip, port).into()],
         Some(Host::Ipv6(ip)) => vec![(ip, port).into()],
         Some(Host::Domain(name)) => {
+            let name = name.trim_end_matches(NUMERIC_HOST_SUFFIX);
             let found = tokio::time::timeout(DNS_TIMEOUT, tokio::net::lookup_host((name, port)));
             let found = found.await.ok().and_then(Result::ok);
             found.into_iter().flatten().take(MAX_HOST_ADDRESSES).collect()

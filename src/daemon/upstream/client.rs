@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use url::Url;
 
 use crate::blocking::run_sized;
-use crate::config::{Config, Coordinator};
+use crate::config::{Config, Coordinator, parse_url};
 use crate::engine::{EntryDefinition, EntryKey};
 use crate::forward::{PeerInfo, TOCSIN_PATH};
 use crate::model::{
@@ -190,7 +190,7 @@ impl Client {
 
     fn endpoint(&self, path: &[&str]) -> Result<Url, String> {
         let base = self.url.strip_suffix("/alerts").ok_or("not a push URL")?;
-        let mut url = Url::parse(base).map_err(|error| error.to_string())?;
+        let mut url = parse_url(base).map_err(|error| error.to_string())?;
         url.path_segments_mut().map_err(|()| "not a push URL")?.extend(path);
         Ok(url)
     }

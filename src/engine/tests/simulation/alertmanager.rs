@@ -174,8 +174,9 @@ impl Alertmanager {
                 None => !firing.is_empty(),
                 Some(entry) => {
                     firing.is_empty()
-                        || !entry.is_firing_subset(&hashes(&firing))
-                        || (run.send_resolved && !entry.is_resolved_subset(&hashes(&resolved)))
+                        || !hashes(&firing).iter().all(|hash| entry.firing.contains(hash))
+                        || (run.send_resolved
+                            && !hashes(&resolved).iter().all(|hash| entry.resolved.contains(hash)))
                         || entry.timestamp < flush.at - Duration::from_hours(100)
                 }
             };
