@@ -42,9 +42,9 @@ impl LocalDelivery {
         for slot in self.dispatcher.slots() {
             self.restart_flush(slot, has_acknowledgements, now);
         }
-        // The receivers may have recovered, so every page is new again.
+        // A page keeps its age, but a slow receiver may have recovered.
         for group in self.dispatcher.groups.iter_mut().flatten() {
-            group.tickets = Box::default();
+            group.tickets.iter_mut().for_each(|(_, ticket)| ticket.abandoned = 0);
         }
         self.maintenance_at = self.maintenance_at.map(|at| at.max(now));
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, sent};
 use super::stages::silence;
@@ -129,6 +130,22 @@ fn a_rate_limited_resolve_is_dropped_when_its_alert_fires_again() {
     sim.advance(secs(600));
     let messages = Vec::from_iter(sim.take_sent().into_iter().flat_map(|(_, names)| names));
     assert_eq!(messages, ["a", "a"]);
+}
+
+#[test]
+fn a_rate_limited_page_still_goes_first_after_a_restart() {
+    let mut sim = storm(&[]);
+    sim.latency = secs(1);
+    sim.answers.insert("team".to_owned(), Answer::RateLimited);
+    ["a", "b", "c"].iter().for_each(|name| sim.fire(&[("name", name)]));
+    sim.advance(secs(60));
+    sim.fire(&[("name", "page")]);
+    sim.advance(secs(32));
+    sim.kill();
+    sim.advance(Duration::from_millis(1200));
+    sim.answers.clear();
+    sim.advance(secs(10));
+    assert_eq!(sim.take_sent()[0].1, ["page"]);
 }
 
 #[test]
