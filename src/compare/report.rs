@@ -7,10 +7,9 @@ use tokio::time::Instant;
 
 use super::classify::Class;
 use super::trial::{self, Finding, Unrendered};
-use crate::engine::Unreceived;
 use crate::explain::{ExplainError, Question, Sources, Zone, gather, render};
 use crate::history::{History, HistoryError};
-use crate::model::{Fingerprint, LabelSet, Timestamp};
+use crate::model::{Fingerprint, LabelSet, Timestamp, Unreceived};
 
 /// How many of the newest differences, and how many errors, are listed.
 const MAX_LISTED: usize = 1000;

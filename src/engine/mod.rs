@@ -41,7 +41,6 @@ pub use confirm::confirmer::{
     ConfirmSettings, ConfirmationCounts, ConfirmationStates, Confirmer, Decision,
 };
 pub use confirm::source::{ListedAlert, Reading};
-pub use confirm::unreceived::Unreceived;
 pub use counts::{FailureStreak, IntegrationCounts, PipelineCounts};
 pub use decision::{DecisionReason, FiringDecision};
 pub use dispatch::batch::sort_alerts;

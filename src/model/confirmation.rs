@@ -7,7 +7,7 @@ use smol_str::SmolStr;
 
 use super::alert::Alert;
 use super::labels::LabelSet;
-use super::log_entry::IntegrationId;
+use super::log_entry::{IntegrationId, LogKey};
 use super::time::Timestamp;
 
 /// The state of one firing alert at one integration of an entry's Alertmanagers.
@@ -147,4 +147,13 @@ pub struct UpstreamNotification {
     pub firing: Vec<Arc<Alert>>,
     /// Those that it lists as resolved.
     pub resolved: Vec<Arc<Alert>>,
+}
+
+/// A group's last notification by an Alertmanager that had alerts which tocsin has not received.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unreceived {
+    pub key: LogKey,
+    pub at: Timestamp,
+    /// How many of its firing alerts are unknown. A log has only their hashes.
+    pub alerts: usize,
 }

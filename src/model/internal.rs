@@ -6,7 +6,7 @@ pub use super::change::{
     PendingAlerts, RejectedAlert, Sequence, Suppression,
 };
 pub use super::confirmation::{
-    Confirmation, ConfirmationState, ConfirmationSubject, Precedence, UpstreamMute,
+    Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,
     UpstreamNotification,
 };
 pub use super::duration::{

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::engine::{ConfirmationCounts, ConfirmationStates, Plan, Unreceived};
-use crate::model::{Timestamp, printable_line};
+use crate::engine::{ConfirmationCounts, ConfirmationStates, Plan};
+use crate::model::{Timestamp, Unreceived, printable_line};
 
 const EXCLUDES_ALL: &str = "--delivery.confirm-only matches no integration of the Alertmanagers, so \
     no alert can be overdue. It must match a whole RECEIVER/INTEGRATION, such as '.*/pagerduty'";

@@ -11,13 +11,12 @@ use super::clock::Clock;
 use super::entry::Entry;
 use super::pagers::{Pagers, Routing, excludes_all};
 use super::source::{ListedAlert, Reading};
-use super::unreceived::Unreceived;
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
     AlertId, Confirmation, ConfirmationState, Destination, LabelSet, Matchers, Precedence, Regex,
-    Timestamp,
+    Timestamp, Unreceived,
 };
 
 #[derive(Debug, Clone)]

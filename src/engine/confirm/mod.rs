@@ -14,4 +14,4 @@ mod logs;
 mod pagers;
 pub(super) mod source;
 mod tracked;
-pub(super) mod unreceived;
+mod unreceived;

@@ -4,18 +4,9 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-use crate::model::{LogKey, Timestamp};
+use crate::model::{LogKey, Timestamp, Unreceived};
 
 const MAX_NOTIFICATIONS: usize = 1000;
-
-/// The last such notification of a group to an integration.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unreceived {
-    pub key: LogKey,
-    pub at: Timestamp,
-    /// How many of its firing alerts are unknown. A log has only their hashes.
-    pub alerts: usize,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct UnreceivedLog {
