@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use super::Handle;
 use crate::daemon::confirm::{DeliveryStatus, Summary};
-use crate::engine::Unreceived;
-use crate::model::{Confirmation, LabelSet};
+use crate::model::{Confirmation, LabelSet, Unreceived};
 
 impl Handle {
     /// What the Alertmanagers' logs show about a firing alert. `None` without `--delivery.confirm`.
