@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::amtool::Table;
 use super::connection::Connection;
 use super::explain::labels;
+use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
 use crate::model::{format_duration, printable, printable_line};
 
@@ -38,6 +39,12 @@ const BAR_WIDTH: u64 = 30;
 pub(super) struct Report {
     #[command(flatten)]
     connection: Connection,
+    /// Only count these alerts: a name, label matchers, or both as in PromQL.
+    #[arg(value_name = "ALERT")]
+    matchers: Vec<String>,
+    /// Only count the pages to this receiver.
+    #[arg(long, value_name = "NAME")]
+    receiver: Option<String>,
     /// Start of the period: a time, or a duration before --until.
     #[arg(long, value_name = "TIME", default_value = "7d", value_parser = parse_since,
         allow_hyphen_values = true)]
@@ -58,6 +65,10 @@ impl Report {
         let since = self.since.start(self.until.unwrap_or_else(Timestamp::now));
         let since = since.unwrap_or_default().max(Timestamp::UNIX_EPOCH);
         let mut query = vec![("since", since.to_string())];
+        if !self.matchers.is_empty() {
+            query.push(("filter", selector(&self.matchers)?.to_string()));
+        }
+        query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.until.map(|until| ("until", until.to_string())));
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
         let (status, response) = self.connection.get("/api/v1/report", &query)?;
@@ -90,6 +101,16 @@ impl Format {
             let [from, to, when] = ["from", "to", "when"].map(|field| text(&row[field]));
             figures(format!("{} to {}, {when}", self.quote(from), self.quote(to)), &row["count"])
         };
+        let unnotified = |row: &Value| {
+            let why = if row["kind"] == "silenced" {
+                "must page, but silenced"
+            } else {
+                "never confirmed"
+            };
+            let (name, last) =
+                (self.quote(text(&row["alertname"])), local_time(report, &row["lastAt"]));
+            vec![name, why.to_owned(), row["firings"].to_string(), last]
+        };
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
             notes.collect(),
@@ -103,6 +124,12 @@ impl Format {
                 "problems",
                 &["Late or not delivered", "Result", "Receiver", "Alert", "Error"],
                 |row| self.problem(report, row),
+            ),
+            self.list(
+                report,
+                "unnotified",
+                &["No page seen", "Why", "Firings", "Last"],
+                unnotified,
             ),
             self.table(&["Hour", "Pages", "Previous", ""], hours(report)),
         ];

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::coverage::{CURRENT, Counts, Coverage, Periods};
 use super::problems::{self, Problem};
-use super::{Request, pages};
+use super::{Request, pages, unnotified};
 use crate::history::Activity;
 use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
 
@@ -19,7 +19,14 @@ const MAX_ROWS: usize = 50;
 const MAX_ALERTS: usize = 10;
 
 pub(super) fn render(request: &Request, activity: &Activity, coverage: Coverage) -> Value {
-    let Coverage { alerts, pages, forwarding, notes } = coverage;
+    let Coverage { alerts, pages, forwarding, mut notes } = coverage;
+    if let Some(receiver) = &request.scope.receiver {
+        let receiver = truncate_for_display(receiver);
+        notes.push(format!("Only the pages to {receiver} count. Firings, flaps and acknowledgements are those of all receivers."));
+    }
+    if !request.scope.matchers.as_slice().is_empty() {
+        notes.push(format!("Only the alerts that match {} count.", request.scope.matchers));
+    }
     let mut report = json!({
         "since": request.since.to_rfc3339_millis(),
         "until": request.until.to_rfc3339_millis(),
@@ -29,6 +36,7 @@ pub(super) fn render(request: &Request, activity: &Activity, coverage: Coverage)
     });
     add_pages(&mut report, request, activity, &pages);
     add_problems(&mut report, activity, &pages);
+    add_unnotified(&mut report, activity, &pages);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
     let missed = forwarding.count(activity.not_forwarded.iter().copied());
@@ -88,6 +96,22 @@ fn add_problems(report: &mut Value, activity: &Activity, periods: &Periods) {
     if has_other_failures && let Some(notes) = report["notes"].as_array_mut() {
         notes.push(json!("Some repeats or resolves failed. `tocsin history --failed` lists them."));
     }
+}
+
+fn add_unnotified(report: &mut Value, activity: &Activity, periods: &Periods) {
+    let mut rows: BTreeMap<_, (u64, Timestamp)> = BTreeMap::new();
+    for (kind, at, alert) in unnotified::find(activity) {
+        if periods.of(at) == Some(CURRENT) {
+            let (firings, last) = rows.entry((kind, alertname(activity, alert))).or_insert((0, at));
+            (*firings, *last) = (*firings + 1, at.max(*last));
+        }
+    }
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|((kind, _), (firings, _))| (*kind, Reverse(*firings)));
+    add_list(report, "unnotified", MAX_ROWS, rows, |((kind, name), (firings, at))| {
+        let (name, at) = (truncate_for_display(name), at.to_rfc3339_millis());
+        json!({ "kind": kind, "alertname": name, "firings": firings, "lastAt": at })
+    });
 }
 
 fn problem(activity: &Activity, problem: &Problem<'_>) -> Value {

@@ -1,19 +1,20 @@
 //! Totals a period of the history for an on-call review, beside the period before it.
 //!
-//! `coverage` decides which figures are known. `pages` and `problems` reduce the notifications, and
-//! `json` builds the response that the CLI and the web UI display.
+//! `coverage` decides which figures are known. `pages`, `problems` and `unnotified` reduce the
+//! notifications, and `json` builds the response that the CLI and the web UI display.
 
 mod coverage;
 mod json;
 mod pages;
 mod problems;
+mod unnotified;
 
 use std::ops::RangeInclusive;
 
 use jiff::tz::TimeZone;
 use serde_json::Value;
 
-use crate::history::{History, HistoryError, Rules};
+use crate::history::{History, HistoryError, Rules, Scope};
 use crate::model::Timestamp;
 
 /// What to report on, and how this tocsin is deployed.
@@ -22,6 +23,7 @@ pub(crate) struct Request {
     pub(crate) since: Timestamp,
     /// Inclusive.
     pub(crate) until: Timestamp,
+    pub(crate) scope: Scope,
     pub(crate) zone: TimeZone,
     pub(crate) rules: Rules,
     /// `--delivery.confirm`
@@ -52,7 +54,8 @@ pub(crate) fn report(history: &History, request: &Request) -> Result<Value, Repo
     history.flush();
     let gaps = history.gaps()?;
     let configs = history.configs(request.previous_since(), request.until, &request.rules)?;
-    let activity = history.activity(&request.both_periods(), problems::LATE_AFTER)?;
+    let activity =
+        history.activity(&request.both_periods(), problems::LATE_AFTER, &request.scope)?;
     let activity = activity.ok_or(ReportError::TooLarge)?;
     let coverage = coverage::Coverage::new(request, &activity, &gaps, &configs);
     Ok(json::render(request, &activity, coverage))

@@ -26,6 +26,8 @@ import { timeField } from './time_field.js';
  * @property {string | null} error
  * @property {boolean} mayHaveArrived
  *
+ * @typedef {{ kind: 'silenced' | 'unconfirmed', alertname: string, firings: number, lastAt: string }} Unnotified
+ *
  * @typedef {object} Report
  * @property {string} since
  * @property {string} until
@@ -38,6 +40,7 @@ import { timeField } from './time_field.js';
  * @property {{ labels: Labels, flaps: Pair }[]} flapping
  * @property {{ from: string, to: string, when: string, count: Pair }[]} escalations
  * @property {Problem[]} problems
+ * @property {Unnotified[]} unnotified
  * @property {Record<string, number>} more How many rows each list omits.
  */
 
@@ -176,6 +179,7 @@ function content(data, isWaiting) {
         ${card('Escalations', escalations.length > 0 && barTable('Rule', 'Count', escalations), totals.escalations, more.escalations)}
       </div>
       ${card('Late or not delivered', problems, totals.undelivered, more.problems)}
+      ${data.unnotified.length > 0 && card('No page seen', html`<ol>${data.unnotified.map(unnotifiedRow)}</ol>`, totals.pages, more.unnotified)}
     </div>
   `;
 }
@@ -233,6 +237,18 @@ function card(title, body, total, omitted = 0) {
       ${body || html`<p class="faint">${total.current === null ? 'Unknown.' : 'None in this period.'}</p>`}
       ${omitted > 0 && html`<p class="faint">and ${number(omitted)} more</p>`}
     </section>
+  `;
+}
+
+/** @param {Unnotified} row */
+function unnotifiedRow({ kind, alertname, firings, lastAt }) {
+  return html`
+    <li>
+      ${icon(kind === 'silenced' ? 'silenced' : 'warning')}
+      <p>${alertname || UNNAMED} <small>${plural(firings, 'firing')}</small></p>
+      <p class="outcome">${kind === 'silenced' ? 'Must page, but silenced' : 'Never confirmed'}</p>
+      <time class="faint" datetime=${lastAt}>${dayAndTime(lastAt)}</time>
+    </li>
   `;
 }
 

@@ -5,20 +5,30 @@ use std::time::Duration;
 use http::StatusCode;
 use jiff::tz::TimeZone;
 
-use super::error::{error_response, history_disabled, history_error};
-use super::params::{has_peers, time};
+use super::error::{error_response, history_disabled, history_error, shutting_down};
+use super::params::{filter, has_peers, time};
 use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
 use crate::daemon::{Handle, clock};
-use crate::model::Timestamp;
+use crate::explain::check_receiver;
+use crate::history::Scope;
+use crate::model::{MatcherMode, Matchers, Timestamp};
 use crate::report::{ReportError, Request, report};
 
 const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
 
-/// `confirms` is `--delivery.confirm`.
-pub(crate) async fn get(daemon: &Handle, confirms: bool, query: Option<&str>) -> Response {
+/// `confirms` is `--delivery.confirm`, and `must_page` is `--delivery.must-page`.
+pub(crate) async fn get(
+    daemon: &Handle,
+    confirms: bool,
+    must_page: Vec<Matchers>,
+    query: Option<&str>,
+    mode: MatcherMode,
+) -> Response {
     let Some(history) = daemon.history().cloned() else { return *history_disabled() };
     let (query, rules, has_peers) = (Query::new(query), daemon.rules(), has_peers(daemon));
+    let Some(live) = daemon.live().await else { return *shutting_down() };
+    let plans = daemon.alertmanager_plans();
     let result = run_with_permit(SUMMARIES.acquire().await, move || {
         let now = clock::now();
         let until = time(&query, "until")?.map_or(now, |until| until.min(now));
@@ -31,11 +41,23 @@ pub(crate) async fn get(daemon: &Handle, confirms: bool, query: Option<&str>) ->
         // The response names the zone, so a client sees if its own was unknown.
         let zone = query.last("tz").and_then(|name| TimeZone::get(name).ok());
         let zone = zone.unwrap_or(TimeZone::UTC);
-        let request = Request { since, until, zone, rules, confirms, has_peers };
-        report(&history, &request).map_err(|error| match &error {
+        let receiver = query.last("receiver").filter(|name| !name.is_empty());
+        let scope = Scope {
+            matchers: filter(&query, mode)?,
+            receiver: receiver.map(String::from),
+            must_page,
+        };
+        let request = Request { since, until, scope, zone, rules, confirms, has_peers };
+        let mut report = report(&history, &request).map_err(|error| match &error {
             ReportError::TooLarge => error_response(StatusCode::BAD_REQUEST, &error.to_string()),
             ReportError::History(error) => history_error(error),
-        })
+        })?;
+        // A receiver that has been removed may still have pages, so this is only a note.
+        let unknown = receiver.and_then(|name| check_receiver(&live, &plans, name).err());
+        if let Some(notes) = report["notes"].as_array_mut() {
+            notes.extend(unknown.map(|error| error.to_string().into()));
+        }
+        Ok(report)
     });
     match result.await {
         Ok(report) => response::json(StatusCode::OK, format!("{report}\n")),

@@ -9,10 +9,11 @@ use serde_json::{Value, json};
 
 use super::instance::{Instance, Reply, at, destination, labels};
 use crate::engine::{Engine, Event, Options, Report, Scheduled, VirtualRun};
+use crate::history::Scope;
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState, ConfirmationSubject, EscalateWhen,
-    ForwardOutcome, IntegrationId, LabelSet, Notification, NotificationReason as Reason, Outcome,
-    Timestamp, UpstreamNotification,
+    ForwardOutcome, IntegrationId, LabelSet, Matchers, Notification, NotificationReason as Reason,
+    Outcome, Timestamp, UpstreamMute, UpstreamNotification,
 };
 use crate::report::Request;
 
@@ -24,6 +25,7 @@ fn report_with(tocsin: &Instance, since: u64, change: impl FnOnce(&mut Request))
     let mut request = Request {
         since: at(since),
         until: tocsin.now,
+        scope: Scope::default(),
         zone: TimeZone::UTC,
         rules: sources.rules,
         confirms: false,
@@ -147,6 +149,63 @@ fn log(tocsin: &mut Instance, second: u64, firing: &[&Arc<Alert>], resolved: &[&
             resolved: resolved.iter().copied().cloned().collect(),
         })));
     }
+}
+
+fn matchers(text: &str) -> Matchers {
+    let mode = crate::model::MatcherMode::default();
+    mode.parse_filters(text, &mut crate::model::RegexBudget::default()).unwrap()
+}
+
+#[test]
+fn a_receiver_and_matchers_select_what_counts() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let [disk, lag] = ["Disk", "Lag"].map(|name| tocsin.fire(name).alert);
+    log(&mut tocsin, 60, &[&disk, &lag], &[]);
+    log(&mut tocsin, 600, &[&disk], &[]);
+    tocsin.run_until(at(HOUR));
+    let counts = |receiver: &str, selector: &str| {
+        let report = report_with(&tocsin, 0, |request| {
+            request.scope.receiver = Some(receiver.to_owned());
+            request.scope.matchers = matchers(selector);
+        });
+        ["pages", "firings"].map(|name| report["totals"][name]["current"].as_u64().unwrap_or(0))
+    };
+    assert_eq!(counts("oncall", "alertname=~\".+\""), [2, 2]);
+    assert_eq!(counts("oncall", "alertname=Lag"), [1, 1]);
+    assert_eq!(counts("chat", "alertname=Lag"), [0, 1]);
+}
+
+#[test]
+fn firings_that_ended_unconfirmed_or_must_page_and_stayed_silenced_are_listed() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let waiting = ConfirmationState::Waiting { accepted_at: at(0), deadline: at(450) };
+    let silenced = ConfirmationState::Muted(UpstreamMute::Silence("id".into()));
+    let states = [
+        ("Short", &waiting),
+        ("Paged", &waiting),
+        ("Young", &waiting),
+        ("Critical", &silenced),
+        ("Minor", &silenced),
+    ];
+    let alerts = states.map(|(name, _)| tocsin.fire(name).alert);
+    tocsin.run_until(at(10));
+    for (alert, (_, state)) in alerts.iter().zip(states) {
+        let subject = ConfirmationSubject::Integration(pagerduty(0));
+        let changed =
+            vec![Confirmation { url: destination("am").url, subject, state: state.clone() }];
+        tocsin.note(Report::Confirmations { alert: Arc::clone(alert), changed });
+    }
+    log(&mut tocsin, 30, &[&alerts[1]], &[]);
+    tocsin.resolve("Short", 0);
+    tocsin.resolve("Paged", 0);
+    tocsin.run_until(at(120));
+    let report = report_with(&tocsin, 0, |request| {
+        request.confirms = true;
+        request.scope.must_page = vec![matchers("alertname=Critical")];
+    });
+    let rows = report["unnotified"].as_array().unwrap().iter();
+    let rows: Vec<_> = rows.map(|row| [&row["kind"], &row["alertname"], &row["firings"]]).collect();
+    assert_eq!(json!(rows), json!([["silenced", "Critical", 1], ["unconfirmed", "Short", 1]]));
 }
 
 #[test]

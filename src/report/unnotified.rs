@@ -1,0 +1,56 @@
+//! Finds the firings that reached no one without ever becoming overdue: those that ended
+//! unconfirmed, and those that must page and stayed silenced.
+
+use std::collections::{BTreeMap, HashMap};
+
+use crate::history::{Activity, NotificationOutcome as Outcome};
+use crate::model::Timestamp;
+
+/// The kinds in the JSON API.
+const SILENCED: &str = "silenced";
+const UNCONFIRMED: &str = "unconfirmed";
+
+/// The last outcome at each receiver, and its time.
+type Receivers = BTreeMap<Option<u32>, (Outcome, Timestamp)>;
+
+/// Returns the kind, the time and the alert of each such firing.
+pub(super) fn find(activity: &Activity) -> Vec<(&'static str, Timestamp, u64)> {
+    // Whether each firing has ended, by alert and arrival.
+    let has_ended: BTreeMap<(u64, Timestamp), bool> = (activity.firings.iter())
+        .filter(|_| !activity.observed.is_empty())
+        .map(|(alert, firing)| ((*alert, firing.accepted_at), firing.resolved_at.is_some()))
+        .collect();
+    let mut firings: HashMap<(u64, bool, Timestamp), Receivers> = HashMap::new();
+    for one in &activity.observed {
+        let mut earlier = has_ended.range((one.alert, Timestamp::ZERO)..=(one.alert, one.at));
+        let Some(((alert, arrived_at), has_ended)) = earlier.next_back() else { continue };
+        let receivers = firings.entry((*alert, *has_ended, *arrived_at)).or_default();
+        // The state of the whole alert holds only until its receivers are known.
+        receivers.remove(&None);
+        let last = receivers.entry(one.receiver).or_insert((one.outcome, one.at));
+        if !is_notified(last.0) {
+            *last = (one.outcome, one.at);
+        }
+    }
+    let found = firings.into_iter().filter_map(|((alert, has_ended, _), receivers)| {
+        let kinds = receivers.into_values().filter_map(|(outcome, at)| match outcome {
+            Outcome::UpstreamSilenced if activity.must_page.contains(&alert) => {
+                Some((SILENCED, at, alert))
+            }
+            Outcome::UpstreamWaiting | Outcome::UpstreamUnknown if has_ended => {
+                Some((UNCONFIRMED, at, alert))
+            }
+            _ => None,
+        });
+        kinds.min()
+    });
+    found.collect()
+}
+
+/// A resolve normally follows a page that the log has overwritten.
+const fn is_notified(outcome: Outcome) -> bool {
+    matches!(
+        outcome,
+        Outcome::UpstreamConfirmed | Outcome::UpstreamNotified | Outcome::UpstreamResolved
+    )
+}
