@@ -115,9 +115,10 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
         facts.push(("decided by", with_position(rule, verdict)));
     }
     facts.extend(verdict["until"].as_str().map(|until| ("until", format_local(until))));
-    for route in list(&response["routes"]) {
+    let upstream = list(&response["alertmanagerRoutes"]).map(|route| (route, " (in Alertmanager)"));
+    for (route, place) in upstream.chain(list(&response["routes"]).map(|route| (route, ""))) {
         let steps: Vec<&str> = list(&route["path"]).map(text).collect();
-        let only = if route["fallback"] == true { " (only for the fallback)" } else { "" };
+        let only = if route["fallback"] == true { " (only for the fallback)" } else { place };
         let line = format!("{} → receiver {}{only}", steps.join(" → "), text(&route["receiver"]));
         facts.push(("route", with_position(&line, route)));
     }

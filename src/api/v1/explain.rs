@@ -33,6 +33,7 @@ pub(crate) async fn get(
         live: Arc::clone(&live),
         history: daemon.history().cloned(),
         rules: daemon.rules(),
+        alertmanager_plans: daemon.alertmanager_plans(),
         has_failed_reload: daemon.has_failed_reload(),
         drops,
         lacks_alertmanagers: daemon.lacks_alertmanagers(),

@@ -1,5 +1,6 @@
 //! `GET /api/v1/history`: notifications and decisions not to notify, newest first.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::{HeaderMap, StatusCode};
@@ -12,7 +13,7 @@ use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
-use crate::engine::StatusView;
+use crate::engine::{Plan, StatusView};
 use crate::explain::{add_rule, check_receiver, gap_notes};
 use crate::history::{AlertName, Gap, History, Search, SearchEntry};
 use crate::model::{LabelSet, MatcherMode, Timestamp};
@@ -29,10 +30,10 @@ pub(crate) async fn list(
 ) -> Response {
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let history = daemon.history().cloned();
-    let has_peers = has_peers(daemon);
+    let (has_peers, plans) = (has_peers(daemon), daemon.alertmanager_plans());
     let result = run_filter_query(Query::new(query), move |query| {
         let history = history.ok_or_else(history_disabled)?;
-        find(&history, &live, &query, mode, has_peers)
+        find(&history, &live, &plans, &query, mode, has_peers)
     });
     match result.await {
         Ok(body) => json_with_etag(headers, body),
@@ -43,6 +44,7 @@ pub(crate) async fn list(
 fn find(
     history: &History,
     live: &StatusView,
+    alertmanager_plans: &[Arc<Plan>],
     query: &Query,
     mode: MatcherMode,
     has_peers: bool,
@@ -71,7 +73,7 @@ fn find(
     let gaps = history.gaps().map_err(|error| history_error(&error))?;
     let found = history.search(&search).map_err(|error| history_error(&error))?;
     if let Some(receiver) = search.receiver.as_ref().filter(|_| found.counts.is_empty()) {
-        check_receiver(live, receiver)
+        check_receiver(live, alertmanager_plans, receiver)
             .map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
     }
     let with_labels = query.boolean("labels", false);

@@ -1,9 +1,13 @@
 //! What `--delivery.confirm` shows about an alert at the Alertmanagers.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use super::episode::interrupted;
-use crate::history::AlertHistory;
+use crate::engine::Plan;
+use crate::history::{AlertHistory, Rule};
 use crate::model::{
-    Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, Timestamp,
+    Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, LabelSet, Timestamp,
 };
 
 /// Empty without `--delivery.confirm`.
@@ -18,6 +22,17 @@ pub(crate) struct Confirmations {
     pub(crate) overdue_at: Option<Timestamp>,
     /// True if tocsin is reading the notification logs.
     pub(crate) is_enabled: bool,
+    /// The alert's receivers at the Alertmanagers, other than the one in the question.
+    pub(crate) other_receivers: BTreeSet<String>,
+    routes: BTreeSet<UpstreamRoute>,
+}
+
+/// A matching route in an Alertmanager's present configuration.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct UpstreamRoute {
+    pub(crate) receiver: Arc<str>,
+    /// The matchers of the route's ancestors and its own, root first.
+    pub(crate) path: Vec<String>,
 }
 
 impl Confirmations {
@@ -55,6 +70,31 @@ impl Confirmations {
         found
     }
 
+    pub(super) fn with_routes(mut self, plans: &[Arc<Plan>], labels: &LabelSet) -> Self {
+        for plan in plans {
+            let matching = plan.routes.matching(labels).into_iter();
+            self.routes.extend(matching.filter_map(|index| {
+                let receiver = Arc::clone(&plan.routes.get(index)?.options.receiver);
+                Some(UpstreamRoute { receiver, path: path(plan, index) })
+            }));
+        }
+        self
+    }
+
+    /// Returns the routes that the logs bear out. A reload or an entry's relabeling can make the
+    /// others match here, but not there.
+    pub(crate) fn routes(&self) -> impl Iterator<Item = &UpstreamRoute> {
+        self.routes.iter().filter(|route| {
+            self.receivers().any(|name| *name == *route.receiver)
+                || (self.is_empty() && self.other_receivers.contains(&*route.receiver))
+        })
+    }
+
+    fn receivers(&self) -> impl Iterator<Item = &str> {
+        let notified = self.notified.iter().map(|(id, _)| &*id.receiver);
+        notified.chain(self.states.iter().filter_map(|one| receiver_of(&one.subject)))
+    }
+
     /// Replaces the recorded states with the current ones.
     pub(super) fn set_current(&mut self, now: Timestamp, states: Vec<Confirmation>) {
         self.states.clear();
@@ -63,6 +103,9 @@ impl Confirmations {
 
     /// Removes what concerns other receivers.
     pub(super) fn restrict_to(&mut self, receiver: &str) {
+        let others = self.receivers().filter(|name| *name != receiver).map(String::from);
+        let others: Vec<String> = others.collect();
+        self.other_receivers.extend(others);
         self.notified.retain(|(id, _)| *id.receiver == *receiver);
         self.states.retain(|one| {
             one.subject == ConfirmationSubject::Alert || receiver_of(&one.subject) == Some(receiver)
@@ -91,6 +134,17 @@ impl Confirmations {
         }
         self.notified.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
     }
+}
+
+fn path(plan: &Plan, index: usize) -> Vec<String> {
+    let parent = |child: &usize| plan.routes.iter().position(|it| it.children.contains(child));
+    let steps = std::iter::successors(Some(index), parent).filter(|index| *index > 0);
+    let steps = steps
+        .filter_map(|index| plan.routes.get(index))
+        .map(|route| route.matchers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
+    let mut path: Vec<String> = steps.chain([Rule::ROOT_ROUTE.to_owned()]).collect();
+    path.reverse();
+    path
 }
 
 /// Returns `None` if the subject is not a receiver or an integration.

@@ -194,7 +194,8 @@ fn of_alert(
         },
         config: configurations(sources, labels, &configs, current.is_some()),
         alertmanagers: alertmanagers(sources, question),
-        confirmations: Confirmations::recorded(&past),
+        confirmations: Confirmations::recorded(&past)
+            .with_routes(&sources.alertmanager_plans, labels),
         is_resolve_held: question.at.is_none()
             && live.held.iter().any(|held| held.labels == *labels),
         disagreement: (live.disagreements.iter())
@@ -312,7 +313,7 @@ fn restrict_to(
         && routing.rules.plan().is_none_or(|plan| plan.receiver(receiver).is_none())
         && routing.disabled_escalations().iter().all(|rule| *rule.to != *receiver)
     {
-        check_receiver(&sources.live, receiver)?;
+        check_receiver(&sources.live, &sources.alertmanager_plans, receiver)?;
     }
     Ok(())
 }

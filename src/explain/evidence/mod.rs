@@ -11,7 +11,7 @@ mod question;
 mod routing;
 mod types;
 
-pub(super) use confirmation::receiver_of;
+pub(crate) use confirmation::receiver_of;
 pub(super) use current::{CurrentState, IntegrationStatus, Mute, MuteKind};
 pub(super) use decisions::Held;
 pub(crate) use gather::gather;

@@ -1,10 +1,10 @@
 //! What is asked, where the evidence comes from, and why there may be none.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::StatusView;
+use crate::engine::{Plan, StatusView};
 use crate::explain::relabel_drops::RelabelDrop;
 use crate::history::{Dropped, Gap, History, HistoryError, Rules};
 use crate::model::{LabelSet, Matchers, Timestamp};
@@ -29,6 +29,8 @@ pub(crate) struct Sources {
     pub(crate) history: Option<History>,
     /// The running configuration.
     pub(crate) rules: Rules,
+    /// The Alertmanagers' configurations. Empty without `--delivery.confirm`.
+    pub(crate) alertmanager_plans: Vec<Arc<Plan>>,
     /// True if the last reload failed, so that the files differ from `rules`.
     pub(crate) has_failed_reload: bool,
     pub(crate) drops: Vec<RelabelDrop>,
@@ -106,10 +108,17 @@ impl From<Absence> for ExplainError {
     }
 }
 
-/// Fails unless the running configuration has this receiver.
-pub(crate) fn check_receiver(live: &StatusView, receiver: &str) -> Result<(), UnknownReceiver> {
-    let receivers = live.delivery.iter().flat_map(|view| &view.plan().definition().receivers);
-    let known: Vec<_> = receivers.map(|receiver| Arc::clone(&receiver.name)).collect();
+/// Fails unless the running configuration or one of the Alertmanagers' has this receiver.
+pub(crate) fn check_receiver(
+    live: &StatusView,
+    alertmanager_plans: &[Arc<Plan>],
+    receiver: &str,
+) -> Result<(), UnknownReceiver> {
+    let own = live.delivery.iter().flat_map(|view| &view.plan().definition().receivers);
+    let upstream = alertmanager_plans.iter().flat_map(|plan| &plan.definition().receivers);
+    let mut seen = HashSet::new();
+    let names = own.chain(upstream).map(|receiver| &receiver.name);
+    let known: Vec<_> = names.filter(|name| seen.insert(*name)).cloned().collect();
     if known.iter().any(|name| **name == *receiver) {
         return Ok(());
     }

@@ -166,6 +166,11 @@ impl Evidence {
         self.receiver.as_deref().filter(is_unrouted)
     }
 
+    /// Returns true if the Alertmanagers route the alert, but not to the receiver in the question.
+    pub(crate) fn is_routed_elsewhere(&self) -> bool {
+        self.confirmations.is_empty() && !self.confirmations.other_receivers.is_empty()
+    }
+
     /// Returns true if the alert had already ended when the history first recorded it.
     pub(crate) fn is_first_seen_resolved(&self) -> bool {
         let is_late = |firing: &RecordedFiring| {

@@ -84,7 +84,7 @@ fn an_alertmanager_is_credited_only_with_what_it_accepted() {
     tocsin.handle(Event::Destinations(vec![destination("new")]));
     let response = tocsin.explain("Disk");
     assert_verdict(&response, "forwarded", 3, "old accepted the alert (http://old).");
-    assert_eq!(response["events"][0]["detail"], "Delivered");
+    assert_eq!(response["events"][0]["detail"], "Accepted");
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn a_failure_of_the_fallback_stays_in_the_verdict_after_an_alertmanager_accepts(
         "The fallback has not notified. pager/webhook[0] failed",
     );
     assert_eq!(response["routes"][0]["fallback"], true);
-    assert_eq!(response["events"][0]["detail"], "Delivered 40s after tocsin received it");
+    assert_eq!(response["events"][0]["detail"], "Accepted 40s after tocsin received it");
 }
 
 #[test]

@@ -300,6 +300,7 @@ impl Instance {
             live,
             history: self.history.clone(),
             rules: self.rules.clone(),
+            alertmanager_plans: Vec::new(),
             has_failed_reload: false,
             drops: Vec::new(),
             forwarding_errors: self.forwarding_errors.clone(),

@@ -34,6 +34,11 @@ pub(super) fn causes<'a>(
         };
     }
     let mut local = local(evidence, failures);
+    if evidence.is_routed_elsewhere()
+        && let Some(unrouted) = local.take_if(|local| matches!(local, Cause::NotRouted(_)))
+    {
+        return (unrouted, None);
+    }
     // The fallback's copy of a silence stands in for Alertmanagers that do not respond.
     let is_unanswered = upstream.is_none() && evidence.alertmanagers.statuses.is_empty();
     if is_unanswered
@@ -49,8 +54,10 @@ pub(super) fn causes<'a>(
             local = Some(unattempted(evidence));
         }
         let notifies = mode == Mode::Always || evidence.is_stranded() || shows_both;
-        let is_relevant = |local: &Cause<'_>| {
-            notifies || matches!(local, Cause::Failed | Cause::Sending(_) | Cause::NotRouted(_))
+        let is_relevant = |local: &Cause<'_>| match local {
+            // The question is about a receiver that the Alertmanagers route the alert to.
+            Cause::NotRouted(_) => shows_both || matches!(upstream, None | Some(Kind::Unknown)),
+            _ => notifies || matches!(local, Cause::Failed | Cause::Sending(_)),
         };
         return (forwarded, local.filter(is_relevant));
     }

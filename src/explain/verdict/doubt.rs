@@ -29,6 +29,7 @@ pub(super) fn doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Dou
             Some(Doubt::Unlogged)
         }
         Cause::Muted(_) if evidence.is_silenced_everywhere() => local_doubt(evidence, cause),
+        Cause::NotRouted(_) if evidence.is_routed_elsewhere() => local_doubt(evidence, cause),
         Cause::Forwarded { .. } => Some(Doubt::Alertmanagers),
         Cause::Withheld(_) if !evidence.accepted_by().is_empty() => Some(Doubt::Alertmanagers),
         Cause::Withheld(_) if missing.has_peers => Some(Doubt::Peers),

@@ -60,6 +60,14 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
     if !states.is_empty() {
         response["confirmations"] = states.iter().map(confirmation::to_json).collect();
     }
+    let routes = evidence.confirmations.routes().map(|route| {
+        let path: Vec<_> = route.path.iter().map(|step| route_name(step)).collect();
+        json!({ "path": path, "receiver": route.receiver })
+    });
+    let routes: Vec<Value> = routes.collect();
+    if !routes.is_empty() {
+        response["alertmanagerRoutes"] = routes.into();
+    }
     if let Some(all) = &evidence.unmatched {
         response["unmatched"] = all.iter().map(|rule| unmatched(rule, evidence.labels())).collect();
     }

@@ -168,6 +168,15 @@ impl Sentences<'_> {
 
     fn not_routed(&self, receiver: &str) -> String {
         let routed = self.evidence.config.routing.receivers();
+        if self.evidence.is_routed_elsewhere() {
+            let routes = if self.verdict.is_firing_now { "routes" } else { "routed" };
+            let others =
+                Vec::from_iter(self.evidence.confirmations.other_receivers.iter().cloned());
+            return format!(
+                "Alertmanager {routes} the alert to {}, not to {receiver}.",
+                list(&others)
+            );
+        }
         if routed.is_empty() || !self.evidence.config.is_recorded {
             return format!("No notification to {receiver} is recorded.");
         }

@@ -340,15 +340,15 @@ fn forwarded(evidence: &Evidence, record: &ForwardRecord) -> Event {
     let received_at =
         evidence.firing().map(|firing| firing.received_at[usize::from(!record.firing)]);
     let pending = received_at.filter(|at| !at.is_zero()).map(|at| record.at.since(at));
-    let delivered = match pending.filter(|pending| *pending >= MIN_FORWARD_DELAY) {
-        Some(pending) => format!("Delivered {} after tocsin received it", seconds(pending)),
-        None => "Delivered".to_owned(),
+    let accepted = match pending.filter(|pending| *pending >= MIN_FORWARD_DELAY) {
+        Some(pending) => format!("Accepted {} after tocsin received it", seconds(pending)),
+        None => "Accepted".to_owned(),
     };
     let to = host(&record.url);
     let (sent, not_sent) =
         if record.firing { ("Sent", "Not sent") } else { ("Resolve sent", "Resolve not sent") };
     let (kind, text, detail) = match record.outcome {
-        Outcome::Delivered => ("sent", format!("{sent} to {to}"), delivered),
+        Outcome::Delivered => ("sent", format!("{sent} to {to}"), accepted),
         Outcome::Rejected => ("failed", format!("Rejected by {to}"), record.reason.clone()),
         Outcome::Suppressed(Suppression::Relabel) => {
             ("muted", format!("{not_sent} to {to}"), "Dropped by alert_relabel_configs".to_owned())
