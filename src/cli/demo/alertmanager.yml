@@ -5,7 +5,7 @@ route:
   receiver: chat
   group_by: [alertname, service]
   group_wait: 1s
-  group_interval: 5s
+  group_interval: 2s
   repeat_interval: 4h
   routes:
     - matchers: [severity="critical"]

@@ -32,6 +32,21 @@ pub(super) fn write(directory: &Path, stand_ins: SocketAddr) -> anyhow::Result<(
     Ok(())
 }
 
+/// Turns the written files into a sidecar's: it forwards to `alertmanager`, and has a fallback.
+pub(super) fn write_sidecar(
+    directory: &Path,
+    alertmanager: SocketAddr,
+    stand_ins: SocketAddr,
+) -> std::io::Result<()> {
+    let targets = format!("- targets: ['{alertmanager}']\n");
+    std::fs::write(directory.join("examples/alertmanagers.yml"), targets)?;
+    let fallback = format!(
+        "route: {{receiver: backup, group_by: [alertname], group_wait: 1s, group_interval: 2s}}\n\
+         receivers: [{{name: backup, webhook_configs: [{{url: 'http://{stand_ins}/backup'}}]}}]\n"
+    );
+    std::fs::write(directory.join("fallback.yml"), fallback)
+}
+
 /// A directory that is deleted on drop.
 pub(super) struct TemporaryDirectory(PathBuf);
 

@@ -1,9 +1,10 @@
 //! `tocsin demo`: the real daemon with a simulated rule engine, Alertmanager and receivers.
 
-mod confirmation;
+mod alertmanager;
 mod files;
 mod rule_engine;
 mod stand_ins;
+mod story;
 
 use std::io::{IsTerminal as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -13,20 +14,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use bytes::Bytes;
 use clap::Args;
 use http::Method;
 use tokio::net::TcpListener;
+use tokio::sync::oneshot;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use self::files::TemporaryDirectory;
 use self::rule_engine::RuleEngine;
-use self::stand_ins::{ONCALL, StandIns};
+use self::stand_ins::StandIns;
 use super::listen::bind;
 use super::serve::{serve_on, until_signalled};
 use crate::client::{Client, Endpoint, PushOptions};
 use crate::config::HttpClientConfig;
-use crate::daemon::{DeliveryMode, LogLevel, Options, clock, start_logging};
+use crate::daemon::{LogLevel, Options, clock, start_logging};
 use crate::journal::Disk;
 use crate::net::{ClientOptions, HttpClient, ListenAddress, Listener, Request};
 
@@ -71,7 +74,7 @@ async fn run_stand_ins(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let listener = TcpListener::bind(STAND_INS).await.with_context(|| STAND_INS.to_string())?;
     let stand_ins = StandIns::new();
     tokio::spawn(Arc::clone(&stand_ins).serve(listener));
-    simulate(TOCSIN, &stand_ins, &stop, async {}).await
+    simulate(TOCSIN, &stand_ins, &stop, async { Ok(()) }).await
 }
 
 /// Runs the simulation and tocsin.
@@ -86,45 +89,56 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
 
     let directory = TemporaryDirectory::new()?;
     files::write(directory.path(), address)?;
-    let mut options = options(directory.path());
+    let (bound, alertmanager_address) = oneshot::channel();
+    let alertmanager = async {
+        let _stops_all = stop.drop_guard_ref();
+        alertmanager::run(directory.path(), bound, stop.clone()).await
+    };
+    let sidecar = async {
+        let _stops_all = stop.drop_guard_ref();
+        files::write_sidecar(directory.path(), alertmanager_address.await?, address)?;
+        run_sidecar(options(directory.path()), address, &stand_ins, &stop).await
+    };
+    let (alertmanager, sidecar) = tokio::join!(alertmanager, sidecar);
+    alertmanager.and(sidecar)
+}
+
+/// Runs the tocsin whose web UI the user opens. `mocks` is the address of `stand_ins`.
+async fn run_sidecar(
+    mut options: Options,
+    mocks: SocketAddr,
+    stand_ins: &StandIns,
+    stop: &CancellationToken,
+) -> anyhow::Result<ExitCode> {
     start_logging(options.log_level, options.log_format)?;
     let (listeners, tocsin) = listen(&mut options, TOCSIN.port()).await?;
-    print_line(&what_to_try(tocsin, address, directory.path()));
-
     let files = Disk::in_storage(&options.storage_path);
     let serving = async {
-        let served = serve_on(listeners, options, files, stop.clone()).await;
-        stop.cancel();
-        served
+        let _stops_all = stop.drop_guard_ref();
+        serve_on(listeners, options, files, stop.clone()).await
     };
     let simulating = async {
-        let fallback = async {
-            print_line(stand_ins.set_failing(ONCALL, true).trim_end());
-            stand_ins.backup_notified().await;
-            print_line("The Alertmanager did not deliver ShopDown, so its sidecar paged backup.");
-        };
-        let simulated = simulate(tocsin, &stand_ins, &stop, fallback).await;
-        stop.cancel();
-        simulated
+        let _stops_all = stop.drop_guard_ref();
+        tokio::select! {
+            simulated = simulate(tocsin, stand_ins, stop, story::tell(tocsin, mocks, stand_ins)) => simulated,
+            failed = story::raise(tocsin, stand_ins) => failed.map(|()| ExitCode::FAILURE),
+        }
     };
-    let confirming = async {
-        let second_site = directory.path().join("confirmation");
-        let confirmed = confirmation::run(&second_site, address, &stand_ins, &stop).await;
-        stop.cancel();
-        confirmed
-    };
-    let (served, confirmed, simulated) = tokio::join!(serving, confirming, simulating);
-    served.and(confirmed).and(simulated)
+    let (served, simulated) = tokio::join!(serving, simulating);
+    served.and(simulated)
 }
 
 fn options(directory: &Path) -> Options {
     Options {
-        config_files: ["prometheus.yml", "alertmanager.yml", "tocsin.yml"]
-            .map(|name| directory.join(name))
-            .into(),
+        config_files: ["prometheus.yml", "fallback.yml"].map(|name| directory.join(name)).into(),
         storage_path: directory.join("data"),
-        // The mock Alertmanager sends no notifications.
-        local: DeliveryMode::Always,
+        confirm: true,
+        confirm_interval: Duration::from_secs(1),
+        fallback_after: Duration::from_secs(3),
+        // Also how long a drill waits before its resolve.
+        prometheus_interval: Duration::from_secs(1),
+        // The Alertmanager stops at the same time.
+        drain_deadline: Duration::from_millis(100),
         // Failures already show in the mocks' output.
         log_level: LogLevel::ERROR,
         ..Options::default()
@@ -147,24 +161,28 @@ async fn listen(options: &mut Options, port: u16) -> anyhow::Result<(Vec<Listene
     Ok((listeners, address))
 }
 
-/// Plays the day. On a terminal it runs until `stop`; otherwise until an alert has been notified as
-/// firing and as resolved, and `steps` are done.
+/// Plays the day and `steps`. On a terminal it runs until `stop`; otherwise until they are done, and
+/// an alert has been notified as firing and as resolved.
 async fn simulate(
     tocsin: SocketAddr,
     stand_ins: &StandIns,
     stop: &CancellationToken,
-    steps: impl Future<Output = ()>,
+    steps: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<ExitCode> {
     let is_interactive = std::io::stdin().is_terminal();
     let seen = async {
-        steps.await;
+        steps.await?;
+        if is_interactive {
+            return std::future::pending().await;
+        }
         stand_ins.notified().await;
-        check_ui(tocsin).await
+        request(tocsin, Method::GET, "/").await
     };
+    let deadline = if is_interactive { Duration::MAX } else { DEADLINE };
     tokio::select! {
         never = rule_engine(tocsin) => never,
         () = stop.cancelled() => Ok(if is_interactive { ExitCode::SUCCESS } else { ExitCode::FAILURE }),
-        seen = tokio::time::timeout(DEADLINE, seen), if !is_interactive => {
+        seen = tokio::time::timeout(deadline, seen) => {
             seen.context("timed out waiting for the notifications")??;
             print_line("An alert was notified as firing and as resolved. In a terminal, the demo runs until Ctrl-C.");
             Ok(ExitCode::SUCCESS)
@@ -187,57 +205,18 @@ async fn rule_engine(tocsin: SocketAddr) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// Checks that the web UI is served.
-async fn check_ui(tocsin: SocketAddr) -> anyhow::Result<()> {
+/// Returns the body of tocsin's response, if that is a success.
+async fn request(tocsin: SocketAddr, method: Method, path: &str) -> anyhow::Result<Bytes> {
     let client = HttpClient::new(&HttpClientConfig::default(), ClientOptions::default())?;
-    let url = Endpoint::parse(&format!("http://{tocsin}"))?.url("/");
-    let response =
-        client.send(Request::new(Method::GET, url.clone(), Duration::from_secs(10))).await?;
+    let url = Endpoint::parse(&format!("http://{tocsin}"))?.url("/").join(path)?;
+    let response = client.send(Request::new(method, url.clone(), DEADLINE)).await?;
     anyhow::ensure!(response.status.is_success(), "{url} returned {}", response.status_text());
-    Ok(())
+    Ok(response.body)
 }
 
 /// The name that the program was run as, such as `target/debug/tocsin`.
 fn program() -> String {
     std::env::args().next().unwrap_or_else(|| "tocsin".to_owned())
-}
-
-fn what_to_try(tocsin: SocketAddr, stand_ins: SocketAddr, directory: &Path) -> String {
-    let program = program();
-    let directory = directory.display();
-    format!(
-        "\
-tocsin is running with a simulated rule engine, Alertmanager and the receivers pager, chat and lead.
-One simulated hour takes 12 seconds. Press Ctrl-C to stop; the demo deletes its files.
-
-Open http://{tocsin}/ to see firing alerts and notifications. In another terminal, try:
-
-  curl -X POST http://{stand_ins}/oncall/fail
-      Break oncall, the receiver of a second Alertmanager, and fire ShopDown there. Its sidecar sees
-      that no one was notified, and pages backup within 10 seconds. POST to /oncall/work to fix it.
-  {program} queues --tocsin.url=http://{tocsin}
-      Show the Alertmanager's queue and the alerts that relabelling dropped.
-  {program} alert query --alertmanager.url=http://{tocsin}
-      List the firing alerts.
-  {program} explain PodNotReady --tocsin.url=http://{tocsin}
-      See why the pods on worker-3 cause no notification. They start firing after 30 seconds.
-  {program} alert add Mine severity=critical --annotation=summary=Hello \
---alertmanager.url=http://{tocsin}
-      Add your own alert. It reaches the pager after a second.
-  {program} ack Mine --tocsin.url=http://{tocsin}
-      Acknowledge it. Otherwise it escalates to lead after 45 seconds.
-  {program} silence add service=checkout --comment=Known --alertmanager.url=http://{tocsin}
-      Silence the payment failures that return two minutes into the demo.
-  curl -X POST http://{stand_ins}/pager/fail
-      Break the pager. Its new alerts go to chat after 5 seconds. POST to /pager/work to fix it.
-  curl -X POST http://{stand_ins}/alertmanager/fail
-      Break the Alertmanager and watch its queue. POST to /alertmanager/work to fix it.
-  $EDITOR {directory}/alertmanager.yml
-      Change the routes. tocsin reloads the file when you save it.
-
-Received alerts:
-"
-    )
 }
 
 fn how_to_start(directory: &Path) -> String {

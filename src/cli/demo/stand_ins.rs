@@ -20,11 +20,9 @@ use super::print_line;
 use crate::daemon::clock;
 use crate::model::{Timestamp, printable};
 
-pub(super) const ALERTMANAGER: &str = "alertmanager";
-/// The receivers of the Alertmanager and of the fallback in [`super::confirmation`].
-pub(super) const ONCALL: &str = "oncall";
-pub(super) const BACKUP: &str = "backup";
-const NAMES: [&str; 6] = [ALERTMANAGER, "pager", "chat", "lead", ONCALL, BACKUP];
+const ALERTMANAGER: &str = "alertmanager";
+pub(super) const PAGER: &str = "pager";
+const NAMES: [&str; 5] = [ALERTMANAGER, PAGER, "chat", "lead", "backup"];
 const MAX_BODY_BYTES: usize = 16 << 20;
 
 pub(super) struct StandIns {
@@ -32,8 +30,7 @@ pub(super) struct StandIns {
     state: Mutex<State>,
     /// Whether a receiver has been notified of an alert as firing and then as resolved.
     has_notified: watch::Sender<bool>,
-    has_notified_backup: watch::Sender<bool>,
-    oncall_fails: watch::Sender<bool>,
+    pager_fails: watch::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -56,8 +53,7 @@ impl StandIns {
             started: clock::now(),
             state: Mutex::default(),
             has_notified: watch::Sender::new(false),
-            has_notified_backup: watch::Sender::new(false),
-            oncall_fails: watch::Sender::new(false),
+            pager_fails: watch::Sender::new(false),
         })
     }
 
@@ -67,13 +63,9 @@ impl StandIns {
         drop(self.has_notified.subscribe().wait_for(|notified| *notified).await);
     }
 
-    pub(super) async fn backup_notified(&self) {
-        drop(self.has_notified_backup.subscribe().wait_for(|notified| *notified).await);
-    }
-
-    /// Waits until `oncall` fails, or works.
-    pub(super) async fn until_oncall(&self, fails: bool) {
-        drop(self.oncall_fails.subscribe().wait_for(|now| *now == fails).await);
+    /// Waits until the pager fails, or works.
+    pub(super) async fn until_pager(&self, fails: bool) {
+        drop(self.pager_fails.subscribe().wait_for(|now| *now == fails).await);
     }
 
     /// Serves requests. Never returns.
@@ -126,8 +118,8 @@ impl StandIns {
 
     pub(super) fn set_failing(&self, name: &'static str, fails: bool) -> String {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        if name == ONCALL {
-            self.oncall_fails.send_replace(fails);
+        if name == PAGER {
+            self.pager_fails.send_replace(fails);
         }
         if fails {
             state.failing.insert(name);
@@ -155,9 +147,6 @@ impl StandIns {
             print_line(&received.line(name, fails));
             if !fails {
                 state.known.insert(key, received.fires);
-                if name == BACKUP {
-                    self.has_notified_backup.send_replace(true);
-                }
                 if name != ALERTMANAGER && before == Some(true) {
                     self.has_notified.send_replace(true);
                 }
