@@ -55,6 +55,25 @@ async fn the_help_shows_every_flag_and_command() {
 }
 
 #[tokio::test]
+async fn the_short_help_fits_one_screen_and_names_real_commands() {
+    let here = Path::new(".");
+    let (code, short, errors) = run(here, &["-h"]).await;
+    assert_eq!((code, errors.as_str()), (Some(0), ""));
+    assert!(short.lines().count() < 24 && short.lines().all(|line| line.len() <= 80), "{short}");
+    assert_eq!(run(here, &["help"]).await.1, short);
+    let (_, full, _) = run(here, &["--help"]).await;
+    for flag in short.split([' ', '=', '\n']).filter(|word| word.starts_with("--")) {
+        assert!(full.contains(flag), "{flag}");
+    }
+    let (_, commands) = short.split_once("Commands:\n").expect("a list of commands");
+    for line in commands.lines().take_while(|line| !line.is_empty()) {
+        let command = line.split_whitespace().next().expect("a name");
+        let (code, help, _) = run(here, &["help", command]).await;
+        assert!(code == Some(0) && help.contains(&format!("Usage: tocsin {command}")), "{help}");
+    }
+}
+
+#[tokio::test]
 async fn bash_completes_commands_and_flags() {
     let script = r#"source <("$0" completion bash)
         COMP_CWORD=$# COMP_WORDS=(tocsin "$@")
@@ -87,10 +106,12 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
         (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     assert!(status.success() && errors.is_empty(), "{stdout_text}{errors}");
     for arrived in [
-        "alertmanager  firing ",
-        "pager         firing ",
-        "pager         resolved ",
+        "2. PROTECTED  If Alertmanager does not page, tocsin does.",
+        "pager         failed    ShopDown",
+        "4. OVERDUE",
         "backup        firing    ShopDown",
+        "5. tocsin paged backup instead.",
+        " explain ShopDown --tocsin.url=",
     ] {
         assert!(stdout_text.contains(arrived), "{arrived:?} is not in {stdout_text}");
     }
@@ -236,7 +257,7 @@ async fn queues_shows_pending_alerts_and_the_last_error() {
     eventually("the delivery is shown", || async {
         let (_, stdout_text, _) = run(&here, &["queues", &by_tcp]).await;
         (stdout_text.contains("queued     0 of 10000, 0 in flight")
-            && stdout_text.contains("response   delivered at 2"))
+            && stdout_text.contains("response   accepted at 2"))
         .then_some(())
     })
     .await;

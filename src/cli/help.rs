@@ -1,0 +1,39 @@
+//! `tocsin -h` and `tocsin help`: one screen. clap's own help, `--help`, has every flag and command.
+
+use std::ffi::OsString;
+
+pub(super) const SHORT: &str = "\
+tocsin runs next to Prometheus, and pages you when Alertmanager does not.
+
+Protect a Prometheus. fallback.yml names a pager, in Alertmanager's format:
+  tocsin --prometheus.url=http://localhost:9090 --config.file=fallback.yml \\
+    --delivery.must-page='severity=\"critical\"'
+  tocsin check --drill
+
+Commands:
+  demo          Watch a pager break and tocsin page instead
+  check         Check that a page would arrive, and show what to change
+  explain       Find out why an alert did or did not page
+  ack           Stop the repeat notifications of firing alerts
+  silence       List, add and expire silences
+  history       List past notifications
+  report        Summarize the pages for an on-call review
+  check-config  Validate configuration files
+
+The web UI is at http://localhost:9095/.
+`tocsin help COMMAND` describes a command. `tocsin --help` lists everything.
+";
+
+/// Returns true if the arguments, which start with the program's name, ask for [`SHORT`].
+pub(super) fn is_short(arguments: &[OsString]) -> bool {
+    matches!(arguments, [_, word] if word == "-h" || word == "help")
+}
+
+/// Rewrites `tocsin help COMMAND` to `tocsin COMMAND --help`.
+pub(super) fn expand(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    if arguments.get(1).is_some_and(|word| word == "help") {
+        arguments.remove(1);
+        arguments.push("--help".into());
+    }
+    arguments
+}
