@@ -38,6 +38,7 @@ use super::v2::{alerts, groups, openapi, receivers, silences, status};
 use crate::blocking::run_blocking;
 use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
+use crate::model::Matchers;
 use crate::net::{Activity, Connection, Listener, UserSource};
 
 /// How long a client may take to send the headers of its first request. Also the HTTP/2 ping
@@ -65,6 +66,8 @@ pub struct ApiConfig {
     pub timeout: Duration,
     /// `--delivery.fallback-after`, or `None` without `--delivery.confirm`.
     pub confirm_margin: Option<Duration>,
+    /// `--delivery.must-page`
+    pub must_page: Vec<Matchers>,
     /// The prefix of all paths: `/`, or `/some/path`.
     pub route_prefix: String,
     /// The registry that `/metrics` exposes.
@@ -269,7 +272,9 @@ impl Api {
             }
             Route::Compare => v1::compare::get(daemon, self.config.confirm_margin, query).await,
             Route::Report => {
-                v1::report::get(daemon, self.config.confirm_margin.is_some(), query).await
+                let ApiConfig { confirm_margin, must_page, .. } = &self.config;
+                v1::report::get(daemon, confirm_margin.is_some(), must_page.clone(), query, mode)
+                    .await
             }
             Route::UiGroups => v1::groups::list(daemon, tables, query, headers, mode).await,
             Route::Acknowledgements => {

@@ -17,6 +17,9 @@ use crate::client::{ApiTime, PostableMatcher, PostableSilence};
 use crate::model::{ACKNOWLEDGEMENT, format_label_set, printable};
 use crate::net::now;
 
+const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not support \
+    acknowledgements: create a silence there instead (tocsin silence add)";
+
 /// Acknowledge firing alerts: stop repeat notifications until they resolve.
 ///
 /// Resolves and alerts that fire later are still notified. The acknowledgement is stored as a
@@ -45,7 +48,11 @@ pub(super) struct Ack {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Selected {
+    /// Those that are left to the Alertmanagers come last.
     alerts: Vec<Listed>,
+    /// How many are left to the Alertmanagers.
+    #[serde(default)]
+    covered: usize,
     to_acknowledge: Cover,
 }
 
@@ -71,12 +78,15 @@ impl Ack {
         let wanted = self.matchers.join(" ");
         let muted = self.count_muted(&filter)?;
         let query = [("filter", filter), ("state", "firing,acknowledged".to_owned())];
-        let Selected { alerts, to_acknowledge: cover } =
+        let Selected { alerts, covered: upstream, to_acknowledge: cover } =
             serde_json::from_value(self.get("/api/v1/acknowledgements", &query)?)
                 .context("the server is older than this command: use the server's own binary")?;
         let ids = cover.matcher_sets.into_iter().map(|matchers| self.create(matchers, ends_at));
         let ids = ids.collect::<anyhow::Result<Vec<String>>>()?;
         let Some(id) = ids.first() else {
+            if upstream > 0 {
+                bail!(USE_A_SILENCE);
+            }
             if muted > 0 {
                 bail!("every alert that matches {wanted} is silenced, inhibited or muted");
             }
@@ -93,12 +103,15 @@ impl Ack {
         let mut lines =
             vec![format!("{covered} acknowledged{by} until {they}, {latest} at the latest.")];
         let labels = |alert: &Listed| format_label_set(&alert.labels.iter().collect());
-        lines.extend(alerts.iter().map(|alert| format!("  {}", labels(alert))));
+        lines.extend(alerts.iter().take(cover.alerts).map(|alert| format!("  {}", labels(alert))));
         if cover.alerts > alerts.len() {
             lines.push(format!("  and {} more", cover.alerts - alerts.len()));
         }
         if muted > 0 {
             lines.push(format!("Left out: {} (silenced, inhibited or muted).", count(muted)));
+        }
+        if upstream > 0 {
+            lines.push(format!("Left out: {}. For those, {USE_A_SILENCE}.", count(upstream)));
         }
         lines.push(format!(
             "Groups with no other firing alerts send no repeats until then. To undo, use \
@@ -124,10 +137,7 @@ impl Ack {
             )
         }
         if firing["notifies"] != "tocsin" {
-            bail!(
-                "the Alertmanagers send the notifications and do not support acknowledgements: \
-                 create a silence there instead (tocsin silence add)"
-            );
+            bail!(USE_A_SILENCE);
         }
         let counts = ["silenced", "inhibited", "muted"].map(|state| &firing["counts"][state]);
         Ok(counts.into_iter().flat_map(usize::deserialize).sum())
@@ -164,4 +174,18 @@ impl Ack {
 
 fn count(alerts: usize) -> String {
     format!("{alerts} {}", if alerts == 1 { "alert" } else { "alerts" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_web_ui_has_the_same_default_duration() {
+        let command = Ack::augment_args(clap::Command::new("ack"));
+        let matches = command.get_matches_from(["ack", "Disk"]);
+        let hours = matches.get_one::<String>("duration").unwrap().strip_suffix('h').unwrap();
+        let declaration = format!("export const LONGEST = {hours} * 3_600_000;");
+        assert!(include_str!("../api/ui/actions.js").contains(&declaration), "{declaration}");
+    }
 }

@@ -158,6 +158,7 @@ fn api(
         get_limit: GetLimit::new(options.get_concurrency),
         timeout: options.request_timeout,
         confirm_margin: options.confirm.then_some(options.fallback_after),
+        must_page: options.must_page.clone(),
         route_prefix: route_prefix(options)?,
         metrics: ApiMetrics::new(&registry)?,
         registry,

@@ -23,6 +23,7 @@ mod upstream;
 pub use check::{DrillError, DrillResult, LinkStatus, Verdict};
 #[cfg(feature = "internals")]
 pub use confirm::DeliveryStatus;
+pub(crate) use confirm::Summary as ConfirmationSummary;
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, PushOutcome, SilenceEditError};
 pub(crate) use heartbeat::monitor::Monitor as HeartbeatMonitor;

@@ -24,7 +24,7 @@ export function acknowledgeSelected(queries, feed) {
 export async function acknowledge(selections, feed, length = LONGEST) {
   const [{ notifies }] = selections;
   if (notifies === 'shadow') return showToast('This tocsin is in shadow mode and sends no notifications.');
-  if (notifies === 'fallback')
+  if (selections.every(selection => selection.notifies === 'fallback'))
     return showToast('The Alertmanagers send the notifications and do not support acknowledgements. Use a silence.');
   const chosen = selections.flatMap(({ toAcknowledge }) => toAcknowledge.matcherSets);
   if (!chosen.length) return showToast('Nothing to acknowledge: the alerts have resolved or changed.');
@@ -56,6 +56,8 @@ function describe(selections) {
   const [name, ...others] = new Set(selections.map(({ labels }) => labels.alertname));
   const what = plural(total('alerts'), name && !others.length ? `${name} alert` : 'alert');
   if (total('left')) return `Acknowledged ${what}. Acknowledge again for the other ${number(total('left'))}.`;
+  const covered = selections.reduce((sum, selection) => sum + selection.covered, 0);
+  if (covered) return `Acknowledged ${what}. Alertmanager keeps repeating the other ${number(covered)}: use a silence.`;
   return `Acknowledged ${what}. A group stops repeating once all its alerts are acknowledged.`;
 }
 

@@ -49,14 +49,14 @@ export function alertPanel(feed, { view, params }) {
   `;
 }
 
-function content({ alert, verdict, events, next, routes = [], firings, notes = [] }, feed, time, address) {
+function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes = [], firings, notes = [] }, feed, time, address) {
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(printMatchers(matchersFor([labels])));
   const silenceLink = html`<a class="button main" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
-  const { acknowledgements = [], escalation } = feed.get('acknowledgements').data ?? {};
+  const { acknowledgements = [], escalation, covered } = feed.get('acknowledgements').data ?? {};
   const acknowledgeButton = acknowledgements.length
     ? html`<button @click=${() => unacknowledge([alertQuery(alert.fingerprint)], feed)}>Unacknowledge</button>`
-    : html`<button @click=${() => acknowledgeSelected([alertQuery(alert.fingerprint)], feed)}>Acknowledge</button>`;
+    : !covered && html`<button @click=${() => acknowledgeSelected([alertQuery(alert.fingerprint)], feed)}>Acknowledge</button>`;
   const others = Object.entries(annotations).filter(([name]) => !KNOWN.includes(name));
   const links = others.filter(([, value]) => /^https?:\/\/\S+$/.test(value));
   const texts = others.filter(entry => !links.includes(entry));
@@ -79,7 +79,7 @@ function content({ alert, verdict, events, next, routes = [], firings, notes = [
     ${notes.map(note => html`<p class="faint">${note}</p>`)}
     ${foldedList('timeline', timeline, EVENTS_SHOWN)}
     ${earlier.length > 0 && html`<h3>Earlier firings</h3>${foldedList('firings', earlier, FIRINGS_SHOWN)}`}
-    ${routeList(routes, filter)}
+    ${routeList(routes, filter, alertmanagerRoutes)}
 
     <h3>Labels</h3>
     ${labelList(labels, { view: 'alerts', params: new URLSearchParams() })}

@@ -118,7 +118,7 @@ function quickButtons(group, name, feed) {
   `;
   return html`
     <div class="quick">
-      ${canAcknowledge && acknowledgeButton}
+      ${canAcknowledge && (isUndo || !group.covered) && acknowledgeButton}
       <button aria-label="Silence ${name}" title="Silence (s)" @click=${() => silenceGroups([group])}>
         ${icon('silenced')}
       </button>
@@ -174,7 +174,8 @@ export function selectionBar(groups, feed) {
   };
   const acknowledgeButton = chosen.every(isAcknowledged)
     ? html`<button @click=${() => unacknowledgeGroups(chosen, feed)}>Unacknowledge <kbd>u</kbd></button>`
-    : html`<button class="main" @click=${() => acknowledgeGroups(chosen, feed)}>Acknowledge <kbd>a</kbd></button>`;
+    : chosen.some(group => !group.covered) &&
+      html`<button class="main" @click=${() => acknowledgeGroups(chosen, feed)}>Acknowledge <kbd>a</kbd></button>`;
   return html`
     <div class="selection" role="toolbar" aria-label="Selection">
       <b>${plural(countAlerts(chosen), 'alert')} in ${plural(chosen.length, 'group')}</b>

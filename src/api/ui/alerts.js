@@ -13,9 +13,10 @@ import {
   unacknowledgeChosen,
   unfreeze,
 } from './alert_list.js';
+import { CHECK_URL, pagingBanner } from './check.js';
 import { icon } from './icons.js';
 import { parseMatchers, printMatchers } from './matchers.js';
-import { filterButton, message, nameList, number, plural, waitingFor } from './parts.js';
+import { filterButton, message, number, plural, waitingFor } from './parts.js';
 import { draw } from './screen.js';
 import { searchField } from './search.js';
 import { canAcknowledge, canSilence } from './settings.js';
@@ -32,9 +33,8 @@ const STATES = {
 const WHO_NOTIFIES = {
   alertmanagers: 'tocsin only forwards alerts. The Alertmanagers send the notifications and hold the silences.',
   shadow: 'Shadow mode (--delivery.local=shadow): tocsin shows the notifications that it would send, but sends none.',
-  fallback: 'The Alertmanagers send the notifications. tocsin notifies only for alerts that none of them accepts.',
+  fallback: 'The Alertmanagers send the notifications. tocsin notifies only when they fail.',
 };
-const PROBLEMS_SHOWN = 2;
 
 let areFacetsOpen = false;
 
@@ -45,7 +45,7 @@ export const alerts = {
     const query = new URLSearchParams({ limit: PAGE_SIZE });
     for (const name of ['filter', 'text', 'receiver', 'state', 'group', 'limit', 'expand', 'open', 'offset'])
       if (params.has(name)) query.set(name, params.get(name));
-    return { groups: `api/v1/groups?${query}` };
+    return { groups: `api/v1/groups?${query}`, check: CHECK_URL };
   },
 
   enter: unfreeze,
@@ -80,8 +80,7 @@ function toggleFacets() {
 
 function content({ data, isWaiting }, address, feed) {
   return html`
-    ${'stranded' in data && fallbackBar(data)}
-    ${data.problems.length > 0 && problemBar(data)}
+    ${pagingBanner(data, feed.get('check').data)}
     ${unreadableWarnings(data.unreadable)}
     ${data.notifies in WHO_NOTIFIES && html`<p class="faint note">${WHO_NOTIFIES[data.notifies]}</p>`}
     <div class="columns ${isWaiting ? 'waiting' : ''}">
@@ -102,35 +101,6 @@ function moreLink({ more }, { params }) {
   const limit = Number(params.get('limit') ?? PAGE_SIZE) + PAGE_SIZE;
   const link = linkTo('alerts', params, { limit });
   return html`<a class="button more" href=${link}>Show more (${plural(more, 'group')} left)</a>`;
-}
-
-function fallbackBar({ stranded }) {
-  return html`
-    <a class="problems fallback" href="#/delivery">
-      ${icon('warning')}
-      <span>
-        <b>Fallback is active: ${plural(stranded, 'alert')} stranded.</b>
-        tocsin sends their notifications in place of the Alertmanagers.
-      </span>
-      ${icon('open')}
-    </a>
-  `;
-}
-
-/** One line, however much is wrong. The view "Delivery" has it all. */
-function problemBar({ problems, durable }) {
-  const pending = problems.reduce((sum, one) => sum + one.pending, 0);
-  const names = problems.map(one => one.name);
-  return html`
-    <a class="problems" href="#/delivery">
-      ${icon('warning')}
-      <span>
-        <b>${nameList(names, PROBLEMS_SHOWN)}</b> ${problems.length === 1 ? 'is' : 'are'} failing.
-        ${plural(pending, 'notification')} pending, ${durable ? 'saved on disk.' : html`<b>not saved on disk.</b>`}
-      </span>
-      ${icon('open')}
-    </a>
-  `;
 }
 
 function statesIn(params) {

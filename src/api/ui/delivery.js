@@ -1,6 +1,7 @@
-// Does everything arrive? The outcome of every accepted change, the queue of each Alertmanager, and the receivers.
+// Does everything arrive? The check, the queue of each Alertmanager, the receivers, and the outcome of every change.
 
 import { html } from './html.js';
+import { CHECK_URL, checkList } from './check.js';
 import { icon } from './icons.js';
 import { distance, number, plural, waitingFor } from './parts.js';
 import { hasHistory } from './settings.js';
@@ -10,24 +11,26 @@ const OUTCOMES = {
   delivered: 'Accepted by the Alertmanager',
   superseded: 'Replaced by a newer state of the alert',
   suppressed: 'Dropped by a relabeling rule',
-  expired: 'Not delivered in time',
+  expired: 'Not accepted in time',
   unnoticed: 'Fired and resolved before a notification could be sent',
   rejected: 'Permanently rejected by the Alertmanager',
-  pending: 'Not delivered yet; tocsin is retrying',
+  pending: 'Not accepted yet; tocsin is retrying',
 };
 const COMPLETE =
   'Every accepted change (an alert firing or resolving) is accounted for.';
 
 export const delivery = {
   title: () => 'Delivery',
-  requests: () => ({ queues: 'api/v1/queues' }),
+  requests: () => ({ queues: 'api/v1/queues', check: CHECK_URL, groups: 'api/v1/groups?limit=0' }),
 
   show: feed => {
     const answer = feed.get('queues');
     if (!answer.data) return waitingFor(answer);
+    const check = feed.get('check');
     const { alertmanagers, undiscovered, relabelDrops, receivers } = answer.data.data;
     return html`
       <div class="title"><h1>Delivery</h1></div>
+      ${check.data ? checkList(check.data, feed.get('groups').data) : waitingFor(check)}
       ${(alertmanagers.length > 0 || undiscovered > 0) && forwarding(alertmanagers, undiscovered)}
       ${rejectedList(alertmanagers)}
       ${dropList(relabelDrops)}
@@ -42,9 +45,9 @@ function forwarding(alertmanagers, undiscovered) {
   const waiting = `${plural(undiscovered, 'alert change')} pending until an Alertmanager is discovered.`;
   return html`
     ${undiscovered > 0 && html`<p class="caution danger">${icon('critical')}${waiting}</p>`}
-    ${alertmanagers.length > 0 && outcomes(alertmanagers)}
     <h2 class="section">Alertmanagers <span class="count">${alertmanagers.length}</span></h2>
     ${alertmanagers.length > 0 && alertmanagerTable(alertmanagers)}
+    ${alertmanagers.length > 0 && outcomes(alertmanagers)}
   `;
 }
 
@@ -54,16 +57,20 @@ function outcomes(alertmanagers) {
   const accepted = alertmanagers.reduce((total, one) => total + one.accepted, 0);
   const missing = accepted - Object.keys(OUTCOMES).reduce((total, name) => total + sum(name), 0);
   const item = ([name, meaning]) => html`
-    <div class="${name} ${sum(name) ? '' : 'none'}" title=${meaning}><dt>${name}</dt><dd>${number(sum(name))}</dd></div>
+    <div class="${name} ${sum(name) ? '' : 'none'}" title=${meaning}><dt>${name === 'delivered' ? 'forwarded' : name}</dt><dd>${number(sum(name))}</dd></div>
   `;
   return html`
-    <section class="outcomes" aria-label="Outcomes">
-      <dl>
-        <div class="total"><dt>accepted</dt><dd>${number(accepted)}</dd></div>
-        ${Object.entries(OUTCOMES).map(item)}
-      </dl>
-      ${missing ? missingWarning(missing) : html`<p class="good">${icon('notified')}${COMPLETE}</p>`}
-    </section>
+    ${missing !== 0 && missingWarning(missing)}
+    <details class="counters">
+      <summary>Forwarding counters</summary>
+      <section class="outcomes" aria-label="Outcomes">
+        <dl>
+          <div class="total"><dt>accepted</dt><dd>${number(accepted)}</dd></div>
+          ${Object.entries(OUTCOMES).map(item)}
+        </dl>
+        ${!missing && html`<p class="good">${icon('notified')}${COMPLETE}</p>`}
+      </section>
+    </details>
   `;
 }
 

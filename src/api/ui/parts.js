@@ -41,7 +41,10 @@ function waiting(next) {
 }
 
 const NOTIFICATIONS = {
+  misrouted: () => html`<b>No route to a pager</b>`,
+  overdue: one => html`<b>${one.receiver}</b> overdue`,
   failed: one => html`<b>${one.receiver}</b> failing`,
+  unconfirmed: one => html`<b>${one.receiver}</b> unconfirmed`,
   pending: one => html`<b>${one.receiver}</b> ${waiting(one.next)}`,
   notified: one => html`<b>${one.receiver}</b> ${one.at && html`${distance(one.at, 1)} ago`}`,
   withheld: one => html`<b>${one.receiver}</b> would have been notified ${one.at && html`${distance(one.at, 1)} ago`}`,

@@ -52,18 +52,29 @@ export function verdictBox({ kind, label, text, until, silence }, time) {
   `;
 }
 
+/** @typedef {{ path: string[], receiver: string, fallback?: boolean, file?: string, line?: number }} Route */
+
 /**
  * One line per matched route.
- * @param {{ path: string[], receiver: string, file?: string, line?: number }[]} routes
+ * @param {Route[]} routes tocsin's own.
  * @param {string} filter The alert's labels as URL-encoded matchers.
+ * @param {Route[]} [upstream] The Alertmanagers'.
  */
-export function routeList(routes, filter) {
+export function routeList(routes, filter, upstream = []) {
   const link = `#/routes?filter=${filter}`;
-  const items = routes.slice(0, MAX_ROUTES).map(({ path, receiver, file, line }) => {
-    // Every path starts at the root route.
-    const steps = path.length > 1 ? path.slice(1) : path;
-    return html`<li title=${line ? `${file}:${line}` : null}><a href=${link}>${steps.join(' › ')}</a> → ${receiver}</li>`;
+  const first = upstream.map(({ path, receiver }) => html`<li>${steps(path)} → ${receiver} <span class="faint">in Alertmanager</span></li>`);
+  const items = routes.slice(0, MAX_ROUTES).map(({ path, receiver, fallback, file, line }) => {
+    const note = fallback && html` <span class="faint">in the fallback</span>`;
+    return html`<li title=${line ? `${file}:${line}` : null}><a href=${link}>${steps(path)}</a> → ${receiver}${note}</li>`;
   });
   const more = routes.length > MAX_ROUTES && html`<li><a href=${link}>${routes.length - MAX_ROUTES} more</a></li>`;
-  return routes.length > 0 && html`<h3>Routes</h3><ul class="routes">${items}${more}</ul>`;
+  return first.length + items.length > 0 && html`<h3>Routes</h3><ul class="routes">${first}${items}${more}</ul>`;
+}
+
+/**
+ * Every path starts at the root route.
+ * @param {string[]} path
+ */
+function steps(path) {
+  return (path.length > 1 ? path.slice(1) : path).join(' › ');
 }

@@ -65,15 +65,25 @@ pub(crate) async fn list(
 
 /// `found` is ascending. With `covers_all`, the client has chosen the states to acknowledge.
 fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
+    // An acknowledgement cannot stop an Alertmanager's repeats.
+    let is_covered = |index: usize| table.live.alerts[index].is_covered;
+    let own: Vec<usize> = found.iter().copied().filter(|index| !is_covered(*index)).collect();
+    let notifies = match who_notifies(&table.live) {
+        "tocsin" if own.is_empty() && !found.is_empty() => "fallback",
+        who => who,
+    };
     // A muted alert was in no notification, so acknowledging one must not cover it.
     let is_open = |index: &usize| table.entries[*index].state == AlertState::Firing;
-    let open: Vec<usize> = found.iter().copied().filter(is_open).collect();
+    let open: Vec<usize> = own.iter().copied().filter(is_open).collect();
     let mut listed = found.to_vec();
-    listed.sort_by_key(|index| (table.entries[*index].state, table.entries[*index].severity));
+    listed.sort_by_key(|index| {
+        (is_covered(*index), table.entries[*index].state, table.entries[*index].severity)
+    });
     listed.truncate(MAX_LISTED_ALERTS);
     json!({
-        "notifies": who_notifies(&table.live),
+        "notifies": notifies,
         "count": found.len(),
+        "covered": found.len() - own.len(),
         "labels": table.common_labels(found),
         "alerts": listed.iter().map(|index| alert_json(table, *index)).collect::<Vec<_>>(),
         "notifications": notifications(table, found),
@@ -81,7 +91,7 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
         "unacknowledged": open.len(),
         "escalation": next_escalation(table, &open),
         "labelSets": label_sets(table, &open),
-        "toAcknowledge": to_acknowledge(table, if covers_all { found } else { &open }),
+        "toAcknowledge": to_acknowledge(table, if covers_all { &own } else { &open }),
     })
 }
 

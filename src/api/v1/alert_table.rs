@@ -10,12 +10,12 @@ use bytes::Bytes;
 use super::facets::Facets;
 use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
-use crate::daemon::{Handle, UpstreamSilences};
+use crate::daemon::{ConfirmationSummary, Handle, UpstreamSilences};
 use crate::engine::{
     LiveAlert, LiveGroup, LiveMember, MuteReason, StatusView, Target, muted_in_all,
 };
 use crate::explain::GroupMute;
-use crate::model::{Alert, AlertId, LabelSet, Silence, Timestamp};
+use crate::model::{Alert, AlertId, Confirmation, LabelSet, Silence, Timestamp};
 
 /// Holds the most recent [`AlertTable`].
 #[derive(Debug, Default)]
@@ -30,24 +30,27 @@ impl AlertTableCache {
     ) -> Option<impl FnOnce() -> Arc<AlertTable> + use<>> {
         let upstream = daemon.upstream_silences().await;
         let live = daemon.live().await?;
-        let cache = Arc::clone(self);
-        Some(move || cache.of(live, upstream))
+        let (cache, confirmation) = (Arc::clone(self), daemon.confirmation());
+        Some(move || cache.of(live, upstream, confirmation))
     }
 
     fn of(
         &self,
         live: Arc<StatusView>,
         upstream: Option<Arc<UpstreamSilences>>,
+        confirmation: Option<Arc<ConfirmationSummary>>,
     ) -> Arc<AlertTable> {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_current = |table: &AlertTable| {
             Arc::ptr_eq(&table.live, &live)
                 && table.upstream.as_ref().map(Arc::as_ptr) == upstream.as_ref().map(Arc::as_ptr)
+                && table.confirmation.as_ref().map(Arc::as_ptr)
+                    == confirmation.as_ref().map(Arc::as_ptr)
         };
         match &*newest {
             Some(table) if is_current(table) => Arc::clone(table),
             _ => {
-                let table = AlertTable::new(live, upstream, newest.as_deref());
+                let table = AlertTable::new(live, upstream, confirmation, newest.as_deref());
                 Arc::clone(newest.insert(Arc::new(table)))
             }
         }
@@ -160,6 +163,7 @@ pub(super) struct AlertTable {
     pub(super) live: Arc<StatusView>,
     /// Set if tocsin only forwards alerts.
     pub(super) upstream: Option<Arc<UpstreamSilences>>,
+    confirmation: Option<Arc<ConfirmationSummary>>,
     /// Parallel to [`StatusView::alerts`].
     pub(super) entries: Vec<Entry>,
     pub(super) rows: Vec<Row>,
@@ -176,6 +180,7 @@ impl AlertTable {
     fn new(
         live: Arc<StatusView>,
         upstream: Option<Arc<UpstreamSilences>>,
+        confirmation: Option<Arc<ConfirmationSummary>>,
         before: Option<&Self>,
     ) -> Self {
         let muted = muted(&live);
@@ -231,7 +236,13 @@ impl AlertTable {
             responses: ResponseCache::default(),
             live,
             upstream,
+            confirmation,
         }
+    }
+
+    /// What the Alertmanagers' logs show about an alert. Empty without `--delivery.confirm`.
+    pub(super) fn confirmations(&self, alert: &LiveAlert) -> &[Confirmation] {
+        self.confirmation.as_ref().map_or(&[], |summary| summary.states.of(&alert.alert.labels))
     }
 
     /// Iterates over the alerts with their indexes and entries.

@@ -65,6 +65,7 @@ async fn sources(daemon: &Handle) -> Option<Sources> {
         live,
         history: daemon.history().cloned(),
         rules: daemon.rules(),
+        alertmanager_plans: Vec::new(),
         has_failed_reload: daemon.has_failed_reload(),
         drops: Vec::new(),
         lacks_alertmanagers: false,

@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, Severity, who_notifies};
 use super::error::{error_response, shutting_down};
 use super::facets::Facet;
-use super::notifications::{DISCOVERY_NAME, Notification, notifications};
+use super::notifications::{DISCOVERY_NAME, Notification, notifications, undelivered};
 use super::selection::Selection;
 use super::silences::{Unreadable, unreadable};
 use crate::api::http::etag::json_with_etag;
@@ -49,6 +49,8 @@ struct GroupsJson<'a> {
     /// How many alerts are stranded. Absent unless the fallback is active.
     #[serde(skip_serializing_if = "Option::is_none")]
     stranded: Option<usize>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    undelivered: Vec<Notification>,
     problems: Vec<Problem>,
     durable: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -64,6 +66,9 @@ struct RowJson<'a> {
     since: String,
     summary: Cow<'a, str>,
     notifications: Vec<Notification>,
+    /// True if tocsin is a fallback and leaves all of these alerts to the Alertmanagers.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    covered: bool,
     alerts: Vec<AlertJson<'a>>,
     /// How many of the row's alerts precede `alerts`. Only the `open` row has it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -231,6 +236,7 @@ fn render(
         groups,
         notifies: who_notifies(&table.live),
         stranded: table.live.stranded(),
+        undelivered: undelivered(table),
         problems: problems(table, failing),
         durable,
         unreadable: unreadable(table),
@@ -364,6 +370,7 @@ fn row_json<'a>(
         since: since.to_rfc3339_millis(),
         summary: truncate_for_display(table.live.alerts[first].alert.summary()),
         notifications: notifications(table, indexes),
+        covered: indexes.iter().all(|index| table.live.alerts[*index].is_covered),
         alerts: listed.iter().map(|index| alert_json(table, *index, &common_labels)).collect(),
         offset: open.map(|page| page.start),
     }

@@ -7,14 +7,20 @@ use serde::Serialize;
 
 use super::alert_table::{AlertTable, Entry, who_notifies};
 use crate::engine::{ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus};
-use crate::explain::host;
-use crate::model::Timestamp;
+use crate::explain::{host, receiver_of};
+use crate::model::{Confirmation, ConfirmationState, ConfirmationSubject, Timestamp, UpstreamMute};
 
 /// The state of one summary line. Lines are sorted in variant order, so problems come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum LineState {
+    /// The alert must page, and the Alertmanagers have no route to a pager for it.
+    Misrouted,
+    /// The Alertmanagers have not notified the receiver in time.
+    Overdue,
     Failed,
+    /// There is no evidence of what the Alertmanagers did.
+    Unconfirmed,
     Pending,
     Notified,
     /// Shadow mode: the receiver would have been notified.
@@ -38,6 +44,14 @@ pub(super) struct Notification {
     receiver: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     by: Option<Arc<str>>,
+    /// True if the line is about an Alertmanager or its receiver, and not about tocsin's own delivery.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    upstream: bool,
+    /// The kind of integration that is overdue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    integration: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<String>,
     /// True if the alert is muted because it is outside the active time intervals.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     outside: bool,
@@ -66,6 +80,9 @@ struct Summary {
     next: Option<Timestamp>,
     /// The latest end of a silence or time interval.
     until: Option<Timestamp>,
+    /// The earliest acceptance of an alert that is overdue or misrouted.
+    since: Option<Timestamp>,
+    integration: Option<String>,
     is_outside: bool,
     silence: Option<Arc<str>>,
     error: Option<Arc<str>>,
@@ -76,16 +93,28 @@ type Summaries = BTreeMap<(LineState, Arc<str>), Summary>;
 /// Returns one line for each state and receiver of the alerts at `indexes`: who was notified, who
 /// will be, and what mutes them.
 pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notification> {
-    let mut summaries = Summaries::new();
+    let (mut own, mut upstream) = (Summaries::new(), Summaries::new());
     for index in indexes {
-        add(&mut summaries, table, &table.live.alerts[*index], &table.entries[*index]);
+        let (alert, entry) = (&table.live.alerts[*index], &table.entries[*index]);
+        let is_forwarded = add(&mut own, table, alert, entry);
+        if is_forwarded {
+            add_alertmanagers(&mut upstream, table, alert);
+        }
+        if entry.held.is_none() {
+            add_confirmations(&mut upstream, table.confirmations(alert));
+        }
     }
-    let lines = summaries.into_iter().map(|((state, name), summary)| {
+    let upstream = upstream.into_iter().map(|line| (true, line));
+    let all = upstream.chain(own.into_iter().map(|line| (false, line)));
+    let lines = all.map(|(upstream, ((state, name), summary))| {
         let is_receiver = state <= LineState::Dropped;
         Notification {
             state,
             receiver: is_receiver.then(|| Arc::clone(&name)),
             by: (!is_receiver).then_some(name),
+            upstream,
+            integration: summary.integration,
+            since: summary.since.map(Timestamp::to_rfc3339_millis),
             outside: summary.is_outside,
             silence: summary.silence,
             error: summary.error,
@@ -95,10 +124,68 @@ pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notifi
             count: (summary.alerts < indexes.len()).then_some(summary.alerts),
         }
     });
-    lines.collect()
+    let mut lines: Vec<_> = lines.collect();
+    lines.sort_by_key(|line| line.state);
+    lines
 }
 
-fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: &Entry) {
+/// Returns the lines of all alerts that the Alertmanagers have failed to deliver, whatever the filter.
+pub(super) fn undelivered(table: &AlertTable) -> Vec<Notification> {
+    let has_stranded = table.live.stranded().is_some();
+    let failed = table.alerts().filter(|(_, alert, entry)| {
+        entry.held.is_none()
+            && ((has_stranded && !alert.is_covered)
+                || table.confirmations(alert).iter().any(|one| one.state.strands()))
+    });
+    notifications(table, &failed.map(|(index, ..)| index).collect::<Vec<_>>())
+}
+
+/// Adds the status of each of the Alertmanagers' receivers, which is that of its worst integration.
+fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) {
+    let mut lines: Vec<_> =
+        confirmations.iter().filter_map(|one| Some((line_of(one)?, one))).collect();
+    lines.sort_by_key(|((state, name), _)| (*name, *state));
+    lines.dedup_by_key(|((_, name), _)| *name);
+    for ((state, name), Confirmation { subject, state: found, .. }) in lines {
+        let summary = summaries.entry((state, name.into())).or_default();
+        summary.alerts += 1;
+        match found {
+            ConfirmationState::Confirmed { at } => summary.at = summary.at.max(Some(*at)),
+            ConfirmationState::Unknown(reason) => summary.error = Some(Arc::clone(reason)),
+            ConfirmationState::Overdue { accepted_at, .. }
+            | ConfirmationState::Misrouted { accepted_at, .. } => {
+                let accepted_at = Some(*accepted_at).filter(|at| !at.is_zero());
+                summary.since = summary.since.into_iter().chain(accepted_at).min();
+                if let ConfirmationSubject::Integration(id) = subject {
+                    summary.integration = Some(id.kind.to_string());
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns the state and the name of a confirmation's line. `None` until the receivers are known.
+fn line_of(confirmation: &Confirmation) -> Option<(LineState, &str)> {
+    let receiver = receiver_of(&confirmation.subject);
+    Some(match &confirmation.state {
+        ConfirmationState::Misrouted { .. } => (LineState::Misrouted, ALERTMANAGER),
+        ConfirmationState::Overdue { .. } | ConfirmationState::Excluded { .. } => {
+            (LineState::Overdue, receiver.unwrap_or(ALERTMANAGER))
+        }
+        ConfirmationState::Unknown(_) => (LineState::Unconfirmed, receiver.unwrap_or(ALERTMANAGER)),
+        ConfirmationState::Waiting { .. } => (LineState::Pending, receiver?),
+        ConfirmationState::Confirmed { .. } => (LineState::Notified, receiver?),
+        ConfirmationState::NoIntegrations => (LineState::Nobody, receiver?),
+        ConfirmationState::Muted(UpstreamMute::Inhibition(_)) => {
+            (LineState::Inhibited, ALERTMANAGER)
+        }
+        ConfirmationState::Muted(_) => (LineState::Muted, ALERTMANAGER),
+    })
+}
+
+/// Adds tocsin's own lines. Returns true if notifying is left to the Alertmanagers.
+fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: &Entry) -> bool {
     match &entry.held {
         Some(MuteReason::Silenced(silence)) => {
             let summary = summaries
@@ -109,11 +196,11 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
                 (summary.until, summary.silence) =
                     (Some(silence.ends_at), Some(silence.id.as_str().into()));
             }
-            return;
+            return false;
         }
         Some(MuteReason::Inhibited(by)) => {
             summaries.entry((LineState::Inhibited, by.name().into())).or_default().alerts += 1;
-            return;
+            return false;
         }
         None => {}
     }
@@ -141,9 +228,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
             is_forwarded |= add_receiver(summaries, group, alert, member);
         }
     }
-    if is_forwarded {
-        add_alertmanagers(summaries, table, alert);
-    }
+    is_forwarded
 }
 
 /// Adds a receiver's status, which is that of its worst integration. Returns true if notifying is
@@ -185,8 +270,10 @@ fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &Live
     }
     let is_dropped =
         table.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, ForwardStatus::NotSent));
+    let has_receivers = table.confirmations(alert).iter().any(|one| line_of(one).is_some());
     for (url, at) in table.live.at_alertmanagers(alert) {
         let (kind, error) = match at {
+            ForwardStatus::Accepted if has_receivers => continue,
             ForwardStatus::Pending => (LineState::Pending, None),
             ForwardStatus::Accepted => (LineState::Sent, None),
             ForwardStatus::Rejected(reason) => (LineState::Failed, Some(reason.into())),
@@ -198,6 +285,9 @@ fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &Live
         summary.error = error.or_else(|| summary.error.take());
     }
 }
+
+/// The name of an upstream line that concerns no single receiver.
+const ALERTMANAGER: &str = "Alertmanager";
 
 /// The name under which the failure to discover any Alertmanager is listed.
 pub(super) const DISCOVERY_NAME: &str = "The discovery of Alertmanagers";

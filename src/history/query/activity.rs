@@ -18,7 +18,9 @@ use crate::history::handle::History;
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::types::RecordedFiring;
 use crate::history::write::receiver_tests::RECEIVER_TEST;
-use crate::model::{EscalateWhen, HashedMap, LabelSet, NotificationReason, Outcome, Timestamp};
+use crate::model::{
+    EscalateWhen, HashedMap, LabelSet, Matchers, NotificationReason, Outcome, Timestamp,
+};
 
 /// The most memory that a report may take, if the process can spare it. A list counts twice while it
 /// grows, because it is then copied.
@@ -29,6 +31,25 @@ const FIRING_BYTES: (usize, usize) = (250, 140);
 const MARGIN: Duration = Duration::from_hours(24);
 /// How long an Alertmanager may take to respond to a push.
 const PUSH_TIME: Duration = Duration::from_mins(1);
+
+/// Which part of the activity to read. The default is all of it.
+#[derive(Debug, Default)]
+pub struct Scope {
+    pub matchers: Matchers,
+    pub receiver: Option<String>,
+    /// `--delivery.must-page`
+    pub must_page: Vec<Matchers>,
+}
+
+/// What confirmation read about one alert at one of the Alertmanagers' receivers.
+#[derive(Debug)]
+pub struct Observed {
+    pub at: Timestamp,
+    pub alert: u64,
+    /// A hash of its name. `None` for the whole alert.
+    pub receiver: Option<u32>,
+    pub outcome: NotificationOutcome,
+}
 
 /// What happened in and around a period. Alerts are identified by their label hashes.
 #[derive(Debug, Default)]
@@ -49,6 +70,10 @@ pub struct Activity {
     pub confirmed_since: Option<Timestamp>,
     /// True if confirmation could not tell the state of some alert in the period.
     pub has_unconfirmed: bool,
+    /// Oldest first.
+    pub observed: Vec<Observed>,
+    /// The alerts that match [`Scope::must_page`].
+    pub must_page: HashSet<u64>,
     /// An estimate of the memory that all this takes.
     bytes: usize,
 }
@@ -90,13 +115,14 @@ impl History {
         &self,
         period: &RangeInclusive<Timestamp>,
         slow: Duration,
+        scope: &Scope,
     ) -> Result<Option<Activity>, HistoryError> {
         let connection = self.open()?;
         // One snapshot for all queries. Closing the connection ends it.
         connection.execute_batch("BEGIN")?;
         let (mut activity, limit) = (Activity::default(), self.query_bytes.min(MAX_BYTES));
-        if !activity.read_firings(&connection, period, limit)?
-            || !activity.read_notifications(&connection, period, slow, limit)?
+        if !activity.read_firings(&connection, period, scope, limit)?
+            || !activity.read_notifications(&connection, period, slow, scope, limit)?
         {
             return Ok(None);
         }
@@ -104,16 +130,45 @@ impl History {
                      SELECT min(at) FROM configurations UNION ALL SELECT min(until) FROM changes)";
         let began: Option<i64> = connection.query_row(began, [], |row| row.get(0))?;
         activity.began_at = began.map(timestamp);
-        let first = "SELECT since, min(at) FROM acknowledged GROUP BY alert, since";
-        activity.acknowledgements = connection
-            .prepare(first)?
-            .query_map([], |row| Ok((timestamp(row.get(0)?), timestamp(row.get(1)?))))?
-            .collect::<rusqlite::Result<_>>()?;
+        let first = "SELECT since, min(at), alert FROM acknowledged GROUP BY alert, since";
+        let mut query = connection.prepare(first)?;
+        let mut rows = query.query([])?;
+        while let Some(row) = rows.next()? {
+            if activity.includes(row.get::<_, i64>(2)?.cast_unsigned(), scope) {
+                activity.acknowledgements.push((timestamp(row.get(0)?), timestamp(row.get(1)?)));
+            }
+        }
         Ok(Some(activity))
     }
 }
 
 impl Activity {
+    /// Valid once the firings have been read.
+    fn includes(&self, alert: u64, scope: &Scope) -> bool {
+        scope.matchers.as_slice().is_empty() || self.labels.contains_key(&alert)
+    }
+
+    /// Removes the alerts that are out of scope. Returns `None` if no alert is left.
+    fn narrow(&self, mut record: ActivityRecord, scope: &Scope) -> Option<ActivityRecord> {
+        if scope.matchers.as_slice().is_empty() {
+            return Some(record);
+        }
+        let is_included = |alert: &u64| self.includes(*alert, scope);
+        record.firing = record.firing.iter().copied().filter(is_included).collect();
+        record.trouble.iter_mut().for_each(|trouble| trouble.new_alerts.retain(is_included));
+        let has_trouble = record.trouble.as_ref().is_some_and(|it| !it.new_alerts.is_empty());
+        (has_trouble || !record.firing.is_empty()).then_some(record)
+    }
+
+    /// Adds an Alertmanager's state or notification, and returns the memory that it takes.
+    fn observe(&mut self, entry: IndexEntry, alerts: &Alerts<'_>) -> usize {
+        let receiver = Some(entry.receiver).filter(|hash| *hash != notified::receiver_hash(""));
+        let (at, outcome, before) = (timestamp(entry.at), entry.outcome, self.observed.len());
+        let known = alerts.iter().filter(|(alert, _)| self.labels.contains_key(alert));
+        self.observed.extend(known.map(|(alert, _)| Observed { at, alert, receiver, outcome }));
+        2 * size_of::<Observed>() * (self.observed.len() - before)
+    }
+
     /// Scans the index once, and reads only the rows that can count. Returns false if the memory
     /// exceeds `limit`.
     fn read_notifications(
@@ -121,6 +176,7 @@ impl Activity {
         connection: &Connection,
         period: &RangeInclusive<Timestamp>,
         slow: Duration,
+        scope: &Scope,
         limit: usize,
     ) -> rusqlite::Result<bool> {
         use NotificationOutcome::{Failed, Notified, UpstreamNotified, UpstreamUnknown};
@@ -129,6 +185,7 @@ impl Activity {
              FROM notifications WHERE id = ?",
         )?;
         let (mut bytes, mut error) = (self.bytes, None);
+        let receiver = scope.receiver.as_deref().map(notified::receiver_hash);
         notified::visit(connection, millis(*period.start() - MARGIN), |entry, alerts| {
             let (at, outcome) = (timestamp(entry.at), entry.outcome);
             if outcome == UpstreamUnknown {
@@ -136,24 +193,33 @@ impl Activity {
             } else if outcome.is_confirmation() {
                 self.confirmed_since = Some(at);
             }
+            if bytes > limit || error.is_some() || receiver.is_some_and(|it| it != entry.receiver) {
+                return;
+            }
+            if outcome.is_upstream() {
+                bytes += self.observe(entry, &alerts);
+            }
             let is_wanted =
                 matches!(outcome, Notified | Failed | UpstreamNotified) || outcome.is_overdue();
-            if !is_wanted || at > *period.end() + MARGIN || bytes > limit || error.is_some() {
+            if !is_wanted || at > *period.end() + MARGIN {
                 return;
             }
             let read = |row: &Row<'_>| record(connection, row, entry, alerts, slow);
-            match query.query_row([entry.id], read).optional() {
-                Ok(Some(Some(record))) => {
+            let found = query.query_row([entry.id], read).optional();
+            match found.map(|found| self.narrow(found??, scope)) {
+                Ok(Some(record)) => {
                     let trouble = record.trouble.as_ref();
                     bytes += 2 * size_of_val(&record)
                         + size_of_val(&*record.firing)
                         + trouble.map_or(0, |one| one.error.len() + 8 * one.new_alerts.len());
                     self.notifications.push(record);
                 }
-                Ok(_) => {}
+                Ok(None) => {}
                 Err(failure) => error = Some(failure),
             }
         })?;
+        self.observed.reverse();
+        self.observed.sort_by_key(|one| one.at);
         self.notifications.reverse();
         self.notifications.sort_by_key(|record| record.at);
         error.map_or(Ok(bytes <= limit), Err)
@@ -164,6 +230,7 @@ impl Activity {
         &mut self,
         connection: &Connection,
         period: &RangeInclusive<Timestamp>,
+        scope: &Scope,
         limit: usize,
     ) -> rusqlite::Result<bool> {
         let (since, until) = (*period.start() - MARGIN, *period.end() + MARGIN);
@@ -182,6 +249,12 @@ impl Activity {
             if self.labels.get(&span.alert).is_none_or(|known| names.contains(known))
                 && let Some(labels) = texts.labels(span.texts)?.and_then(LabelSet::from_packed)
             {
+                if !scope.matchers.matches(&labels) {
+                    continue;
+                }
+                if scope.must_page.iter().any(|matchers| matchers.matches(&labels)) {
+                    self.must_page.insert(span.alert);
+                }
                 self.add_labels(span.alert, labels, &mut names);
             }
             if self.bytes + transient > limit {

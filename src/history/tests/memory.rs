@@ -21,7 +21,7 @@ fn a_period_is_rejected_only_if_its_own_events_exceed_the_limit() {
         written_across_restarts(directory.path(), vec![firings.chain(pages).collect()]);
     let fits = |history: &History, day: u64| {
         let period = later(day * 86_400)..=later((day + 1) * 86_400);
-        let report = history.activity(&period, Duration::MAX).unwrap();
+        let report = history.activity(&period, Duration::MAX, &Scope::default()).unwrap();
         let comparison = history.shadow_period(*period.start(), *period.end()).unwrap();
         [report.is_some(), comparison.is_some()]
     };

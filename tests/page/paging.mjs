@@ -1,0 +1,83 @@
+// The first screen of a sidecar: unprotected, healthy, misrouted and overdue. Another tocsin plays the Alertmanager.
+
+import assert from 'node:assert/strict';
+import { newPage } from './browser.mjs';
+import { axeFaults, layoutFaults } from './pictures.mjs';
+import { startTocsin } from './tocsin.mjs';
+
+const SIZES = { wide: { width: 1440, height: 900 }, phone: { width: 390, height: 844 } };
+const TIMERS = 'group_by: [alertname], group_wait: 0s, group_interval: 1s';
+
+function alertmanagerYml(address) {
+  return `
+route: {receiver: chat, ${TIMERS}, routes: [{matchers: [team=db], receiver: db}, {matchers: [team=shop], receiver: oncall}]}
+receivers:
+  - {name: chat, webhook_configs: [{url: '${address}/200/chat'}]}
+  - {name: db, webhook_configs: [{url: '${address}/200/db'}]}
+  - {name: oncall, webhook_configs: [{url: '${address}/400/oncall'}]}
+`;
+}
+
+function startSidecar(alertmanager, address) {
+  const files = {
+    'prometheus.yml': `alerting: {alertmanagers: [{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}]}`,
+    'fallback.yml': `{route: {receiver: backup, ${TIMERS}}, receivers: [{name: backup, webhook_configs: [{url: '${address}/200/backup', send_resolved: false}]}]}`,
+  };
+  const flags = ['confirm', 'confirm-interval=500ms', 'fallback-after=5s', 'confirm-only=(db|oncall)/.*', 'must-page=severity="critical"'];
+  return startTocsin({ files, flags: flags.map(flag => `--delivery.${flag}`) });
+}
+
+function critical(alertname, team, summary) {
+  return { labels: { alertname, team, severity: 'critical' }, annotations: { summary } };
+}
+
+export async function testPaging(browser, { address }, folder, report) {
+  await report('paging: the first screen says whether paging works', async () => {
+    const files = { 'alertmanager.yml': alertmanagerYml(address) };
+    const alertmanager = await startTocsin({ files, cluster: '127.0.0.1:0', flags: ['--cluster.settle-timeout=0s'] });
+    const tocsin = await startSidecar(alertmanager, address);
+    const { page, context, errors } = await newPage(browser, { reducedMotion: 'reduce' });
+    const banner = page.locator('.problems.danger');
+    const row = name => page.locator('li.group', { hasText: name });
+    const look = async name => {
+      for (const [size, viewport] of Object.entries(SIZES)) {
+        await page.setViewportSize(viewport);
+        if (folder) await page.screenshot({ path: `${folder}/paging-${name}-${size}.png` });
+        assert.deepEqual([...(await layoutFaults(page)), ...(await axeFaults(page))], []);
+      }
+    };
+    const hasLine = (name, line) => row(name).locator('.notifications li', { hasText: line }).waitFor();
+
+    await tocsin.push([critical('ReplicationLag', 'db', 'db-2 is 48s behind db-1')]);
+    await page.goto(tocsin.url);
+    await hasLine('ReplicationLag', /db \S+ ago/);
+    await banner.getByText('backup (webhook) has never delivered').waitFor();
+    assert.equal(await row('ReplicationLag').getByLabel('Acknowledge').count(), 0);
+    await look('unprotected');
+
+    assert.ok((await fetch(`${tocsin.url}api/v1/check/drill`, { method: 'POST' })).ok);
+    await page.locator('.problems').waitFor({ state: 'detached' });
+    await look('healthy');
+
+    const misrouted = critical('QueueFull', 'mial', '12,000 emails are waiting');
+    await tocsin.push([misrouted]);
+    await banner.getByText(/no route to a pager .*; backup was paged instead/).waitFor();
+    await hasLine('QueueFull', 'No route to a pager');
+    await look('misrouted');
+
+    await tocsin.push([{ ...misrouted, endsAt: new Date() }, critical('ShopDown', 'shop', 'The shop does not respond')]);
+    await banner.getByText(/has not notified oncall \(webhook\) since .*; backup was paged instead/).waitFor();
+    await hasLine('ShopDown', 'oncall overdue');
+    assert.equal(await row('ShopDown').getByLabel('Acknowledge').count(), 1);
+    await look('overdue');
+
+    await banner.click();
+    await page.getByRole('region', { name: 'Check' }).getByText('backup (webhook) delivered').waitFor();
+    await banner.getByText('has not notified oncall').waitFor();
+    assert.equal(await page.locator('.outcomes').isVisible(), false);
+    await look('delivery');
+    assert.deepEqual(errors, []);
+    await context.close();
+    await Promise.all([tocsin.remove(), alertmanager.remove()]);
+  });
+}
