@@ -23,6 +23,7 @@ mod connection;
 mod demo;
 mod dry_run;
 mod explain;
+mod help;
 mod history;
 mod listen;
 mod notify_test;
@@ -83,12 +84,11 @@ pub struct CommandLine {
 // A command without a doc comment here takes its help from its argument struct.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run tocsin with simulated alerts, Alertmanager and receivers.
+    /// Watch a simulated Alertmanager's pager break, and tocsin page instead.
     ///
     /// Everything runs in one process on loopback. A simulated day takes five minutes and repeats
     /// until Ctrl-C, and the demo deletes its files afterwards. If standard input is not a
-    /// terminal, it exits 0 once an alert has been notified as firing and as resolved, or 1 after
-    /// two minutes.
+    /// terminal, it exits 0 once the fallback has paged, or 1 after two minutes.
     Demo(demo::Demo),
     Check(check::Check),
     /// Validate configuration files exactly as startup and reload do.
@@ -136,8 +136,12 @@ pub fn command() -> clap::Command {
 /// As in Prometheus, a usage error exits with 2 and any other failure with 1. The amtool-compatible
 /// commands use 1 for both, and `explain` and `compare` use 2 for both.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let arguments = expand_negations(arguments).collect();
-    let arguments = match amtool::normalise(arguments, CommandLine::command) {
+    let arguments: Vec<OsString> = expand_negations(arguments).collect();
+    if help::is_short(&arguments) {
+        print!("{}", help::SHORT);
+        return ExitCode::SUCCESS;
+    }
+    let arguments = match amtool::normalise(help::expand(arguments), CommandLine::command) {
         Ok(arguments) => arguments,
         Err(error) => {
             eprintln!("tocsin: {error}");

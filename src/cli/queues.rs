@@ -113,7 +113,7 @@ fn queue_lines(queue: &Value) -> Vec<String> {
     if response.is_object() {
         let at = text(&response["at"]);
         lines.push(match response["delivered"] == true {
-            true => format!("  response   delivered at {at}"),
+            true => format!("  response   accepted at {at}"),
             false => format!("  response   failed at {at}: {}", text(&response["error"])),
         });
     }

@@ -24,7 +24,7 @@ pub use format::texts::{AlertContent, Origin};
 pub use handle::History;
 pub use pages::{Page, Sender};
 pub(crate) use pages::{PagePart, one_per_page};
-pub use query::activity::{Activity, ActivityRecord};
+pub use query::activity::{Activity, ActivityRecord, Scope};
 pub use query::alert_history::AlertHistory;
 pub use query::configs::ConfigHistory;
 pub use query::dropped::Dropped;

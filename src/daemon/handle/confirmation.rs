@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Handle;
 use crate::daemon::confirm::{DeliveryStatus, Summary};
+use crate::engine::Plan;
 use crate::model::{Confirmation, LabelSet, Unreceived};
 
 impl Handle {
@@ -16,6 +17,11 @@ impl Handle {
     /// The Alertmanagers' notifications of alerts that this tocsin has not received.
     pub(crate) fn unreceived(&self) -> Vec<Unreceived> {
         self.confirmation().map(|summary| summary.unreceived.clone()).unwrap_or_default()
+    }
+
+    /// The Alertmanagers' configurations, as last read.
+    pub(crate) fn alertmanager_plans(&self) -> Vec<Arc<Plan>> {
+        self.confirmation().map(|summary| summary.plans.clone()).unwrap_or_default()
     }
 
     pub(crate) fn confirmation(&self) -> Option<Arc<Summary>> {

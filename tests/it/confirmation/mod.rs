@@ -9,6 +9,7 @@ mod lost_pages;
 mod reading;
 mod unknown;
 mod verdicts;
+mod views;
 
 use std::time::Duration;
 
