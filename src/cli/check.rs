@@ -73,12 +73,18 @@ impl Check {
         began: Instant,
         is_final: impl Fn(&Verdict) -> bool,
     ) -> anyhow::Result<Verdict> {
+        let mut reported = String::new();
         loop {
             let response = self.connection.get("/api/v1/check", &[("refresh", "true".to_owned())]);
             let verdict = response.and_then(|response| self.decode(response, ""));
             let left = self.wait.saturating_sub(began.elapsed());
             if left.is_zero() || verdict.as_ref().is_ok_and(&is_final) {
                 return verdict;
+            }
+            let reason = verdict.map_or_else(|error| error.to_string(), |it| it.summary);
+            if reason != reported {
+                eprintln!("Waiting. {}", printable_line(&reason));
+                reported = reason;
             }
             std::thread::sleep(RETRY_INTERVAL.min(left));
         }

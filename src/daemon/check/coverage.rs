@@ -47,6 +47,7 @@ impl Coverage<'_> {
                 &format!("Add a route for alertname=\"{SILENT_ALERT}\" to the fallback's pager."),
             ));
         }
+        findings.extend(self.near_misses(&rules));
         if let Some(Err(error)) = self.rules {
             findings.push(Finding::unknown(format!("the rules are unknown: {error}"), ""));
         }
@@ -64,6 +65,31 @@ impl Coverage<'_> {
             Some((rule.name.as_str(), stored.known))
         });
         stored.collect()
+    }
+
+    /// Warns about the rules that look as if they must page, but never will.
+    fn near_misses(&self, rules: &[(&str, LabelSet)]) -> impl Iterator<Item = Finding> {
+        let all = self.rules.into_iter().flatten().flat_map(|rules| rules.iter());
+        let dropped = all.filter(|rule| rule.labels.is_none() && self.must_page(&rule.written));
+        let miscased = rules.iter().filter(|(_, labels)| {
+            let lower =
+                || labels.iter().map(|(name, value)| (name, value.to_lowercase())).collect();
+            !self.must_page(labels) && self.must_page(&lower())
+        });
+        let warnings = [
+            (
+                list(dropped.map(|rule| rule.name.clone())),
+                "Prometheus's alert_relabel_configs drop",
+                "Correct them, unless these alerts should reach no one.",
+            ),
+            (
+                list(miscased.map(|(name, _)| (*name).to_owned())),
+                "only a label value's case keeps these from paging:",
+                "Write it as in --delivery.must-page.",
+            ),
+        ];
+        let found = warnings.into_iter().filter(|(names, ..)| !names.is_empty());
+        found.map(|(names, what, fix)| Finding::warning(format!("{what} {names}"), fix))
     }
 
     fn is_routed(&self, labels: &LabelSet) -> bool {
@@ -94,7 +120,10 @@ impl Coverage<'_> {
         if self.must_page.is_empty() {
             let fix = "Check the matchers in the fallback's routes, and set --delivery.must-page.";
             return vec![if selects(String::new(), &|labels| self.is_routed(labels)) {
-                Finding::ok("the fallback routes some alerts; --delivery.must-page would check all")
+                Finding::warning(
+                    "an alert that Alertmanager misroutes, or that the fallback does not route, pages no one",
+                    "Name the alerts that must page with --delivery.must-page.",
+                )
             } else {
                 Finding::failed("the fallback routes no rule or received alert to a pager", fix)
             }];
@@ -185,7 +214,10 @@ impl Coverage<'_> {
             }
         }
         if !misrouted.is_empty() {
-            let fix = "Route these rules to a pager, or correct --delivery.confirm-only.";
+            let fix = match self.confirm_only {
+                Some(_) => "That does not match --delivery.confirm-only. Correct it or the routes.",
+                None => "Route these rules to a pager.",
+            };
             findings.push(Finding::warning(format!("Alertmanager sends {}", list(misrouted)), fix));
         }
         if discarded > 0 {

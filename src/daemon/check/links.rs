@@ -205,10 +205,12 @@ impl Confirmation {
         for (url, reason) in &unread {
             let since = old.get(*url).copied().unwrap_or(now);
             self.unread_since.insert((*url).to_owned(), since);
-            let message = format!("{url}: {}", reason.unwrap_or("its log has not been read yet"));
+            let text = reason.unwrap_or("its log has not been read yet");
+            let (cause, fix) = text.split_once("; ").unwrap_or((text, ""));
+            let message = format!("{url}: {cause}");
             findings.push(match reason {
                 _ if self.has_passed && now.since(since) < grace => Finding::warning(message, ""),
-                Some(_) => Finding::failed(message, ""),
+                Some(_) => Finding::failed(message, fix),
                 None => Finding::unknown(message, "Wait for --delivery.confirm-interval."),
             });
         }

@@ -110,6 +110,8 @@ impl RuleLabels {
 #[derive(Debug)]
 pub(crate) struct Rule {
     pub(crate) name: String,
+    /// Its name and static labels, before relabeling.
+    pub(crate) written: LabelSet,
     /// As Prometheus sends them. `None` if it drops the rule's alerts.
     pub(crate) labels: Option<RuleLabels>,
     /// How often it is evaluated, if it is firing.
@@ -149,6 +151,7 @@ impl RuleGroups {
                 labels.insert("alertname".to_owned(), rule.name.clone());
                 let labels = RuleLabels { known: labels.iter().collect(), may_be_dropped: false };
                 all.push(Rule {
+                    written: labels.known.clone(),
                     labels: labels.relabel(&settings.config),
                     firing_every: (rule.state == "firing").then_some(every),
                     name: rule.name,

@@ -223,7 +223,7 @@ fn log_delivery_mode(options: &engine::Options, forwards: bool) {
             component = "delivery",
             ?after,
             name = options.fallback_name.as_deref(),
-            "tocsin notifies only the alerts that no Alertmanager accepts \
+            "tocsin notifies only the alerts that no Alertmanager accepts, or that are overdue \
              (--delivery.local=fallback)"
         ),
     }

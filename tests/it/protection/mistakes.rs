@@ -144,13 +144,16 @@ async fn a_wrong_url_pages_no_one() {
     assert_only_own_alerts_page(&tocsin, &sink).await;
 }
 
+const DROPS_HIDDEN: &str = "global: {}
+alerting: {alert_relabel_configs: [{source_labels: [alertname], regex: Hidden, action: drop}]}";
+
 /// A Prometheus that lists `alertmanager`, and responds with `rules`.
 pub(crate) async fn mock_prometheus(alertmanager: String, rules: String) -> MockServer {
     MockServer::start(move |request| {
         let data = match request.uri.path() {
             "/-/ready" => return ok(""),
             "/api/v1/rules" => return ok(rules.clone()),
-            "/api/v1/status/config" => json!({ "yaml": "global: {}" }),
+            "/api/v1/status/config" => json!({ "yaml": DROPS_HIDDEN }),
             "/api/v1/alertmanagers" => {
                 json!({ "activeAlertmanagers": [{ "url": format!("http://{alertmanager}/api/v2/alerts") }] })
             }
@@ -182,4 +185,16 @@ async fn rules_beyond_the_size_limit_are_unknown() {
     let tocsin = builder.flag(format!("--prometheus.url=http://{}", prometheus.address()));
     let reason = "the rules are unknown: /api/v1/rules: the response is larger than 32 MiB";
     wait_for_check(&tocsin.start().await, 1, &["? Coverage", reason]).await;
+}
+
+#[tokio::test]
+async fn rules_that_only_look_as_if_they_page_are_named() {
+    let rule = |name: &str, severity: &str| json!({ "type": "alerting", "name": name, "labels": { "severity": severity } });
+    let rules = [rule("Full", "critical"), rule("Typo", "Critical"), rule("Hidden", "critical")];
+    let rules = json!({ "data": { "groups": [{ "rules": rules }] } }).to_string();
+    let prometheus = mock_prometheus(free_addr().to_string(), rules).await;
+    let sink = Sink::start().await;
+    let tocsin = start_following(&prometheus.address(), &sink).await;
+    let lines = ["! Coverage", "configs drop Hidden\n", "from paging: Typo\n", "1 of 3 rules"];
+    wait_for_check(&tocsin, 1, &lines).await;
 }

@@ -75,3 +75,14 @@ async fn an_alertmanager_that_accepts_only_empty_pushes_is_failing() {
     is_blocking.store(false, Ordering::Relaxed);
     tocsin.wait_for_metric("tocsin_alertmanager_failing", 0.0).await;
 }
+
+#[tokio::test]
+async fn waiting_says_what_for() {
+    let sink = Sink::start().await;
+    let tocsin = TocsinBuilder::new(&paging(&sink, "/pager")).start().await;
+    eventually("the reason", || async {
+        let stderr = tocsin.command(&["check", "--wait=1s"]).await.stderr;
+        (stderr == b"Waiting. Rule engine: no rule engine has ever pushed\n").then_some(())
+    })
+    .await;
+}
