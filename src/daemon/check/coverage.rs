@@ -124,8 +124,10 @@ impl Coverage<'_> {
                     "an alert that Alertmanager misroutes, or that the fallback does not route, pages no one",
                     "Name the alerts that must page with --delivery.must-page.",
                 )
-            } else {
+            } else if matches!(self.rules, Some(Ok(_))) {
                 Finding::failed("the fallback routes no rule or received alert to a pager", fix)
+            } else {
+                Finding::unknown("the fallback has routed no received alert to a pager", fix)
             }];
         }
         let unmatched: Vec<String> = (self.must_page.iter())
