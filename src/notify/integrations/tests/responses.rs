@@ -190,7 +190,7 @@ fn a_body_that_the_connection_cut_is_incomplete_unless_it_is_a_web_page() {
     for (body, truncated, cause) in [
         ("<PublishResponse", true, Cause::Incomplete),
         ("<PublishResponse", false, Cause::Unreadable),
-        ("<html", true, Cause::Other),
+        ("<html", true, Cause::Unreadable),
     ] {
         let (status, headers) = (::http::StatusCode::OK, ::http::HeaderMap::new());
         let response = Response { status, headers, body: body.into(), truncated };
