@@ -38,6 +38,8 @@ struct State {
     failing: HashSet<&'static str>,
     /// Whether each alert is firing, by mock and labels.
     known: HashMap<(&'static str, String), bool>,
+    /// The failures that have been printed. Their retries would fill the screen.
+    failed: HashSet<(&'static str, String)>,
 }
 
 /// An alert in a received request.
@@ -141,11 +143,12 @@ impl StandIns {
             let key = (name, received.labels.to_string());
             let before = state.known.get(&key).copied();
             // Skip resends, which an Alertmanager receives every minute.
-            if before == Some(received.fires) {
+            if before == Some(received.fires) || (fails && !state.failed.insert(key.clone())) {
                 continue;
             }
             print_line(&received.line(name, fails));
             if !fails {
+                state.failed.remove(&key);
                 state.known.insert(key, received.fires);
                 if name != ALERTMANAGER && before == Some(true) {
                     self.has_notified.send_replace(true);
