@@ -62,7 +62,7 @@ async fn the_short_help_fits_one_screen_and_names_real_commands() {
     assert!(short.lines().count() < 24 && short.lines().all(|line| line.len() <= 80), "{short}");
     assert_eq!(run(here, &["help"]).await.1, short);
     let (_, full, _) = run(here, &["--help"]).await;
-    for flag in short.split([' ', '=', '\n']).filter(|word| word.starts_with("--")) {
+    for flag in short.split([' ', '=', '`', '\n']).filter(|word| word.starts_with("--")) {
         assert!(full.contains(flag), "{flag}");
     }
     let (_, commands) = short.split_once("Commands:\n").expect("a list of commands");
