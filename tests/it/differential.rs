@@ -21,6 +21,8 @@ use processes::Program;
 use script::Script;
 use transcript::Transcript;
 
+use crate::harness::Release;
+
 /// The scripts that CI runs against real processes. They cover what the virtual-time run leaves
 /// out: gossip, flags, the HTTP server, reading files on reload, the journal and real timers.
 const SUBSET: [&str; 9] = [
@@ -134,6 +136,9 @@ async fn the_engine_matches_the_recordings_of_alertmanager() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn real_processes_match_a_subset_of_the_recordings() {
+    if !Release::Newest.has("the recorded API", 33) {
+        return;
+    }
     let mut results = Vec::new();
     for name in SUBSET {
         results.push(compare_processes(script(name)).await);

@@ -48,10 +48,11 @@ impl Package {
     }
 }
 
-/// The program `name` of the newest version of `package` that starts with `version`.
+/// The program `name` of the newest version of `package` that starts with `version` and has it.
 pub(crate) fn program(package: &str, version: &str, name: &str) -> PathBuf {
-    let found = Package::all(package).into_iter().rfind(|found| found.version.starts_with(version));
-    found.unwrap_or_else(|| panic!("no {package} {version}* in TOCSIN_PEERS")).program(name)
+    let packages = Package::all(package).into_iter().filter(|it| it.version.starts_with(version));
+    let found = packages.map(|it| it.program(name)).rfind(|path| path.exists());
+    found.unwrap_or_else(|| panic!("no {package} {version}* with {name} in TOCSIN_PEERS"))
 }
 
 /// Every real Alertmanager, oldest first.
