@@ -178,10 +178,13 @@ mod tests {
         let rules = json!([{ "type": "alerting", "name": "A", "labels": labels }]);
         let groups: RuleGroups =
             serde_json::from_value(json!({ "groups": [{ "rules": rules }] })).unwrap();
-        groups.into_rules(&settings).remove(0).labels.map_or("dropped".to_owned(), |labels| {
-            let mark = if labels.may_be_dropped { "?" } else { "" };
-            format!("{}{mark}", format_label_set(&labels.known))
-        })
+        groups.into_rules(&settings).remove(0).labels.map_or_else(
+            || "dropped".to_owned(),
+            |labels| {
+                let mark = if labels.may_be_dropped { "?" } else { "" };
+                format!("{}{mark}", format_label_set(&labels.known))
+            },
+        )
     }
 
     #[test]

@@ -265,7 +265,10 @@ impl Checker {
         watched.was_demanded = true;
         if waited < limit {
             // The page may still wait for the fallback's `group_interval`.
-            return watched.was_overdue.then_some(()).ok_or("flapping, and not overdue".to_owned());
+            return watched
+                .was_overdue
+                .then_some(())
+                .ok_or_else(|| "flapping, and not overdue".to_owned());
         }
         let mut pages = world.sidecar.sent.iter().rev().map(Sent::names);
         match pages.find(|names| names.iter().any(|listed| listed.trim_start_matches('-') == name))
