@@ -188,8 +188,11 @@ class Run:
 
     async def fire(self, names: list[str], to: str, at: int, lasts: int) -> None:
         await asyncio.sleep(at - self.now())
-        times = {"startsAt": self.time(at), "endsAt": self.time(at + lasts)}
-        alerts = [{"labels": {"alertname": it, "to": to}, **times} for it in names]
+        starts, ends = self.time(at), self.time(at + lasts)
+        alerts = [
+            {"labels": {"alertname": it, "to": to}, "startsAt": starts, "endsAt": ends}
+            for it in names
+        ]
         await call(f"http://{self.api}/api/v2/alerts", alerts)
 
     async def silence(self, at: int) -> None:
