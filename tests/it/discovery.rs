@@ -67,8 +67,7 @@ async fn target_files_are_added_broken_and_removed() {
     let tocsin = TocsinBuilder::new(&config).start().await;
     wait_for_active(&tocsin, &[]).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    let undiscovered =
-        serde_json::json!([{ "state": "failed", "receiver": "The discovery of Alertmanagers" }]);
+    let undiscovered = serde_json::json!([{ "state": "failed", "receiver": "The discovery of Alertmanagers", "upstream": true }]);
     eventually("the web UI shows that no Alertmanager is discovered", || async {
         let groups = tocsin.json("/api/v1/groups").await;
         (groups["groups"][0]["notifications"] == undiscovered).then_some(())

@@ -588,8 +588,7 @@ async fn forwarded_alerts_are_explained() {
             .iter()
             .find(|row| row["labels"]["alertname"] == "Spared")
             .expect("the row of Spared");
-        let dropped_row =
-            json!([{ "state": "dropped", "receiver": alertmanager.address().to_string() }]);
+        let dropped_row = json!([{ "state": "dropped", "receiver": alertmanager.address().to_string(), "upstream": true }]);
         assert_eq!(spared["notifications"], dropped_row);
         let never = explain_body(&tocsin, "Never").await;
         assert_eq!(never.contains("--history.enabled=false"), flag.ends_with("false"), "{never}");
