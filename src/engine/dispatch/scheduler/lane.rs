@@ -54,6 +54,8 @@ pub(super) struct Lane {
     pages: BTreeSet<(Reverse<Timestamp>, Timestamp, RunRef)>,
     /// The unfinished pages that were last rejected by a rate limit, by when they came due.
     limited: BTreeSet<(Timestamp, RunRef)>,
+    /// Those among them that are waiting out a `Retry-After`.
+    deferred: BTreeSet<(Timestamp, RunRef)>,
     /// The requests that may be abandoned, by their start: ordinary ones, and those of slow groups.
     watched: [BTreeSet<(Timestamp, RunRef)>; 2],
     backing_off: usize,
@@ -71,6 +73,9 @@ impl Lane {
         let ticket = &run.ticket;
         if let Some(due_at) = ticket.due_at.filter(|_| ticket.is_limited) {
             set(&mut self.limited, (due_at, at), is_added);
+            if matches!(run.state, RunState::BackOff(_)) {
+                set(&mut self.deferred, (due_at, at), is_added);
+            }
         }
         match run.state {
             RunState::Queued(place) if ticket.is_new => {
@@ -135,6 +140,10 @@ impl Lane {
         let fresh = self.pages.first().filter(|(due_at, ..)| due_at.0 + FRESH_FOR > now);
         let turn = match fresh {
             Some((due_at, _, run)) => (Rank::Fresh(*due_at), *run),
+            // The backlog would take the token that the page was told to wait for.
+            None if self.deferred.last().is_some_and(|(at, _)| *at + FRESH_FOR > now) => {
+                return None;
+            }
             None => self.turns.first().map(|(place, run)| (Rank::Turn(*place), *run))?,
         };
         Some((self.state.pace.next_start(fresh.is_some()), turn))

@@ -4,7 +4,6 @@ mod scenarios;
 mod service;
 mod world;
 
-use std::ops::Range;
 use std::time::Duration;
 
 use self::service::Service;
@@ -123,7 +122,7 @@ fn random(peers: u32, seed: u64) -> Scenario {
 }
 
 /// Runs these seeds and returns the number of duplicates. Panics on any violation.
-fn simulate(peers: u32, seeds: Range<u64>) -> usize {
+fn simulate(peers: u32, seeds: impl IntoIterator<Item = u64>) -> usize {
     let (mut copies, mut failed) = (0, Vec::new());
     for seed in seeds {
         let scenario = random(peers, seed);
@@ -140,7 +139,8 @@ fn simulate(peers: u32, seeds: Range<u64>) -> usize {
 
 #[test]
 fn standalone() {
-    simulate(1, 0..30);
+    // The last seeds need a backlog to pause, and to wait for a page's `Retry-After`.
+    simulate(1, (0..30).chain([82, 101, 121, 478]));
 }
 
 #[test]
