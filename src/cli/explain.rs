@@ -8,7 +8,7 @@ use clap::Args;
 use http::StatusCode;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::connection::Connection;
 use super::selector::selector;
@@ -79,11 +79,15 @@ fn exit_code(verdict: &Value) -> u8 {
 
 fn render(response: &Value, at: Option<Timestamp>, lists_all: bool) -> String {
     let verdict = &response["verdict"];
-    // An older server sends no label.
+    // An older server sends no label and no summary.
     let label =
         verdict["label"].as_str().or_else(|| verdict["answer"].as_str()).unwrap_or("unknown");
-    let summary = verdict["text"].as_str().unwrap_or_else(|| text(&response["error"]));
-    let mut sections = vec![vec![format!("{}   {summary}", label.to_uppercase())]];
+    let texts = [&verdict["summary"], &verdict["text"], &response["error"]];
+    let summary = texts.into_iter().find_map(Value::as_str).unwrap_or_default();
+    let mut sections = vec![
+        vec![format!("{}   {summary}", label.to_uppercase())],
+        list(&verdict["details"]).map(|detail| format!("  {}", text(detail))).collect(),
+    ];
     if response["alert"].is_object() {
         sections.extend([
             facts(response, at),
@@ -102,17 +106,19 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     let (alert, verdict) = (&response["alert"], &response["verdict"]);
     let state = if verdict["timedOut"] == true { "timed out" } else { text(&alert["state"]) };
     let mut facts = vec![("alert", format!("{} {state}", labels(&alert["labels"])))];
-    let annotations = ["description", "summary"].map(|name| text(&alert["annotations"][name]));
-    let about = annotations.into_iter().find(|text| !text.is_empty());
-    facts.extend(about.map(|text| ("about", truncate_for_display(text).into_owned())));
+    let about = ["summary", "description"].map(|name| alert["annotations"][name].as_str());
+    let about = about.into_iter().flatten().map(|text| truncate_for_display(text).into_owned());
+    facts.extend(about.map(|text| ("about", text)));
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
-    if list(&verdict["rules"]).count() > 1 {
-        facts.extend(list(&verdict["rules"]).map(|rule| {
-            let line = format!("{} for {}", text(&rule["decidedBy"]), text(&rule["receiver"]));
-            ("decided by", with_position(&line, rule))
-        }));
-    } else if let Some(rule) = verdict["decidedBy"].as_str() {
-        facts.push(("decided by", with_position(rule, verdict)));
+    // A route has its own line.
+    let is_listed = |rule: &Value| {
+        list(&response["routes"])
+            .any(|it| [&it["file"], &it["line"]] == [&rule["file"], &rule["line"]])
+    };
+    let rules =
+        if list(&verdict["rules"]).count() > 1 { &verdict["rules"] } else { &json!([verdict]) };
+    for rule in list(rules).filter(|rule| rule["decidedBy"].is_string() && !is_listed(rule)) {
+        facts.push(("decided by", with_position(text(&rule["decidedBy"]), rule)));
     }
     facts.extend(verdict["until"].as_str().map(|until| ("until", format_local(until))));
     let upstream = list(&response["alertmanagerRoutes"]).map(|route| (route, " (in Alertmanager)"));
@@ -160,7 +166,8 @@ fn earlier(response: &Value) -> Vec<String> {
             count => format!("paged {receivers} {count} times, first at {first}"),
         };
         let [from, to] = ["from", "to"].map(|key| format_local(text(&firing[key])));
-        format!("  {from} to {to}  {pages}")
+        let end = if firing["timedOut"] == true { "; timed out" } else { "" };
+        format!("  {from} to {to}  {pages}{end}")
     });
     let (title, count) = ("Earlier firings. Explain one with --at:".to_owned(), known().count());
     let more = count.checked_sub(MAX_FIRINGS + 1).map(|more| format!("  and {} more", more + 1));
@@ -171,18 +178,24 @@ fn matches(response: &Value, lists_all: bool) -> Vec<String> {
     let count = response["others"].as_u64().unwrap_or_default() as usize;
     let mut lines = vec![match count {
         0 => return Vec::new(),
-        1 => "1 other alert matches. Add labels to explain it:".to_owned(),
-        _ => format!("{count} other alerts match. Add labels to explain one of them:"),
+        1 => "1 other alert matches. Add its differing labels to explain it:".to_owned(),
+        _ => format!("{count} other alerts match. Add the differing labels to explain one:"),
     }];
     let limit = if lists_all { usize::MAX } else { MAX_MATCHES };
+    let own = &response["alert"]["labels"];
     lines.extend(list(&response["matches"]).take(limit).map(|other| {
+        let mut differing = other["labels"].as_object().cloned().unwrap_or_default();
+        for name in own.as_object().into_iter().flat_map(|own| own.keys()) {
+            differing.entry(name).or_insert(json!(""));
+        }
+        differing.retain(|name, value| name == "alertname" || own[name] != *value);
         let state = if other["firing"] == true { "firing" } else { "resolved" };
         let verdict = other["verdict"]["label"].as_str().map(|label| format!("{label:<12}  "));
         format!(
             "  {}  {state:<8}  {}{}",
             format_local(text(&other["startsAt"])),
             verdict.unwrap_or_default(),
-            labels(&other["labels"])
+            labels(&differing.into())
         )
     }));
     let unlisted = count.saturating_sub(lines.len() - 1);
@@ -215,8 +228,6 @@ fn text(value: &Value) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -229,16 +240,20 @@ mod tests {
     #[test]
     fn each_route_and_each_other_match_has_a_line() {
         let route = |step, receiver| json!({ "path": ["root route", step], "receiver": receiver });
-        let other = json!({ "labels": { "alertname": "Disk", "node": "b" }, "startsAt": "then", "firing": true });
+        let other = json!({ "labels": { "alertname": "Disk", "node": "b", "job": "x" }, "startsAt": "then", "firing": true });
         let response = json!({
-            "alert": {}, "routes": [route("team=\"db\"", "chat"), route("(no matchers)", "log")],
+            "alert": { "labels": { "alertname": "Disk", "node": "a", "job": "x", "zone": "1" } },
+            "routes": [route("team=\"db\"", "chat"), route("(no matchers)", "log")],
             "others": 3, "matches": [other],
         });
         let output = render(&response, None, false);
         let routes = "  route      root route → team=\"db\" → receiver chat\n  \
                       route      root route → (no matchers) → receiver log\n";
         assert!(output.contains(routes), "{output}");
-        assert!(output.ends_with("  then  firing    Disk{node=\"b\"}\n  and 2 more\n"), "{output}");
+        assert!(
+            output.ends_with("  then  firing    Disk{node=\"b\",zone=\"\"}\n  and 2 more\n"),
+            "{output}"
+        );
     }
 
     #[test]

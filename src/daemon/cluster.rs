@@ -191,6 +191,10 @@ impl ClusterPeer {
         })))
     }
 
+    pub(crate) fn has_failed_peers(&self) -> bool {
+        self.peer.snapshot().failed_peers > 0
+    }
+
     /// The peers, this peer's position and the cluster status.
     pub(crate) fn view(&self) -> ClusterView {
         self.peer.view()

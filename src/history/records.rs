@@ -298,6 +298,8 @@ pub struct UpstreamRecord {
     pub integration: IntegrationId,
     /// False if the entry lists the alert as resolved.
     pub firing: bool,
+    /// How many of its firing alerts the previous entry did not list, if that is known.
+    pub new_alerts: Option<u32>,
 }
 
 /// Describes a delivery that needed retries or came `late` after its flush, as in `7 attempts, took

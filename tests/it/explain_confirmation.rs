@@ -48,7 +48,7 @@ receivers:
     assert_eq!(sidecar.push(&alerts).await, Ok(200));
     let notified = "NOTIFIED   Alertmanager notified oncall (webhook) at ";
     assert_eq!(wait_for_verdict(&sidecar, "Sent", notified).await, Some(0));
-    let overdue = "OVERDUE   Alertmanager accepted the alert at ";
+    let overdue = "OVERDUE   Alertmanager has not notified broken (webhook).";
     assert_eq!(wait_for_verdict(&sidecar, "Lost", overdue).await, Some(1));
 
     // The restarted sidecar reads the first log entry again, before it finds the second.

@@ -11,7 +11,9 @@ const MAX_ROUTES = 5;
  * @typedef {object} Verdict
  * @property {string} kind
  * @property {string} label The headline, such as `PARTIAL`.
- * @property {string} text
+ * @property {string} summary
+ * @property {string[]} details
+ * @property {boolean} [fallback] Whether the fallback sent the first page.
  * @property {string} [until]
  * @property {string} [silence] Its ID.
  */
@@ -39,13 +41,14 @@ const TONES = { notified: 'good', failed: 'failed', overdue: 'failed', misrouted
  * @param {Verdict} verdict
  * @param {number} [time] The time that it is about, if that is not now.
  */
-export function verdictBox({ kind, label, text, until, silence }, time) {
+export function verdictBox({ kind, label, summary, details, fallback, until, silence }, time) {
   return html`
-    <div class="verdict ${TONES[kind]}" aria-live="polite">
+    <div class="verdict ${fallback ? '' : TONES[kind]}" aria-live="polite">
       ${icon(ICONS[kind] ?? kind)}
       <p>
         <b>${label} ${until && html`<small>${time ? `until ${clock(until)}` : html`${distance(until)} left`}</small>`}</b>
-        ${text}
+        ${summary}
+        ${details.map(detail => html`<span class="detail">${detail}</span>`)}
         ${silence && html`<a href="#/silences?id=${silence}">View silence</a>`}
       </p>
     </div>

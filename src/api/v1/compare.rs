@@ -72,6 +72,7 @@ async fn sources(daemon: &Handle) -> Option<Sources> {
         targets_dropped_by: Vec::new(),
         forwarding_errors: HashMap::new(),
         has_peers: false,
+        has_failed_peers: false,
     })
 }
 

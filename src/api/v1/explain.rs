@@ -40,6 +40,7 @@ pub(crate) async fn get(
         targets_dropped_by: daemon.targets_dropped_by(),
         forwarding_errors,
         has_peers: has_peers(daemon),
+        has_failed_peers: daemon.has_failed_peers(),
     };
     let fingerprint =
         uri.path().rsplit_once("/explain/").map(|(_, fingerprint)| fingerprint.to_owned());

@@ -128,6 +128,11 @@ impl Handle {
         self.cluster.as_ref().map(ClusterPeer::view)
     }
 
+    /// Returns true if a cluster peer is unreachable or has never joined.
+    pub(crate) fn has_failed_peers(&self) -> bool {
+        self.cluster.as_ref().is_some_and(ClusterPeer::has_failed_peers)
+    }
+
     /// When the daemon started.
     #[must_use]
     pub fn started(&self) -> Timestamp {

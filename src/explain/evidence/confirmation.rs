@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::episode::interrupted;
 use crate::engine::Plan;
@@ -33,6 +34,11 @@ pub(crate) struct UpstreamRoute {
     pub(crate) receiver: Arc<str>,
     /// The matchers of the route's ancestors and its own, root first.
     pub(crate) path: Vec<String>,
+    pub(crate) group_wait: Duration,
+    pub(crate) group_interval: Duration,
+    pub(crate) repeat_interval: Duration,
+    /// Its `active_time_intervals`.
+    pub(crate) active: Vec<Arc<str>>,
 }
 
 impl Confirmations {
@@ -74,8 +80,15 @@ impl Confirmations {
         for plan in plans {
             let matching = plan.routes.matching(labels).into_iter();
             self.routes.extend(matching.filter_map(|index| {
-                let receiver = Arc::clone(&plan.routes.get(index)?.options.receiver);
-                Some(UpstreamRoute { receiver, path: path(plan, index) })
+                let options = &plan.routes.get(index)?.options;
+                Some(UpstreamRoute {
+                    receiver: Arc::clone(&options.receiver),
+                    path: path(plan, index),
+                    group_wait: options.group_wait,
+                    group_interval: options.group_interval,
+                    repeat_interval: options.repeat_interval,
+                    active: options.active_time_intervals.clone(),
+                })
             }));
         }
         self

@@ -191,6 +191,7 @@ fn of_alert(
             gaps: gaps.cloned().collect(),
             predates_history: predates_history(&past, began, configs.first_at),
             has_peers: sources.has_peers,
+            has_failed_peers: sources.has_failed_peers,
         },
         config: configurations(sources, labels, &configs, current.is_some()),
         alertmanagers: alertmanagers(sources, question),

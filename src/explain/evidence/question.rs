@@ -41,6 +41,7 @@ pub(crate) struct Sources {
     /// The last error of each Alertmanager whose last request failed, by push URL.
     pub(crate) forwarding_errors: HashMap<String, String>,
     pub(crate) has_peers: bool,
+    pub(crate) has_failed_peers: bool,
 }
 
 /// Why there is no evidence about an alert.

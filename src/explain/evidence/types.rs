@@ -87,6 +87,8 @@ pub(crate) struct Missing {
     pub(crate) predates_history: bool,
     /// True if cluster peers may notify instead.
     pub(crate) has_peers: bool,
+    /// True if a peer has left or never joined, so that its notifications are unknown.
+    pub(crate) has_failed_peers: bool,
 }
 
 /// The current state of the Alertmanagers.

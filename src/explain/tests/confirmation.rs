@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
 use crate::engine::{DeliveryEvent, Event, Options, Report, alert_hash};
-use crate::explain::Question;
+use crate::explain::{Question, Sources, gather};
 use crate::history::UpstreamRecord;
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState as State, ConfirmationSubject as Subject,
@@ -87,8 +87,8 @@ fn an_alert_waits_becomes_overdue_and_is_confirmed() {
     tocsin.run_until(at(490));
     set(&mut tocsin, &alert, "oncall", overdue());
     let response = tocsin.explain("Disk");
-    let text =
-        "Alertmanager accepted the alert at 12:00:00 UTC and has not notified oncall (pagerduty).";
+    let text = "Alertmanager has not notified oncall (pagerduty). Alertmanager accepted the alert \
+        at 12:00:00 UTC, and the deadline passed at 12:07:30 UTC.";
     assert_verdict(&response, "overdue", 1, text);
     assert_eq!(
         [&response["verdict"]["label"], &response["verdict"]["answer"]],
@@ -143,7 +143,7 @@ fn each_current_state_has_its_verdict() {
             State::Overdue { accepted_at: Timestamp::ZERO, deadline: at(450) },
             "overdue",
             1,
-            "before tocsin started and",
+            "before tocsin started, and",
         ),
         (excluded, "overdue", 1, "--delivery.confirm-only excludes"),
     ] {
@@ -161,7 +161,7 @@ fn one_overdue_receiver_makes_the_verdict_partial() {
         &tocsin.explain("Disk"),
         "partial",
         0,
-        "12:07:30 UTC. Alertmanager notified chat",
+        "has not notified oncall (pagerduty). Alertmanager notified chat",
     );
     let ask = |name| tocsin.ask(&Question { receiver: Some(name), ..question("Disk") });
     assert_verdict(&ask("oncall"), "overdue", 1, "oncall");
@@ -187,12 +187,13 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     set(&mut tocsin, &alert, "oncall", waiting());
     tocsin.run_until(at(20));
     tocsin.resolve("Disk", 0);
-    let text = "ended before its deadline and was never confirmed";
+    let text = "ended after 20s, and Alertmanager's log showed no notification to oncall";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
     let mut evidence = tocsin.evidence("Disk");
     for (resolved_to, text) in [("chat", text), ("oncall", "so it had probably notified oncall")] {
         let (url, integration) = (destination("am").url, integration(resolved_to));
-        let resolve = UpstreamRecord { at: at(20), url, integration, firing: false };
+        let resolve =
+            UpstreamRecord { at: at(20), url, integration, firing: false, new_alerts: None };
         evidence.past.upstream.notifications.push(resolve);
         assert_verdict(&rendered(&evidence), "forwarded", 3, text);
     }
@@ -211,7 +212,7 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
 }
 
 #[test]
-fn a_fallback_page_says_that_the_alert_was_overdue() {
+fn a_fallback_page_starts_with_what_is_broken() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let after = Some(Duration::from_mins(2));
     let options =
@@ -222,8 +223,10 @@ fn a_fallback_page_says_that_the_alert_was_overdue() {
     set(&mut tocsin, &alert, "oncall", overdue());
     tocsin.run_until(at(200));
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "notified", 0, "as the fallback, because the alert was overdue.");
-    assert_verdict(&response, "notified", 0, "has not notified oncall (pagerduty).");
+    let text =
+        "Alertmanager has not notified oncall (pagerduty). pager was notified by the fallback";
+    assert_verdict(&response, "notified", 0, text);
+    assert!(response["verdict"]["summary"].as_str().unwrap().starts_with(text), "{response:#}");
 }
 
 #[test]
@@ -284,8 +287,7 @@ fn an_alert_that_was_overdue_before_a_restart_has_no_times() {
     tocsin.run_until(at(10));
     let (accepted_at, deadline) = Default::default();
     set(&mut tocsin, &alert, "oncall", State::Overdue { accepted_at, deadline });
-    let text =
-        "before tocsin started and has not notified oncall (pagerduty). The deadline has passed.";
+    let text = "before tocsin started, and the deadline passed since.";
     assert_verdict(&tocsin.explain("Disk"), "overdue", 1, text);
 }
 
@@ -297,4 +299,48 @@ fn an_inhibitor_keeps_its_name_after_it_has_resolved() {
     tocsin.run_until(at(60));
     ["NodeDown", "Disk"].into_iter().for_each(|name| tocsin.resolve(name, 0));
     assert_verdict(&tocsin.explain("Disk"), "inhibited", 1, "inhibited by NodeDown");
+}
+
+/// Explains `Disk`, for an Alertmanager with this route.
+fn explain_under(tocsin: &Instance, route: &str) -> Value {
+    let config = format!("route: {route}\ntime_intervals: [{{name: office, time_intervals: []}}]");
+    let plan = Instance::new(&config).sources().rules.plan().cloned().unwrap();
+    let sources = Sources { alertmanager_plans: vec![plan], ..tocsin.sources() };
+    rendered(&gather(&sources, &question("Disk")).unwrap())
+}
+
+#[test]
+fn timers_are_blamed_only_if_the_alert_did_not_outlast_them() {
+    for (end, text) in [
+        (20, "It did not outlast group_wait (30s)."),
+        (200, "may still have been waiting for group_wait or group_interval."),
+        (400, "so the notification may have failed"),
+    ] {
+        let (mut tocsin, alert) = sidecar();
+        set(&mut tocsin, &alert, "pager", waiting());
+        tocsin.run_until(at(end));
+        tocsin.resolve("Disk", 0);
+        assert_verdict(&explain_under(&tocsin, "{receiver: pager}"), "forwarded", 3, text);
+    }
+}
+
+#[test]
+fn a_late_page_and_each_repeat_have_their_cause() {
+    let (mut tocsin, alert) = sidecar();
+    set(&mut tocsin, &alert, "pager", State::Muted(UpstreamMute::Time("office".into())));
+    for second in [100, 700, 760] {
+        tocsin.run_until(at(second));
+        notify(&mut tocsin, &alert, "pager", second);
+    }
+    let route =
+        "{receiver: pager, repeat_interval: 10m, routes: [{active_time_intervals: [office]}]}";
+    let response = explain_under(&tocsin, route);
+    assert_verdict(&response, "notified", 0, "Before that, the alert was muted outside of office.");
+    let events = response["events"].as_array().unwrap().iter().rev();
+    let reasons = events.filter_map(|event| event["detail"].as_str()?.split_once("log of am; "));
+    let reasons = Vec::from_iter(reasons.filter_map(|(_, why)| why.split(':').next()));
+    assert_eq!(
+        reasons,
+        ["first notification", "repeat_interval elapsed", "before repeat_interval"]
+    );
 }

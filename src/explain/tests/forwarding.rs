@@ -146,7 +146,7 @@ fn a_stranded_alert_names_the_failing_alertmanager() {
     let mut evidence = tocsin.evidence("Disk");
     evidence.config.routing.mode = Mode::Fallback;
     evidence.current.as_mut().unwrap().is_covered = false;
-    let text = "in place of the Alertmanagers. Forwarding to am fails: connection refused.";
+    let text = "Forwarding to am fails: connection refused.";
     assert_verdict(&rendered(&evidence), "unknown", 3, text);
 }
 
@@ -227,7 +227,12 @@ fn the_fallback_names_its_timer_and_its_trigger() {
     assert_verdict(&tocsin.explain_at("Blip", 3), "unknown", 3, text);
 
     tocsin.fire("Broken");
-    assert_verdict(&tocsin.explain("Broken"), "unknown", 3, "stranded while Broken is firing");
+    assert_verdict(
+        &tocsin.explain("Broken"),
+        "unknown",
+        3,
+        "Broken is firing and matches --delivery",
+    );
 
     tocsin.fire("Disk");
     tocsin.run_until(at(60));

@@ -305,6 +305,7 @@ impl Instance {
             drops: Vec::new(),
             forwarding_errors: self.forwarding_errors.clone(),
             has_peers: self.has_peers,
+            has_failed_peers: false,
         }
     }
 
@@ -353,7 +354,13 @@ pub(super) fn timeline(response: &Value) -> Vec<String> {
 }
 
 pub(super) fn rendered(evidence: &Evidence) -> Value {
-    render(evidence, &Zone::named(None))
+    let response = render(evidence, &Zone::named(None));
+    let verdict = &response["verdict"];
+    let parts = std::iter::once(&verdict["summary"]).chain(verdict["details"].as_array().unwrap());
+    let parts: Vec<&str> = parts.map(|part| part.as_str().unwrap()).collect();
+    assert!(parts[0].split_whitespace().count() <= 25, "{verdict:#}");
+    assert_eq!(verdict["text"], parts.join(" "));
+    response
 }
 
 impl VirtualRun for Instance {

@@ -198,3 +198,32 @@ fn the_inputs_of_a_notification_include_the_inhibitor_that_delayed_it() {
         ["Down", "Disk"].map(labels)
     );
 }
+
+#[test]
+fn a_late_page_names_the_wait_for_group_interval() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Load");
+    tocsin.run_until(at(60));
+    tocsin.fire("Disk");
+    tocsin.run_until(at(400));
+    let text = "after 4m30s. The notification waited for group_interval (5m).";
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+}
+
+#[test]
+fn the_acknowledgement_of_an_earlier_firing_is_named() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    tocsin.acknowledge("Disk", Duration::from_hours(1));
+    assert_eq!(tocsin.explain("Disk")["notes"], Value::Array(Vec::new()));
+    tocsin.run_until(at(100));
+    tocsin.resolve("Disk", 0);
+    tocsin.run_until(at(700));
+    tocsin.fire("Disk");
+    tocsin.fire("Load");
+    let note = "The acknowledgement by ana at 12:01:00 UTC covered an earlier firing. The alert has \
+        fired again since.";
+    assert_eq!(tocsin.explain("Disk")["notes"][0], note);
+    assert_eq!(tocsin.explain("Load")["notes"], Value::Array(Vec::new()));
+}

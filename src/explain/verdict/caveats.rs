@@ -6,7 +6,7 @@ use super::cause::upstream_mute;
 use super::escalations::not_escalated;
 use super::resolves;
 use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
-use crate::engine::NotifyStatus;
+use crate::engine::{DecisionReason, NotifyStatus};
 use crate::explain::evidence::Evidence;
 use crate::history::{ForwardRecord, Gap, NotificationRecord};
 use crate::model::Outcome;
@@ -14,8 +14,8 @@ use crate::model::Outcome;
 /// Prometheus sends a firing alert at once and resends it every minute, so a longer delay means
 /// that pushes were lost.
 const LATE_THRESHOLD: Duration = Duration::from_mins(2);
-/// The fallback may notify of an overdue alert before the history receives that state.
-const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
+/// A shorter wait does not make a page late.
+const MIN_WAIT: Duration = Duration::from_secs(2);
 const MAX_WARNINGS: usize = 3;
 const MAX_ESCALATIONS: usize = 2;
 
@@ -96,8 +96,8 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
     caveats.extend(ended_before(evidence));
     caveats.extend(warnings(delivery));
     caveats.extend(received_late(evidence));
-    let by_fallback = delivery.first.filter(|first| first.fallback);
-    caveats.extend(by_fallback.into_iter().flat_map(|first| fallback(evidence, first)));
+    caveats.extend(delivery.first.and_then(|first| waited(evidence, first)));
+    caveats.extend(delivery.first.and_then(|first| also_forwarded(evidence, first)));
     if let Some(current) = &evidence.current {
         let mut pending = current.receivers(|status| {
             matches!(status, NotifyStatus::Pending { .. } | NotifyStatus::Queued)
@@ -123,17 +123,22 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
     caveats
 }
 
-/// Says why the fallback sent `first`, and whether an Alertmanager may have notified too.
-fn fallback<'a>(evidence: &Evidence, first: &NotificationRecord) -> Vec<Caveat<'a>> {
-    if evidence.confirmations.overdue_at.is_some_and(|at| at <= first.at + OVERDUE_TOLERANCE) {
-        return vec![Caveat::FallbackForOverdue];
-    }
+/// Finds an Alertmanager that may have notified besides the fallback, which sent `first`.
+fn also_forwarded<'a>(evidence: &Evidence, first: &NotificationRecord) -> Option<Caveat<'a>> {
     let accepted = evidence.forwarded(Outcome::Delivered).map(|sent| sent.at).min();
-    let accepted = accepted.filter(|_| evidence.confirmations.is_empty());
-    let mut caveats =
-        vec![Caveat::Fallback { forwarded_first: accepted.is_some_and(|at| at < first.at) }];
-    caveats.extend(accepted.filter(|at| *at >= first.at).map(Caveat::ForwardedLater));
-    caveats
+    let at = accepted.filter(|_| first.fallback && evidence.confirmations.is_empty())?;
+    Some(if at < first.at { Caveat::ForwardedFirst } else { Caveat::ForwardedLater(at) })
+}
+
+/// Finds the last wait before `first` that not every alert has.
+fn waited<'a>(evidence: &'a Evidence, first: &NotificationRecord) -> Option<Caveat<'a>> {
+    use DecisionReason::{AlreadyNotified, Covered, GroupWait};
+    let held = evidence.held().find(|held| {
+        *held.options.receiver == *first.receiver
+            && first.at.since(held.at) >= MIN_WAIT
+            && !matches!(held.reason, GroupWait | Covered | AlreadyNotified)
+    });
+    held.map(Caveat::Waited)
 }
 
 /// Finds what delayed the first notification, and what kept other receivers from being notified.

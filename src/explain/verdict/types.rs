@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::engine::{DecisionReason, Disagreement, RouteOptions};
-use crate::explain::evidence::{Evidence, Mute, MuteKind};
+use crate::explain::evidence::{Evidence, Held, Mute, MuteKind};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
 use crate::model::{Confirmation, Escalation, Matcher, Silence, Timestamp};
 
@@ -278,14 +278,12 @@ pub(crate) enum Caveat<'a> {
     Disagreement(&'a Disagreement),
     /// These Alertmanagers have restarted, and the alert's resolve waits for their firing alerts.
     ResolveHeldFor(Vec<&'a str>),
-    /// The fallback notified. `forwarded_first` if an Alertmanager had accepted the alert before.
-    Fallback {
-        forwarded_first: bool,
-    },
+    /// What the first notification waited for, beyond `group_wait`.
+    Waited(Held<'a>),
+    /// An Alertmanager had accepted the alert before the fallback notified.
+    ForwardedFirst,
     /// An Alertmanager accepted the alert at this time, after the fallback had notified.
     ForwardedLater(Timestamp),
-    /// The fallback notified of an overdue alert.
-    FallbackForOverdue,
     /// This silence may be meant for the alert, but cannot be applied for the given reason.
     UnusableSilence(&'a Silence, &'a str),
     Stranded,
@@ -385,7 +383,7 @@ impl Verdict<'_> {
     }
 
     /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.
-    pub(crate) fn is_overdue_upstream(&self) -> bool {
+    fn is_overdue_upstream(&self) -> bool {
         let is_overdue = |one: &&Confirmation| one.state.missed_deadline().is_some();
         matches!(self.cause, Cause::Upstream(_)) && self.unconfirmed.iter().any(is_overdue)
     }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::text::{Zone, label, seconds, sentence};
+use super::text::{Zone, seconds, sentence, verdict_text};
 use crate::explain::evidence::Absence;
 use crate::explain::verdict::Kind;
 use crate::history::Dropped;
@@ -18,22 +18,18 @@ pub(crate) fn render_absence(absence: &Absence, zone: &Zone) -> Value {
         }
         _ => (Kind::Unknown, Kind::Unknown, false),
     };
-    let text = text(absence, zone);
+    let mut verdict = verdict_text(kind, &sentences(absence, zone));
+    verdict["answer"] = json!(answer);
+    verdict["notified"] = json!(false);
+    verdict["known"] = json!(is_known);
     let similar = match absence {
         Absence::NotRecorded { similar, .. } => &similar[..],
         _ => &[],
     };
-    json!({
-        "error": text,
-        "similar": similar,
-        "verdict": {
-            "answer": answer, "kind": kind, "label": label(kind), "notified": false,
-            "known": is_known, "text": text,
-        },
-    })
+    json!({ "error": verdict["text"], "similar": similar, "verdict": verdict })
 }
 
-fn text(absence: &Absence, zone: &Zone) -> String {
+fn sentences(absence: &Absence, zone: &Zone) -> Vec<String> {
     let sentences = match absence {
         Absence::Dropped { dropped, fired_until, has_alertmanagers } => vec![
             Some(dropped_sentence(dropped, zone)),
@@ -85,7 +81,7 @@ fn text(absence: &Absence, zone: &Zone) -> String {
             ]
         }
     };
-    sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    sentences.into_iter().flatten().collect()
 }
 
 pub(super) fn dropped_sentence(dropped: &Dropped, zone: &Zone) -> String {

@@ -1,11 +1,11 @@
 //! The sentences that follow a verdict's cause.
 
 use super::period::outage;
-use super::reasons::withheld;
+use super::reasons::{phrase, withheld};
 use super::sentences::{Sentences, failure, muted, name, not_accepted};
 use super::text::{capitalize, host, list, seconds, sentence, subject};
 use crate::explain::evidence::Mute;
-use crate::explain::verdict::{Caveat, MuteEffect, UnsentResolve};
+use crate::explain::verdict::{Cause, Caveat, MuteEffect, UnsentResolve};
 use crate::history::NotificationRecord;
 use crate::model::{format_duration, truncate_for_display};
 
@@ -78,19 +78,17 @@ impl Sentences<'_> {
                  15m at most.",
                 list(&Vec::from_iter(urls.iter().map(|url| host(url))))
             ),
-            Caveat::Fallback { forwarded_first: false } => {
-                "tocsin notified as the fallback.".to_owned()
+            Caveat::ForwardedFirst => {
+                "An Alertmanager had accepted the alert and may have notified earlier.".to_owned()
             }
-            Caveat::Fallback { forwarded_first: true } => "tocsin notified as the fallback. An \
-                Alertmanager had accepted the alert and may have notified earlier."
-                .to_owned(),
+            Caveat::Waited(held) => sentence(&format!(
+                "The notification waited for {}",
+                phrase(self.evidence, held.reason, Some(held.options))
+            )),
             Caveat::ForwardedLater(at) => format!(
                 "An Alertmanager accepted the alert at {} and may have notified too.",
                 self.zone.time(*at)
             ),
-            Caveat::FallbackForOverdue => {
-                "tocsin notified as the fallback, because the alert was overdue.".to_owned()
-            }
             Caveat::UnusableSilence(silence, why) => sentence(&format!(
                 "The silence {} by {} may be meant for this alert. {why}",
                 silence.id,
@@ -144,17 +142,17 @@ impl Sentences<'_> {
         }
     }
 
+    /// Names what the verdict's first sentence may have left out.
     fn stranded(&self) -> String {
-        let trigger = self.evidence.fallback_trigger.as_ref();
-        let why = trigger.map(|name| format!(" while {name} is firing (--delivery.fallback-on)"));
-        let stranded = format!(
-            "The alert is stranded{}, so tocsin decides in place of the Alertmanagers",
-            why.unwrap_or_default()
-        );
-        sentence(&match self.evidence.alertmanagers.errors.iter().min() {
-            Some((url, error)) => format!("{stranded}. Forwarding to {} fails: {error}", host(url)),
-            None => stranded,
-        })
+        let is_delivered = matches!(self.verdict.cause, Cause::Delivered(_));
+        let trigger = self.evidence.fallback_trigger.as_ref().filter(|_| !is_delivered);
+        match (trigger, self.evidence.alertmanagers.errors.iter().min()) {
+            (Some(name), _) => format!("{name} is firing and matches --delivery.fallback-on."),
+            (_, Some((url, error))) => {
+                sentence(&format!("Forwarding to {} fails: {error}", host(url)))
+            }
+            _ => String::new(),
+        }
     }
 }
 

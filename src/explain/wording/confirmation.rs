@@ -1,6 +1,7 @@
 //! Words what the Alertmanagers' notification logs show.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -9,7 +10,7 @@ use super::text::{Event, Zone, capitalize, event, host, list, seconds, sentence}
 use crate::explain::evidence::{Evidence, receiver_of};
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
-    Timestamp, UpstreamMute, truncate_for_display,
+    Timestamp, UpstreamMute, format_duration, truncate_for_display,
 };
 
 /// Further sentences of one kind are only counted.
@@ -17,7 +18,7 @@ const MAX_SENTENCES: usize = 4;
 
 impl Sentences<'_> {
     /// Returns the sentences about what the Alertmanagers did. They are empty without `--delivery.confirm`.
-    pub(super) fn upstream(&self) -> String {
+    pub(super) fn upstream(&self) -> Vec<String> {
         let notified = self.evidence.confirmations.notified.iter();
         let notified =
             grouped(notified.map(|(id, at)| {
@@ -26,18 +27,73 @@ impl Sentences<'_> {
         let notified = notified
             .iter()
             .map(|(at, names)| format!("Alertmanager notified {} {at}.", list(names)));
+        let (notified, others) = (limited(notified.collect()), self.states(false));
+        [self.missed_upstream(), notified, others, self.muted_before()].concat()
+    }
+
+    pub(super) fn missed_upstream(&self) -> Vec<String> {
+        self.states(true)
+    }
+
+    /// Words the states that have missed their deadline, or else the other ones.
+    fn states(&self, has_missed: bool) -> Vec<String> {
         let states = self.verdict.unconfirmed.iter();
+        let states = states.filter(|one| one.state.missed_deadline().is_some() == has_missed);
         let states = grouped(states.map(|one| {
             ((&one.state, self.has_upstream_resolve(&one.subject)), one.subject.to_string())
         }));
         let states = states
             .iter()
             .map(|((state, has_resolve), names)| self.state(state, *has_resolve, &list(names)));
-        let mut parts = [limited(notified.collect()), limited(states.collect())];
-        if self.verdict.is_overdue_upstream() {
-            parts.reverse();
+        limited(states.collect())
+    }
+
+    /// Returns the times of the most serious state that has missed its deadline.
+    pub(super) fn deadlines(&self) -> String {
+        let Some(
+            State::Overdue { accepted_at, deadline }
+            | State::Misrouted { accepted_at, deadline }
+            | State::Excluded { accepted_at, deadline },
+        ) = self.verdict.unconfirmed.first().map(|one| &one.state)
+        else {
+            return String::new();
+        };
+        let at = |at: &Timestamp| (!at.is_zero()).then(|| format!("at {}", self.zone.time(*at)));
+        format!(
+            "Alertmanager accepted the alert {}, and the deadline passed {}.",
+            at(accepted_at).as_deref().unwrap_or("before tocsin started"),
+            at(deadline).as_deref().unwrap_or("since")
+        )
+    }
+
+    /// Names the mute that delayed the Alertmanagers' first notification.
+    fn muted_before(&self) -> Vec<String> {
+        let delayed = self.evidence.confirmations.notified.first().and_then(|(id, first)| {
+            let states = self.evidence.past.upstream.states.iter();
+            let mut states = states.filter(|(at, one)| {
+                at < first && receiver_of(&one.subject).is_none_or(|name| *name == *id.receiver)
+            });
+            states.find_map(|(_, one)| match &one.state {
+                State::Muted(mute) => Some(muted(self.evidence, mute)),
+                _ => None,
+            })
+        });
+        Vec::from_iter(delayed.map(|mute| format!("Before that, the alert was {mute}.")))
+    }
+
+    /// Says whether the route's timers explain why a firing of this length was not notified.
+    fn timers(&self, lasted: Duration) -> String {
+        let routes = self.evidence.confirmations.routes();
+        let timers = routes.map(|route| (route.group_wait, route.group_interval));
+        match timers.min() {
+            Some((wait, _)) if lasted <= wait => {
+                format!("It did not outlast group_wait ({}).", format_duration(wait))
+            }
+            Some((wait, interval)) if lasted > wait.max(interval) => "It outlasted group_wait and \
+                group_interval, so the notification may have failed: check Alertmanager's log."
+                .to_owned(),
+            _ => "It may still have been waiting for group_wait or group_interval.".to_owned(),
         }
-        parts.concat().join(" ")
     }
 
     /// The log keeps only the last notification, and a resolve normally follows a page.
@@ -59,58 +115,31 @@ impl Sentences<'_> {
     fn state(&self, state: &State, has_resolve: bool, to: &str) -> String {
         let is_now = self.verdict.is_firing_now;
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
-        let late = |accepted_at: &Timestamp| {
-            let when = if accepted_at.is_zero() {
-                "before tocsin started".to_owned()
-            } else {
-                format!("at {}", self.zone.time(*accepted_at))
-            };
-            format!("Alertmanager accepted the alert {when} and {has} not notified {to}")
-        };
-        let missed = |deadline: &Timestamp| {
-            let time = (!deadline.is_zero()).then(|| self.zone.time(*deadline));
-            time.map_or_else(
-                || "The deadline has passed".to_owned(),
-                |at| format!("The deadline was {at}"),
-            )
-        };
         match (state, self.evidence.ended()) {
             (State::Waiting { .. }, Some(_)) if has_resolve => format!(
                 "Alertmanager sent the resolve, so it had probably notified {to} before. tocsin did \
                  not read its log in between."
             ),
-            (State::Waiting { deadline, .. }, Some(end)) => {
-                let (when, hint) = if end < *deadline {
-                    (
-                        " before its deadline",
-                        " It may still have been waiting for group_wait or group_interval.",
-                    )
-                } else {
-                    ("", "")
-                };
+            (State::Waiting { .. }, Some(end)) => {
+                let lasted = end.since(self.evidence.began);
                 format!(
-                    "After {}, the alert ended{when} and was never confirmed: Alertmanager's log \
-                     showed no notification to {to}.{hint}",
-                    seconds(end.since(self.evidence.began))
+                    "The alert ended after {}, and Alertmanager's log showed no notification to \
+                     {to}. {}",
+                    seconds(lasted),
+                    self.timers(lasted)
                 )
             }
-            (State::Waiting { accepted_at, deadline }, None) => format!(
-                "{} yet. The deadline {is} {}.",
-                late(accepted_at),
+            (State::Waiting { deadline, .. }, None) => format!(
+                "Alertmanager {has} not notified {to} yet. The deadline {is} {}.",
                 self.zone.time(*deadline)
             ),
-            (State::Overdue { accepted_at, deadline }, _) => {
-                format!("{}. {}.", late(accepted_at), missed(deadline))
+            (State::Overdue { .. }, _) => format!("Alertmanager {has} not notified {to}."),
+            (State::Misrouted { .. }, _) => {
+                format!("Alertmanager {has} no route to a pager for this must-page alert.")
             }
-            (State::Misrouted { deadline, .. }, _) => format!(
-                "The alert matches --delivery.must-page, but Alertmanager {has} no route to a pager \
-                 for it. {}.",
-                missed(deadline)
-            ),
-            (State::Excluded { accepted_at, deadline }, _) => format!(
-                "{}. {}, but --delivery.confirm-only excludes that from the fallback.",
-                late(accepted_at),
-                missed(deadline)
+            (State::Excluded { .. }, _) => format!(
+                "Alertmanager {has} not notified {to}, which --delivery.confirm-only excludes from \
+                 the fallback."
             ),
             (State::Muted(mute), _) => {
                 let to = if to.is_empty() { String::new() } else { format!(" for {to}") };
@@ -164,23 +193,45 @@ fn muted(evidence: &Evidence, mute: &UpstreamMute) -> String {
                 None => format!("inhibited by the alert {source}"),
             }
         }
-        UpstreamMute::Time(name) => format!("muted by {name}"),
+        UpstreamMute::Time(name) => {
+            let mut routes = evidence.confirmations.routes();
+            let is_active = routes.any(|route| route.active.iter().any(|it| **it == **name));
+            format!("muted {} {name}", if is_active { "outside of" } else { "by" })
+        }
     }
+}
+
+/// Says why the Alertmanagers sent the firing alert in the notification at this index, as far as
+/// their logs show.
+fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str> {
+    let (record, older) = evidence.past.upstream.notifications.get(index..)?.split_first()?;
+    let previous = older.iter().find(|other| other.integration == record.integration);
+    let Some(previous) = previous.filter(|previous| previous.firing) else {
+        return record.firing.then_some("first notification");
+    };
+    let mut routes = evidence.confirmations.routes();
+    let route = routes.find(|route| route.receiver == record.integration.receiver);
+    Some(match record.new_alerts.filter(|_| record.firing)? {
+        1.. => "alerts joined its group",
+        0 if record.at.since(previous.at) >= route?.repeat_interval => "repeat_interval elapsed",
+        0 => "before repeat_interval: other alerts of its group changed, or the log was lost",
+    })
 }
 
 /// Returns the Alertmanagers' notifications and each change of a state.
 pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
     let upstream = &evidence.past.upstream;
     let is_wanted = |name: &str| evidence.receiver.as_ref().is_none_or(|wanted| wanted == name);
-    let notified = |at, id: &IntegrationId, url: &str, what: &str| {
+    let notified = |at, id: &IntegrationId, url: &str, what: &str, why: Option<&str>| {
         let text = format!("Alertmanager notified {}{what}", id.receiver);
-        let detail = format!("{}[{}]: in the log of {}", id.kind, id.index, host(url));
+        let why = why.map(|why| format!("; {why}")).unwrap_or_default();
+        let detail = format!("{}[{}]: in the log of {}{why}", id.kind, id.index, host(url));
         event(at, "notified", &text, &detail)
     };
-    let sent = upstream.notifications.iter().filter(|one| is_wanted(&one.integration.receiver));
-    let sent = sent.map(|one| {
+    let sent = upstream.notifications.iter().enumerate();
+    let sent = sent.filter(|(_, one)| is_wanted(&one.integration.receiver)).map(|(index, one)| {
         let what = if one.firing { "" } else { " of the resolve" };
-        (notified(one.at, &one.integration, &one.url, what), &one.url)
+        (notified(one.at, &one.integration, &one.url, what, why_sent(evidence, index)), &one.url)
     });
     let states = upstream.states.iter().filter_map(|(seen_at, one)| {
         let (to, at) = (one.subject.to_string(), host(&one.url));
@@ -193,7 +244,7 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
             _ if !receiver_of(&one.subject).is_none_or(is_wanted) => return None,
             // A later log entry is among the notifications.
             (State::Confirmed { at }, Subject::Integration(id)) if *at < evidence.began => {
-                notified(*at, id, &one.url, "")
+                notified(*at, id, &one.url, "", None)
             }
             (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
             (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {

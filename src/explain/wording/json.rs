@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::absence::dropped_sentence;
 use super::caveats::warning;
 use super::sentences::Sentences;
-use super::text::{Zone, add_rule, gap_notes, label, list, route_name, seconds};
+use super::text::{Zone, add_rule, gap_notes, list, route_name, seconds, verdict_text};
 use super::{confirmation, period, timeline};
 use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched};
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
@@ -75,13 +75,10 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
 }
 
 fn summary(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
-    json!({
-        "notified": verdict.is_notified(),
-        "known": verdict.doubt.is_none(),
-        "kind": verdict.kind(),
-        "label": label(verdict.kind()),
-        "text": Sentences { evidence, verdict, zone }.text(),
-    })
+    let mut json = verdict_text(verdict.kind(), &Sentences { evidence, verdict, zone }.parts());
+    json["notified"] = json!(verdict.is_notified());
+    json["known"] = json!(verdict.doubt.is_none());
+    json
 }
 
 fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
@@ -112,6 +109,7 @@ fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Valu
             delivery.firsts.iter().filter_map(|first| rule_of(first)).collect();
         rules.dedup();
         json["rules"] = json!(rules);
+        json["fallback"] = json!(delivery.first.is_some_and(|first| first.fallback));
     }
     if let Cause::Muted(mute) = &verdict.cause {
         json["until"] = json!(mute.until.map(Timestamp::to_rfc3339_millis));
@@ -220,6 +218,9 @@ fn notes(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String>
         notes.push(
             "Repeats that a cluster peer sent are missing here; run explain there too.".to_owned(),
         );
+    }
+    if evidence.missing.has_failed_peers {
+        notes.push("A cluster peer is unreachable now. If it runs, it notifies too.".to_owned());
     }
     if evidence.current.as_ref().is_some_and(|now| now.is_restored && now.restored_until.is_none())
     {

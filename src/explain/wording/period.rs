@@ -31,6 +31,7 @@ pub(super) fn firings(evidence: &Evidence) -> Vec<Value> {
     let render = |(index, firing): (usize, &RecordedFiring)| {
         let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
         let mut json = json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to });
+        json["timedOut"] = json!(firing.timed_out);
         let Some(pages) = evidence.earlier_pages(index) else { return json };
         let counts = counts(&pages);
         json["pages"] = json!(counts.values().max().unwrap_or(&0));
@@ -52,7 +53,7 @@ impl Sentences<'_> {
             let (to, at) = (&first.receiver, self.zone.time(first.at));
             let has_timed_out = self.evidence.interrupted().is_some_and(|firing| firing.timed_out);
             let ended = if has_timed_out { "timed out" } else { "was resolved" };
-            format!("The alert paged {to} at {at}, and then {ended} and returned. Since then:")
+            format!("Earlier, the alert paged {to} at {at}, and then {ended} and returned.")
         });
         sentence.unwrap_or_default()
     }
@@ -103,9 +104,16 @@ pub(super) fn outage_events(outage: &Outage) -> impl Iterator<Item = Event> {
 
 pub(super) fn near_miss(evidence: &Evidence, miss: &NearMiss, zone: &Zone) -> String {
     let NearMiss { silence, matcher, .. } = miss;
-    let name =
-        format!("The silence {} by {}", silence.id, truncate_for_display(&silence.created_by));
+    let by = truncate_for_display(&silence.created_by);
+    let name = if silence.is_acknowledgement() {
+        format!("The acknowledgement by {by} at {}", zone.time(silence.starts_at))
+    } else {
+        format!("The silence {} by {by}", silence.id)
+    };
     let Some(matcher) = matcher else {
+        if silence.is_acknowledgement() {
+            return format!("{name} covered an earlier firing. The alert has fired again since.");
+        }
         if silence.starts_at > evidence.began {
             return format!(
                 "{name} matches, but starts only at {}.",

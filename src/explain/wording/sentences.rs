@@ -1,5 +1,7 @@
 //! The text of a verdict: failures, the cause, the doubt and the caveats, in this order.
 
+use std::collections::BTreeSet;
+
 use super::text::{Zone, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute};
 use crate::explain::verdict::{
@@ -20,21 +22,23 @@ pub(super) struct Sentences<'a> {
 }
 
 impl Sentences<'_> {
-    pub(super) fn text(&self) -> String {
+    /// Returns the verdict's statements, the most important first.
+    pub(super) fn parts(&self) -> Vec<String> {
         let Verdict { cause, local, doubt, caveats, .. } = self.verdict;
-        let mut parts = Vec::new();
-        match cause {
-            Cause::Delivered(_) if self.verdict.is_partial() => {
-                parts.extend([self.failures(), self.cause(cause)]);
-            }
-            Cause::Delivered(_) => parts.extend([self.cause(cause), self.failures()]),
-            _ => parts.push(self.cause(cause)),
-        }
-        // The caveats of a delivery refer to the sentence before them.
-        let is_delivered = matches!(cause, Cause::Delivered(_));
-        if !is_delivered && !matches!(cause, Cause::Upstream(_)) {
-            parts.push(self.upstream());
-        }
+        let (upstream, deadlines) = (self.upstream(), self.deadlines());
+        let mut doubt = doubt.as_ref();
+        let mut parts = match cause {
+            Cause::Delivered(delivery) => self.delivered(delivery),
+            // Without that, the verdict reads as if no one had been paged.
+            Cause::ResolvedFirst { .. } if matches!(doubt, Some(Doubt::DirectDelivery)) => doubt
+                .take()
+                .map(|it| self.doubt(it))
+                .into_iter()
+                .chain([self.cause(cause)])
+                .collect(),
+            Cause::Upstream(_) => upstream,
+            _ => [vec![self.cause(cause)], upstream].concat(),
+        };
         match local {
             Some(local) if self.evidence.config.routing.mode == Mode::Shadow => {
                 parts.push(self.shadow(local));
@@ -50,17 +54,49 @@ impl Sentences<'_> {
             }
             None => {}
         }
-        parts.extend(doubt.iter().map(|doubt| self.doubt(doubt)));
+        parts.extend(doubt.map(|doubt| self.doubt(doubt)));
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        if let Cause::Delivered(delivery) = cause {
-            let upstream = self.evidence.confirmations.notified.first().zip(delivery.first);
-            let is_first = upstream.is_some_and(|((_, at), own)| *at < own.at);
-            parts.insert(if is_first { 0 } else { parts.len() }, self.upstream());
-        }
-        parts.insert(0, self.before_interruption());
-        parts.push(self.period());
+        parts.extend([deadlines, self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());
-        parts.join(" ")
+        parts
+    }
+
+    /// What is broken comes before who was notified, and the earlier page before the later one.
+    fn delivered(&self, delivery: &Delivery<'_>) -> Vec<String> {
+        let mut own = vec![self.delivery(delivery, ["was", "were"]), self.failures()];
+        if self.verdict.is_partial() {
+            own.reverse();
+        }
+        let (mut missed, mut others) = (self.missed_upstream(), self.upstream());
+        others.retain(|sentence| !missed.contains(sentence));
+        if missed.is_empty() && delivery.first.is_some_and(|first| first.fallback) {
+            missed.extend(self.fallback_cause());
+        }
+        let upstream = self.evidence.confirmations.notified.first().zip(delivery.first);
+        if missed.is_empty() && upstream.is_some_and(|((_, at), own)| *at < own.at) {
+            std::mem::swap(&mut own, &mut others);
+        }
+        [missed, own, others].concat()
+    }
+
+    /// Says why the fallback notified, if the evidence shows it.
+    fn fallback_cause(&self) -> Option<String> {
+        let Evidence { alertmanagers, confirmations, fallback_trigger, .. } = self.evidence;
+        let outages = alertmanagers.outages.iter().map(|outage| &*outage.url);
+        let failed: BTreeSet<&str> =
+            outages.chain(alertmanagers.errors.keys().map(String::as_str)).collect();
+        Some(match fallback_trigger {
+            _ if confirmations.overdue_at.is_some() => {
+                "The alert was overdue in Alertmanager.".to_owned()
+            }
+            Some(name) => format!("{name} matched --delivery.fallback-on."),
+            None if !failed.is_empty() => {
+                format!("Forwarding to {} failed.", hosts(&Vec::from_iter(failed)))
+            }
+            None => {
+                alertmanagers.are_missing.then(|| "No Alertmanager is discovered.".to_owned())?
+            }
+        })
     }
 
     /// Returns a shadow's own side.
@@ -136,7 +172,7 @@ impl Sentences<'_> {
             Cause::NotYet => self.not_yet(),
             Cause::NoEvidence => "No notification is recorded.".to_owned(),
             Cause::Forwarded { urls, mute } => self.forwarded(urls, mute.as_ref()),
-            Cause::Upstream(_) => self.upstream(),
+            Cause::Upstream(_) => self.upstream().join(" "),
             Cause::SilencedUpstream { url, id, author } => {
                 format!(
                     "The alert {} silenced by {author} at {} (silence {id}).",
@@ -254,6 +290,7 @@ impl Sentences<'_> {
             _ if first.is_by_peer() => " by a cluster peer",
             Some(rule) if rule.when == "acknowledged" => " of the acknowledgement",
             Some(_) => " by escalation",
+            None if first.fallback => " by the fallback",
             None => "",
         };
         let after = seconds(first.at.since(self.evidence.began));
@@ -391,7 +428,8 @@ pub(super) fn muted(mute: &UpstreamMute<'_>) -> String {
         }
         UpstreamMute::Silence { id, author: None } => format!("silenced (silence {id})"),
         UpstreamMute::Inhibition(source) => format!("inhibited by {source}"),
-        UpstreamMute::TimeInterval(name) => format!("muted by {name}"),
+        // The Alertmanager's API does not tell `mute_time_intervals` from `active_time_intervals`.
+        UpstreamMute::TimeInterval(name) => format!("muted during or outside of {name}"),
     }
 }
 

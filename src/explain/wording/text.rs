@@ -12,6 +12,9 @@ use crate::model::{Timestamp, format_duration};
 /// Longer lists of names are cut off.
 const MAX_NAMES: usize = 4;
 
+/// The length of a verdict's summary, which is read in ten seconds.
+const MAX_SUMMARY_WORDS: usize = 25;
+
 /// The time zone of the times in sentences.
 #[derive(Debug, Clone)]
 pub(crate) struct Zone(TimeZone);
@@ -39,7 +42,7 @@ impl Zone {
 }
 
 /// Returns the headline of a verdict.
-pub(super) const fn label(kind: Kind) -> &'static str {
+const fn label(kind: Kind) -> &'static str {
     match kind {
         Kind::Notified => "NOTIFIED",
         Kind::Partial => "PARTIAL",
@@ -59,6 +62,27 @@ pub(super) const fn label(kind: Kind) -> &'static str {
         Kind::Rejected => "REJECTED",
         Kind::Unknown => "UNKNOWN",
     }
+}
+
+/// Returns the JSON fields of a verdict that consists of these statements. The summary ends at
+/// the last sentence that fits, or else at a colon or a word.
+pub(super) fn verdict_text(kind: Kind, parts: &[String]) -> Value {
+    let text = parts.join(" ");
+    let ends = || text.match_indices(' ').map(|(at, _)| at).chain([text.len()]);
+    let last_with = |suffix: &str| {
+        ends().take(MAX_SUMMARY_WORDS).filter(|end| text[..*end].ends_with(suffix)).last()
+    };
+    let fits = ends().count() <= MAX_SUMMARY_WORDS;
+    let end = [".", ":", ""].into_iter().find_map(last_with).filter(|_| !fits);
+    let mut skipped = end.unwrap_or(text.len());
+    let summary = &text[..skipped];
+    let details = parts.iter().filter_map(|part| {
+        let rest = part.get(skipped..).map(str::trim_start).filter(|rest| !rest.is_empty());
+        skipped = skipped.saturating_sub(part.len() + 1);
+        rest
+    });
+    let details: Vec<&str> = details.collect();
+    json!({ "kind": kind, "label": label(kind), "text": text, "summary": summary, "details": details })
 }
 
 /// Capitalizes a phrase, unless it starts with the program's name.

@@ -1,6 +1,7 @@
 //! Renders the events of a firing, and what happens next.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -24,7 +25,10 @@ const MIN_FORWARD_DELAY: Duration = Duration::from_secs(5);
 pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Value> {
     let mut events = notifications(evidence, zone);
     events.extend(evidence.past.forwards.iter().map(|record| forwarded(evidence, record)));
-    events.extend(evidence.silences.iter().flat_map(|silence| silence_events(evidence, silence)));
+    let upstream = evidence.alertmanagers.silences.iter().map(|(_, silence)| silence);
+    let silences: BTreeMap<_, _> =
+        upstream.chain(&evidence.silences).map(|it| (&it.id, it)).collect();
+    events.extend(silences.values().flat_map(|silence| silence_events(evidence, silence)));
     events.extend(confirmation::events(evidence, zone));
     events.extend(reasons::held_events(evidence));
     events.extend(evidence.alertmanagers.outages.iter().flat_map(period::outage_events));

@@ -67,8 +67,8 @@ pub(crate) fn notification(
     else {
         return Ok(None);
     };
-    let url = row.get::<_, String>("file")?.into();
-    Ok(Some(UpstreamRecord { at: timestamp(row.get("at")?), url, integration, firing }))
+    let (at, url) = (timestamp(row.get("at")?), row.get::<_, String>("file")?.into());
+    Ok(Some(UpstreamRecord { at, url, integration, firing, new_alerts: row.get("new_count")? }))
 }
 
 /// The values of the columns `receiver` and `integration`.
