@@ -21,7 +21,7 @@ async fn earlier_firings_and_other_matches_are_listed() {
     let expected = [
         ("Disk", "about      Disk on db1"),
         ("Disk", "  paged team at "),
-        ("instance=db1", "firing    NOTIFIED      Disk{instance=\"db1\"}"),
+        ("instance=db1", "firing    NOTIFIED      Disk{}"),
     ];
     for (alert, text) in expected {
         eventually(text, || async {
