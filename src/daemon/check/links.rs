@@ -225,6 +225,11 @@ impl Confirmation {
                 &format!("It must match the whole of one of these: {pairs}."),
             ));
         }
+        let missed = summary.counts.overdue + summary.counts.misrouted;
+        if missed > 0 {
+            let message = format!("Alertmanager has not paged for {missed} of the firing alerts");
+            findings.push(Finding::warning(message, "See `tocsin history --failed`."));
+        }
         match up - unread.len() {
             0 if up == 0 => findings.push(Finding::unknown("no Alertmanager is up", "")),
             0 => {}
