@@ -60,27 +60,39 @@ fn visible_arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     command.get_arguments().filter(|argument| !argument.is_hide_set())
 }
 
-/// The list items that every subcommand has, if there are several subcommands.
-fn common_items(subcommands: &[&Command]) -> Vec<String> {
-    let [first, others @ ..] = subcommands else { return Vec::new() };
-    let has = |command: &Command, item: &str| {
-        visible_arguments(command).any(|argument| list_item(argument) == item)
-    };
-    visible_arguments(first)
-        .map(list_item)
-        .filter(|item| !others.is_empty() && others.iter().all(|other| has(other, item)))
-        .collect()
+/// Flags that many commands take. They are listed once, under `title`.
+struct Shared {
+    title: &'static str,
+    items: Vec<String>,
 }
 
-/// Appends the paragraphs for `command` and its subcommands. `name` includes the parent commands,
-/// and `inherited` holds the items that the parent has already listed.
-fn describe(command: &Command, name: &str, inherited: &[String], paragraphs: &mut Vec<String>) {
+impl Shared {
+    /// The flags of a command that has none of its own.
+    fn of(title: &'static str, root: &Command, path: &[&str]) -> Self {
+        let command = path.iter().try_fold(root, |command, name| command.find_subcommand(name));
+        let flags = visible_arguments(command.expect("a command")).filter(|it| !it.is_positional());
+        Self { title, items: flags.map(list_item).collect() }
+    }
+
+    /// A command may override a shared flag, for example with another default.
+    fn applies_to(&self, items: &[String]) -> bool {
+        let syntax = |item: &str| item.split(": ").next().map(String::from);
+        self.items.iter().all(|shared| items.iter().any(|item| syntax(item) == syntax(shared)))
+    }
+}
+
+/// Appends the paragraphs for `command` and its subcommands. `name` includes the parent commands.
+fn describe(command: &Command, name: &str, shared: &[Shared], paragraphs: &mut Vec<String>) {
     paragraphs.push(format!("## {name}"));
     paragraphs.extend(command.get_long_about().or_else(|| command.get_about()).map(sentences));
+    let items: Vec<String> = visible_arguments(command).map(list_item).collect();
+    let taken = shared.iter().find(|shared| shared.applies_to(&items));
     let mut groups: Vec<(Option<&str>, Vec<String>)> = Vec::new();
-    for argument in visible_arguments(command) {
-        let item = list_item(argument);
-        if inherited.contains(&item) {
+    groups.extend(taken.map(|Shared { title, .. }| {
+        (None, vec![format!("- [{title}](#{})", title.to_lowercase().replace(' ', "-"))])
+    }));
+    for (argument, item) in visible_arguments(command).zip(items) {
+        if taken.is_some_and(|shared| shared.items.contains(&item)) {
             continue;
         }
         let heading = argument.get_help_heading();
@@ -93,15 +105,8 @@ fn describe(command: &Command, name: &str, inherited: &[String], paragraphs: &mu
         paragraphs.extend(heading.map(|heading| format!("### {heading}")));
         paragraphs.push(items.join("\n"));
     }
-
-    let subcommands: Vec<_> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
-    let common = common_items(&subcommands);
-    if !common.is_empty() {
-        paragraphs.push(format!("Every subcommand of `{name}` takes these flags:"));
-        paragraphs.push(common.join("\n"));
-    }
-    for subcommand in subcommands {
-        describe(subcommand, &format!("{name} {}", subcommand.get_name()), &common, paragraphs);
+    for subcommand in command.get_subcommands().filter(|sub| !sub.is_hide_set()) {
+        describe(subcommand, &format!("{name} {}", subcommand.get_name()), shared, paragraphs);
     }
 }
 
@@ -110,7 +115,15 @@ fn the_cli_reference_is_current() {
     let page = read(PAGE);
     let (introduction, _) = page.split_once(MARKER).expect("the end of the introduction");
     let mut paragraphs = Vec::new();
-    describe(&tocsin::command(), "tocsin", &[], &mut paragraphs);
+    let command = tocsin::command();
+    let shared = [
+        Shared::of("Connection flags", &command, &["unack"]),
+        Shared::of("amtool flags", &command, &["cluster", "show"]),
+    ];
+    describe(&command, "tocsin", &shared, &mut paragraphs);
+    for Shared { title, items } in &shared {
+        paragraphs.extend([format!("## {title}"), items.join("\n")]);
+    }
     let expected = format!("{introduction}{MARKER}\n{}\n", paragraphs.join("\n\n"));
     if std::env::var_os("TOCSIN_RENEW_DOCS").is_some() {
         std::fs::write(root().join(PAGE), &expected).expect("a writable page");
