@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http::{Request, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::Body;
@@ -66,7 +66,7 @@ impl BodyError {
 /// A complete body. Dropping it returns its memory to the budget.
 #[derive(Debug)]
 pub struct BufferedBody {
-    bytes: Bytes,
+    bytes: Vec<u8>,
     _reservation: Reservation,
 }
 
@@ -101,7 +101,7 @@ impl BodyLimits {
             return Err(BodyError::TooLarge { limit: self.max_bytes });
         }
         let mut reservation = self.budget.reserve();
-        let mut bytes = BytesMut::new();
+        let mut bytes = Vec::new();
         let started = Instant::now();
         loop {
             let timeout = self.timeout.min(time_allowed(bytes.len()));
@@ -112,14 +112,16 @@ impl BodyLimits {
             let Some(frame) = frame.map_err(|_elapsed| BodyError::Timeout(timeout))? else { break };
             let frame = frame.map_err(|error| BodyError::Broken(error.to_string()))?;
             let Ok(data) = frame.into_data() else { continue };
-            if bytes.len() + data.len() > self.max_bytes {
+            let size = bytes.len() + data.len();
+            if size > self.max_bytes {
                 return Err(BodyError::TooLarge { limit: self.max_bytes });
             }
             reservation.grow(data.len())?;
-            // Preallocate to avoid repeated copying, but trust `Content-Length` only up to four
-            // times what has arrived.
-            if bytes.is_empty() {
-                bytes.reserve(content_length.min(4 * data.len()));
+            if bytes.capacity() < size {
+                // Grow in few steps, but never beyond what the body can have: the allocator reuses
+                // the address space of freed large blocks poorly.
+                let most = if size <= content_length { content_length } else { self.max_bytes };
+                bytes.reserve_exact(most.min(4 * size) - bytes.len());
             }
             bytes.extend_from_slice(&data);
             if bytes.len() > SMALL_BODY_BYTES {
@@ -130,7 +132,7 @@ impl BodyLimits {
         if let Some(exchange) = exchange {
             exchange.mark_complete();
         }
-        Ok(BufferedBody { bytes: bytes.freeze(), _reservation: reservation })
+        Ok(BufferedBody { bytes, _reservation: reservation })
     }
 }
 
@@ -251,7 +253,11 @@ mod tests {
     use crate::api::http::body;
 
     fn limits() -> BodyLimits {
-        BodyLimits::new(100_000, Duration::from_secs(10))
+        limits_of(100_000)
+    }
+
+    fn limits_of(max_bytes: usize) -> BodyLimits {
+        BodyLimits::new(max_bytes, Duration::from_secs(10))
     }
 
     fn used(limits: &BodyLimits) -> usize {
@@ -270,6 +276,14 @@ mod tests {
         let large = limits.read(Request::new(Full::new(Bytes::from(vec![b'x'; 100_001])))).await;
         assert_eq!(large.unwrap_err().status(), StatusCode::PAYLOAD_TOO_LARGE);
         assert_eq!(used(&limits), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn allocates_no_more_than_the_limit() {
+        let size =
+            limits_of(usize::MAX / 8).read(Request::new(chunked(9))).await.unwrap().bytes.len();
+        let body = limits_of(size).read(Request::new(chunked(9))).await.unwrap();
+        assert_eq!(body.bytes.capacity(), size);
     }
 
     #[tokio::test(start_paused = true)]
