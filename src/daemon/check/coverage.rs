@@ -188,7 +188,7 @@ impl Coverage<'_> {
         let mut findings = Vec::new();
         if summary.counts.misrouted > 0 {
             let count = summary.counts.misrouted;
-            let message = format!("Alertmanager routes {count} firing alerts to no pager");
+            let message = format!("Alertmanager routes {count} of the firing alerts to no pager");
             findings.push(Finding::warning(message, "See `tocsin explain`."));
         }
         let mut entries =

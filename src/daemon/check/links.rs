@@ -225,9 +225,8 @@ impl Confirmation {
                 &format!("It must match the whole of one of these: {pairs}."),
             ));
         }
-        let missed = summary.counts.overdue + summary.counts.misrouted;
-        if missed > 0 {
-            let message = format!("Alertmanager has not paged for {missed} of the firing alerts");
+        if let overdue @ 1.. = summary.counts.overdue {
+            let message = format!("Alertmanager has not paged for {overdue} of the firing alerts");
             findings.push(Finding::warning(message, "See `tocsin history --failed`."));
         }
         match up - unread.len() {

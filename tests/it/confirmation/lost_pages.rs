@@ -66,7 +66,6 @@ receivers:
         let printed = tocsin.printed(command).await;
         assert!(printed.contains(text), "{printed}");
     }
-    wait_for_readiness(&tocsin, &["Alertmanager has not paged for 2 of the firing alerts"]).await;
 }
 
 #[tokio::test]

@@ -93,6 +93,7 @@ async fn only_the_selected_integrations_can_be_overdue_and_none_without_the_flag
     wait_for_read_after(&tocsin, Duration::from_secs(2)).await;
     wait_for_readiness(&tocsin, &["1 confirmed, 0 waiting, 0 muted, 1 overdue"]).await;
     wait_for_readiness(&tocsin, &["1 alert is stranded"]).await;
+    wait_for_readiness(&tocsin, &["Alertmanager has not paged for 1 of the firing alerts"]).await;
     assert_eq!(receivers.notified("/fallback"), ["+Broken"]);
 
     tocsin.stop().await;
