@@ -102,14 +102,13 @@ impl Format {
             figures(format!("{} to {}, {when}", self.quote(from), self.quote(to)), &row["count"])
         };
         let unnotified = |row: &Value| {
-            let why = if row["kind"] == "silenced" {
-                "must page, but silenced"
-            } else {
-                "never confirmed"
+            let why = match text(&row["kind"]) {
+                "unconfirmed" => "never confirmed".to_owned(),
+                kind => format!("must page, but {kind}"),
             };
             let (name, last) =
                 (self.quote(text(&row["alertname"])), local_time(report, &row["lastAt"]));
-            vec![name, why.to_owned(), row["firings"].to_string(), last]
+            vec![name, why, row["firings"].to_string(), last]
         };
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),

@@ -112,7 +112,7 @@ impl NotificationOutcome {
         matches!(self, Self::UpstreamNotified | Self::UpstreamResolved) || self.is_confirmation()
     }
 
-    pub(super) const fn is_overdue(self) -> bool {
+    pub(crate) const fn is_overdue(self) -> bool {
         matches!(self, Self::UpstreamOverdue | Self::UpstreamExcluded | Self::UpstreamMisrouted)
     }
 

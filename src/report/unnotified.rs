@@ -1,19 +1,15 @@
 //! Finds the firings that reached no one without ever becoming overdue: those that ended
-//! unconfirmed, and those that must page and stayed silenced.
+//! unconfirmed, and those that must page and stayed muted or discarded.
 
 use std::collections::{BTreeMap, HashMap};
 
 use crate::history::{Activity, NotificationOutcome as Outcome};
 use crate::model::Timestamp;
 
-/// The kinds in the JSON API.
-const SILENCED: &str = "silenced";
-const UNCONFIRMED: &str = "unconfirmed";
-
 /// The last outcome at each receiver, and its time.
 type Receivers = BTreeMap<Option<u32>, (Outcome, Timestamp)>;
 
-/// Returns the kind, the time and the alert of each such firing.
+/// Returns the kind in the JSON API, the time and the alert of each such firing.
 pub(super) fn find(activity: &Activity) -> Vec<(&'static str, Timestamp, u64)> {
     // Whether each firing has ended, by alert and arrival.
     let has_ended: BTreeMap<(u64, Timestamp), bool> = (activity.firings.iter())
@@ -33,14 +29,20 @@ pub(super) fn find(activity: &Activity) -> Vec<(&'static str, Timestamp, u64)> {
         }
     }
     let found = firings.into_iter().filter_map(|((alert, has_ended, _), receivers)| {
-        let kinds = receivers.into_values().filter_map(|(outcome, at)| match outcome {
-            Outcome::UpstreamSilenced if activity.must_page.contains(&alert) => {
-                Some((SILENCED, at, alert))
-            }
-            Outcome::UpstreamWaiting | Outcome::UpstreamUnknown if has_ended => {
-                Some((UNCONFIRMED, at, alert))
-            }
-            _ => None,
+        // Another receiver may be the pager.
+        let must_page = activity.must_page.contains(&alert);
+        let is_unpaged = must_page
+            && !receivers.values().any(|(last, _)| is_notified(*last) || last.is_overdue());
+        let kinds = receivers.into_values().filter_map(|(outcome, at)| {
+            let kind = match outcome {
+                Outcome::UpstreamSilenced if must_page => "silenced",
+                Outcome::UpstreamInhibited if is_unpaged => "inhibited",
+                Outcome::UpstreamMuted if is_unpaged => "muted",
+                Outcome::UpstreamNoIntegrations if is_unpaged => "discarded",
+                Outcome::UpstreamWaiting | Outcome::UpstreamUnknown if has_ended => "unconfirmed",
+                _ => return None,
+            };
+            Some((kind, at, alert))
         });
         kinds.min()
     });

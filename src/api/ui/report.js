@@ -26,7 +26,7 @@ import { timeField } from './time_field.js';
  * @property {string | null} error
  * @property {boolean} mayHaveArrived
  *
- * @typedef {{ kind: 'silenced' | 'unconfirmed', alertname: string, firings: number, lastAt: string }} Unnotified
+ * @typedef {{ kind: string, alertname: string, firings: number, lastAt: string }} Unnotified
  *
  * @typedef {object} Report
  * @property {string} since
@@ -244,9 +244,9 @@ function card(title, body, total, omitted = 0) {
 function unnotifiedRow({ kind, alertname, firings, lastAt }) {
   return html`
     <li>
-      ${icon(kind === 'silenced' ? 'silenced' : 'warning')}
+      ${icon(['unconfirmed', 'discarded'].includes(kind) ? 'warning' : kind)}
       <p>${alertname || UNNAMED} <small>${plural(firings, 'firing')}</small></p>
-      <p class="outcome">${kind === 'silenced' ? 'Must page, but silenced' : 'Never confirmed'}</p>
+      <p class="outcome">${kind === 'unconfirmed' ? 'Never confirmed' : `Must page, but ${kind}`}</p>
       <time class="faint" datetime=${lastAt}>${dayAndTime(lastAt)}</time>
     </li>
   `;

@@ -186,6 +186,7 @@ fn firings_that_ended_unconfirmed_or_must_page_and_stayed_silenced_are_listed() 
         ("Young", &waiting),
         ("Critical", &silenced),
         ("Minor", &silenced),
+        ("CriticalAtNight", &ConfirmationState::Muted(UpstreamMute::Time("nights".into()))),
     ];
     let alerts = states.map(|(name, _)| tocsin.fire(name).alert);
     tocsin.run_until(at(10));
@@ -201,11 +202,18 @@ fn firings_that_ended_unconfirmed_or_must_page_and_stayed_silenced_are_listed() 
     tocsin.run_until(at(120));
     let report = report_with(&tocsin, 0, |request| {
         request.confirms = true;
-        request.scope.must_page = vec![matchers("alertname=Critical")];
+        request.scope.must_page = vec![matchers("alertname=~Critical.*")];
     });
     let rows = report["unnotified"].as_array().unwrap().iter();
     let rows: Vec<_> = rows.map(|row| [&row["kind"], &row["alertname"], &row["firings"]]).collect();
-    assert_eq!(json!(rows), json!([["silenced", "Critical", 1], ["unconfirmed", "Short", 1]]));
+    assert_eq!(
+        json!(rows),
+        json!([
+            ["muted", "CriticalAtNight", 1],
+            ["silenced", "Critical", 1],
+            ["unconfirmed", "Short", 1]
+        ])
+    );
 }
 
 #[test]
