@@ -86,7 +86,7 @@ function lapseSentence({ undelivered = [], stranded }) {
 function overdueClause(lines) {
   const names = lines.map(({ receiver, integration }) => (integration ? `${receiver} (${integration})` : receiver));
   const times = lines.flatMap(({ since }) => (since ? [toMs(since)] : []));
-  const since = times.length ? ` since ${clock(Math.min(...times), { seconds: false })}` : '';
+  const since = times.length && lines.length === 1 ? ` since ${clock(Math.min(...times), { seconds: false })}` : '';
   return lines.length > 0 && `Alertmanager has not notified ${nameList(names, NAMES_SHOWN)}${since}`;
 }
 

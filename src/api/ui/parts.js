@@ -60,9 +60,12 @@ const NOTIFICATIONS = {
 
 /** Who was notified, or why nobody was, what went wrong first: a line for each, or for each state if there are many. */
 export function notificationList(notifications) {
+  const isPaged = ({ receiver }) => notifications.some(one => one.upstream && one.state === 'notified' && one.receiver === receiver);
+  const named = notifications.map(one => (one.integration && isPaged(one) ? { ...one, receiver: `${one.receiver} (${one.integration})` } : one));
   const lines = Object.keys(NOTIFICATIONS).flatMap(state => {
-    const same = notifications.filter(one => one.state === state);
-    if (notifications.length <= 2 || same.length < 2) return same;
+    const same = named.filter(one => one.state === state);
+    // Who was paged in place of the Alertmanagers must stay visible.
+    if (named.length <= (named.some(one => one.upstream) ? 3 : 2) || same.length < 2) return same;
     const receivers = same.map(one => one.receiver);
     return { ...same[0], receiver: nameList(receivers, 1), by: nameList(same.map(one => one.by).filter(Boolean), 1) };
   });

@@ -15,7 +15,9 @@ use crate::engine::{
     LiveAlert, LiveGroup, LiveMember, MuteReason, StatusView, Target, muted_in_all,
 };
 use crate::explain::GroupMute;
-use crate::model::{Alert, AlertId, Confirmation, LabelSet, Silence, Timestamp};
+use crate::model::{
+    Alert, AlertId, Confirmation, ConfirmationState, LabelSet, Silence, Timestamp, UpstreamMute,
+};
 
 /// Holds the most recent [`AlertTable`].
 #[derive(Debug, Default)]
@@ -207,11 +209,14 @@ impl AlertTable {
             let acknowledgement = live.acknowledgement(alert).cloned();
             let is_muted = !alert.is_covered
                 && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
+            let states =
+                confirmation.as_ref().map_or(&[][..], |it| it.states.of(&alert.alert.labels));
             entries.push(Entry {
                 state: match &held {
                     Some(MuteReason::Silenced(_)) => AlertState::Silenced,
                     Some(MuteReason::Inhibited(_)) => AlertState::Inhibited,
                     None if is_muted => AlertState::Muted,
+                    None if let Some(state) = muted_upstream(states) => state,
                     None if acknowledgement.is_some() => AlertState::Acknowledged,
                     None => AlertState::Firing,
                 },
@@ -408,4 +413,15 @@ pub(super) fn who_notifies(live: &StatusView) -> &'static str {
         (Some(_), true) => "fallback",
         (Some(_), false) => "tocsin",
     }
+}
+
+/// Returns the state of an alert that the Alertmanagers mute for all its integrations.
+fn muted_upstream(confirmations: &[Confirmation]) -> Option<AlertState> {
+    let states = confirmations.iter().map(|one| match &one.state {
+        ConfirmationState::Muted(UpstreamMute::Silence(_)) => Some(AlertState::Silenced),
+        ConfirmationState::Muted(UpstreamMute::Inhibition(_)) => Some(AlertState::Inhibited),
+        ConfirmationState::Muted(UpstreamMute::Time(_)) => Some(AlertState::Muted),
+        _ => None,
+    });
+    states.reduce(|first, other| other.and(first))?
 }

@@ -141,11 +141,14 @@ pub(super) fn undelivered(table: &AlertTable) -> Vec<Notification> {
 }
 
 /// Adds the status of each of the Alertmanagers' receivers, which is that of its worst integration.
+/// A page is listed even so.
 fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) {
     let mut lines: Vec<_> =
         confirmations.iter().filter_map(|one| Some((line_of(one)?, one))).collect();
     lines.sort_by_key(|((state, name), _)| (*name, *state));
-    lines.dedup_by_key(|((_, name), _)| *name);
+    lines.dedup_by(|((state, name), _), ((kept, other), _)| {
+        name == other && (*state != LineState::Notified || state == kept)
+    });
     for ((state, name), Confirmation { subject, state: found, .. }) in lines {
         let summary = summaries.entry((state, name.into())).or_default();
         summary.alerts += 1;
@@ -153,6 +156,7 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
             ConfirmationState::Confirmed { at } => summary.at = summary.at.max(Some(*at)),
             ConfirmationState::Unknown(reason) => summary.error = Some(Arc::clone(reason)),
             ConfirmationState::Overdue { accepted_at, .. }
+            | ConfirmationState::Excluded { accepted_at, .. }
             | ConfirmationState::Misrouted { accepted_at, .. } => {
                 let accepted_at = Some(*accepted_at).filter(|at| !at.is_zero());
                 summary.since = summary.since.into_iter().chain(accepted_at).min();
