@@ -1,6 +1,7 @@
 //! `tocsin explain`: whether an alert was notified, and why. The server decides and words the
 //! verdict; this lays it out.
 
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use anyhow::bail;
@@ -109,6 +110,7 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     let about = ["summary", "description"].map(|name| alert["annotations"][name].as_str());
     let about = about.into_iter().flatten().map(|text| truncate_for_display(text).into_owned());
     facts.extend(about.map(|text| ("about", text)));
+    facts.extend(tally(response).map(|tally| ("others", tally)));
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
     // A route has its own line.
     let is_listed = |rule: &Value| {
@@ -144,6 +146,19 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
         list(&response["notes"]).map(text).filter(is_new).map(|note| ("note", note.to_owned())),
     );
     facts.iter().map(|(name, value)| format!("  {name:<11}{value}")).collect()
+}
+
+/// Counts the verdicts of the other matches.
+fn tally(response: &Value) -> Option<String> {
+    let mut rest = response["others"].as_u64().filter(|others| *others > 0)?;
+    let mut counts = BTreeMap::new();
+    for label in list(&response["matches"]).filter_map(|it| it["verdict"]["label"].as_str()) {
+        *counts.entry(label).or_insert(0) += 1;
+        rest = rest.saturating_sub(1);
+    }
+    let counts = counts.iter().map(|(label, count)| format!("{count} {label}"));
+    let counts: Vec<_> = counts.chain((rest > 0).then(|| format!("{rest} more"))).collect();
+    Some(format!("{}; listed below", counts.join(", ")))
 }
 
 fn timeline(response: &Value) -> Vec<String> {
@@ -240,7 +255,7 @@ mod tests {
     #[test]
     fn each_route_and_each_other_match_has_a_line() {
         let route = |step, receiver| json!({ "path": ["root route", step], "receiver": receiver });
-        let other = json!({ "labels": { "alertname": "Disk", "node": "b", "job": "x" }, "startsAt": "then", "firing": true });
+        let other = json!({ "labels": { "alertname": "Disk", "node": "b", "job": "x" }, "startsAt": "then", "firing": true, "verdict": { "label": "MUTED" } });
         let response = json!({
             "alert": { "labels": { "alertname": "Disk", "node": "a", "job": "x", "zone": "1" } },
             "routes": [route("team=\"db\"", "chat"), route("(no matchers)", "log")],
@@ -250,8 +265,11 @@ mod tests {
         let routes = "  route      root route → team=\"db\" → receiver chat\n  \
                       route      root route → (no matchers) → receiver log\n";
         assert!(output.contains(routes), "{output}");
+        assert!(output.contains("  others     1 MUTED, 2 more; listed below\n"), "{output}");
         assert!(
-            output.ends_with("  then  firing    Disk{node=\"b\",zone=\"\"}\n  and 2 more\n"),
+            output.ends_with(
+                "  then  firing    MUTED         Disk{node=\"b\",zone=\"\"}\n  and 2 more\n"
+            ),
             "{output}"
         );
     }

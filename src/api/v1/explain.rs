@@ -34,6 +34,7 @@ pub(crate) async fn get(
         history: daemon.history().cloned(),
         rules: daemon.rules(),
         alertmanager_plans: daemon.alertmanager_plans(),
+        confirmations: daemon.confirmation().map(|it| it.states.clone()).unwrap_or_default(),
         has_failed_reload: daemon.has_failed_reload(),
         drops,
         lacks_alertmanagers: daemon.lacks_alertmanagers(),

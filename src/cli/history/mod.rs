@@ -206,6 +206,8 @@ fn row(event: &Value) -> [String; 6] {
         || event["lastError"].is_string()
         || list(&event["warnings"]).next().is_some();
     let receivers = list(&event[if had_trouble { "integrations" } else { "receivers" }]).map(text);
+    // A misrouted alert has no receiver.
+    let receivers = receivers.filter(|name| !name.starts_with('/'));
     let cells = [
         event["id"].to_string(),
         format_local(shown_time(event)),

@@ -7,7 +7,9 @@ use std::time::Duration;
 use super::near_misses::is_similar;
 use super::question::{Absence, ExplainError, Question, Sources};
 use crate::history::{Dropped, Gap, History, HistoryError};
-use crate::model::{Fingerprint, LabelSet, Matcher, Matchers, Timestamp, truncate_for_display};
+use crate::model::{
+    ConfirmationState, Fingerprint, LabelSet, Matcher, Matchers, Timestamp, truncate_for_display,
+};
 
 /// How long before the time in question an unreadable push may have carried the alert.
 const REJECTION_LOOKBACK: Duration = Duration::from_hours(1);
@@ -33,7 +35,7 @@ impl Match {
 enum Urgency {
     Resolved,
     Firing,
-    /// Firing, and neither notified nor accepted by an Alertmanager.
+    /// Firing, and not confirmed. Without confirmation: neither notified nor accepted by an Alertmanager.
     Undelivered,
 }
 
@@ -82,7 +84,12 @@ fn by_matchers(
         let delivered = sources.live.known();
         for live in &sources.live.alerts {
             if matchers.passes_filter(&live.alert.labels) {
-                let is_delivered = delivered.contains(&live.id);
+                let is_delivered = match sources.confirmations.of(&live.alert.labels) {
+                    [] => delivered.contains(&live.id),
+                    all => {
+                        all.iter().all(|it| matches!(it.state, ConfirmationState::Confirmed { .. }))
+                    }
+                };
                 let urgency = if is_delivered { Urgency::Firing } else { Urgency::Undelivered };
                 found.insert(live.alert.labels.clone(), (live.starts_at, urgency));
             }

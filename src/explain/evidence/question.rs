@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::{Plan, StatusView};
+use crate::engine::{ConfirmationStates, Plan, StatusView};
 use crate::explain::relabel_drops::RelabelDrop;
 use crate::history::{Dropped, Gap, History, HistoryError, Rules};
 use crate::model::{LabelSet, Matchers, Timestamp};
@@ -31,6 +31,7 @@ pub(crate) struct Sources {
     pub(crate) rules: Rules,
     /// The Alertmanagers' configurations. Empty without `--delivery.confirm`.
     pub(crate) alertmanager_plans: Vec<Arc<Plan>>,
+    pub(crate) confirmations: ConfirmationStates,
     /// True if the last reload failed, so that the files differ from `rules`.
     pub(crate) has_failed_reload: bool,
     pub(crate) drops: Vec<RelabelDrop>,

@@ -328,7 +328,7 @@ fn timers_are_blamed_only_if_the_alert_did_not_outlast_them() {
 fn a_late_page_and_each_repeat_have_their_cause() {
     let (mut tocsin, alert) = sidecar();
     set(&mut tocsin, &alert, "pager", State::Muted(UpstreamMute::Time("office".into())));
-    for second in [100, 700, 760] {
+    for second in [100, 700, 760, 1000] {
         tocsin.run_until(at(second));
         notify(&mut tocsin, &alert, "pager", second);
     }
@@ -338,9 +338,26 @@ fn a_late_page_and_each_repeat_have_their_cause() {
     assert_verdict(&response, "notified", 0, "Before that, the alert was muted outside of office.");
     let events = response["events"].as_array().unwrap().iter().rev();
     let reasons = events.filter_map(|event| event["detail"].as_str()?.split_once("log of am; "));
-    let reasons = Vec::from_iter(reasons.filter_map(|(_, why)| why.split(':').next()));
+    let reasons = Vec::from_iter(reasons.filter_map(|(_, why)| why.split([':', ',']).next()));
     assert_eq!(
         reasons,
-        ["first notification", "repeat_interval elapsed", "before repeat_interval"]
+        ["first notification", "repeat_interval elapsed", "a duplicate", "before repeat_interval"]
+    );
+}
+
+#[test]
+fn a_firing_that_alertmanager_takes_for_a_repeat_says_so() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(30));
+    notify(&mut tocsin, &alert, "oncall", 30);
+    tocsin.resolve("Disk", 0);
+    tocsin.run_until(at(900));
+    let alert = forward(&mut tocsin, "Disk");
+    set(&mut tocsin, &alert, "oncall", overdue());
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "overdue",
+        1,
+        "never sent the previous firing's resolve.",
     );
 }

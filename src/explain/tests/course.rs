@@ -64,7 +64,7 @@ fn a_silence_that_delays_a_notification_is_shown_with_its_own_times() {
         &response,
         "notified",
         0,
-        "after 5m30s. Until then, the alert was silenced by ana",
+        "after 5m30s. Before that, the alert was silenced by ana",
     );
     let expected = [
         "12:00:10 Silence by ana started",

@@ -227,3 +227,14 @@ fn the_acknowledgement_of_an_earlier_firing_is_named() {
     assert_eq!(tocsin.explain("Disk")["notes"][0], note);
     assert_eq!(tocsin.explain("Load")["notes"], Value::Array(Vec::new()));
 }
+
+#[test]
+fn a_retried_page_names_the_error_and_not_the_timer() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.replies.insert(("pager", 0), Reply::Unavailable);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(400));
+    tocsin.replies.clear();
+    tocsin.run_until(at(700));
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "The earlier attempts failed: 503.");
+}

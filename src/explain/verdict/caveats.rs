@@ -8,7 +8,7 @@ use super::resolves;
 use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
 use crate::engine::{DecisionReason, NotifyStatus};
 use crate::explain::evidence::Evidence;
-use crate::history::{ForwardRecord, Gap, NotificationRecord};
+use crate::history::{ForwardRecord, Gap, NotificationOutcome, NotificationRecord};
 use crate::model::Outcome;
 
 /// Prometheus sends a firing alert at once and resends it every minute, so a longer delay means
@@ -96,7 +96,7 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
     caveats.extend(ended_before(evidence));
     caveats.extend(warnings(delivery));
     caveats.extend(received_late(evidence));
-    caveats.extend(delivery.first.and_then(|first| waited(evidence, first)));
+    caveats.extend(delivery.first.and_then(|first| delay(evidence, first)));
     caveats.extend(delivery.first.and_then(|first| also_forwarded(evidence, first)));
     if let Some(current) = &evidence.current {
         let mut pending = current.receivers(|status| {
@@ -130,9 +130,18 @@ fn also_forwarded<'a>(evidence: &Evidence, first: &NotificationRecord) -> Option
     Some(if at < first.at { Caveat::ForwardedFirst } else { Caveat::ForwardedLater(at) })
 }
 
-/// Finds the last wait before `first` that not every alert has.
-fn waited<'a>(evidence: &'a Evidence, first: &NotificationRecord) -> Option<Caveat<'a>> {
+/// Finds what made `first` late: a failed attempt, or else the last wait that not every alert has.
+fn delay<'a>(evidence: &'a Evidence, first: &'a NotificationRecord) -> Option<Caveat<'a>> {
     use DecisionReason::{AlreadyNotified, Covered, GroupWait};
+    let mut before =
+        evidence.while_firing().filter(|it| it.has_same_target(first) && it.at <= first.at);
+    let error = before.find_map(|record| match record.outcome {
+        NotificationOutcome::Failed => Some(&*record.reason),
+        _ => Some(&*record.last_error).filter(|error| !error.is_empty()),
+    });
+    if let Some(error) = error {
+        return Some(Caveat::Retried(error));
+    }
     let held = evidence.held().find(|held| {
         *held.options.receiver == *first.receiver
             && first.at.since(held.at) >= MIN_WAIT

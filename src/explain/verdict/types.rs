@@ -278,6 +278,8 @@ pub(crate) enum Caveat<'a> {
     Disagreement(&'a Disagreement),
     /// These Alertmanagers have restarted, and the alert's resolve waits for their firing alerts.
     ResolveHeldFor(Vec<&'a str>),
+    /// The error of the last attempt before the first delivery.
+    Retried(&'a str),
     /// What the first notification waited for, beyond `group_wait`.
     Waited(Held<'a>),
     /// An Alertmanager had accepted the alert before the fallback notified.

@@ -81,6 +81,7 @@ impl Sentences<'_> {
             Caveat::ForwardedFirst => {
                 "An Alertmanager had accepted the alert and may have notified earlier.".to_owned()
             }
+            Caveat::Retried(error) => sentence(&format!("The earlier attempts failed: {error}")),
             Caveat::Waited(held) => sentence(&format!(
                 "The notification waited for {}",
                 phrase(self.evidence, held.reason, Some(held.options))
@@ -135,7 +136,7 @@ impl Sentences<'_> {
     fn muted(&self, effect: &MuteEffect<'_>, mute: &Mute) -> String {
         let mute = self.mute(mute);
         match effect {
-            MuteEffect::Delayed => format!("Until then, the alert was {mute}"),
+            MuteEffect::Delayed => format!("Before that, the alert was {mute}"),
             MuteEffect::Excluded(name) => format!("{name} was not notified: the alert was {mute}"),
             MuteEffect::Later if self.verdict.is_firing_now => format!("The alert is now {mute}"),
             MuteEffect::Later => format!("The alert was later {mute}"),

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::sentences::Sentences;
 use super::text::{Event, Zone, capitalize, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, receiver_of};
+use crate::history::AlertHistory;
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
     Timestamp, UpstreamMute, format_duration, truncate_for_display,
@@ -15,6 +16,15 @@ use crate::model::{
 
 /// Further sentences of one kind are only counted.
 const MAX_SENTENCES: usize = 4;
+
+/// What the log shows of an integration's resolves.
+#[derive(Clone, Copy, PartialEq)]
+enum Resolve {
+    /// Of this firing. The log keeps only the last notification, and a page normally comes before.
+    Sent,
+    /// Of the previous firing, so the Alertmanager takes this one for a repeat.
+    Missing,
+}
 
 impl Sentences<'_> {
     /// Returns the sentences about what the Alertmanagers did. They are empty without `--delivery.confirm`.
@@ -35,16 +45,16 @@ impl Sentences<'_> {
         self.states(true)
     }
 
-    /// Words the states that have missed their deadline, or else the other ones.
+    /// Words the states in which a pager has missed the alert, or else the other ones.
     fn states(&self, has_missed: bool) -> Vec<String> {
         let states = self.verdict.unconfirmed.iter();
-        let states = states.filter(|one| one.state.missed_deadline().is_some() == has_missed);
-        let states = grouped(states.map(|one| {
-            ((&one.state, self.has_upstream_resolve(&one.subject)), one.subject.to_string())
-        }));
+        let states = states.filter(|one| one.state.strands() == has_missed);
+        let states = grouped(
+            states.map(|one| ((&one.state, self.resolve(&one.subject)), one.subject.to_string())),
+        );
         let states = states
             .iter()
-            .map(|((state, has_resolve), names)| self.state(state, *has_resolve, &list(names)));
+            .map(|((state, resolve), names)| self.state(state, *resolve, &list(names)));
         limited(states.collect())
     }
 
@@ -96,12 +106,13 @@ impl Sentences<'_> {
         }
     }
 
-    /// The log keeps only the last notification, and a resolve normally follows a page.
-    fn has_upstream_resolve(&self, subject: &Subject) -> bool {
-        let mut records = self.evidence.past.upstream.notifications.iter();
-        records.any(|it| {
-            !it.firing && matches!(subject, Subject::Integration(id) if *id == it.integration)
-        })
+    fn resolve(&self, subject: &Subject) -> Option<Resolve> {
+        let Subject::Integration(id) = subject else { return None };
+        let AlertHistory { upstream, earlier, .. } = &self.evidence.past;
+        if upstream.notifications.iter().any(|it| !it.firing && it.integration == *id) {
+            return Some(Resolve::Sent);
+        }
+        earlier.unresolved.iter().any(|name| *name == *id.receiver).then_some(Resolve::Missing)
     }
 
     fn notified_at(&self, at: Timestamp) -> String {
@@ -112,11 +123,11 @@ impl Sentences<'_> {
         }
     }
 
-    fn state(&self, state: &State, has_resolve: bool, to: &str) -> String {
+    fn state(&self, state: &State, resolve: Option<Resolve>, to: &str) -> String {
         let is_now = self.verdict.is_firing_now;
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
         match (state, self.evidence.ended()) {
-            (State::Waiting { .. }, Some(_)) if has_resolve => format!(
+            (State::Waiting { .. }, Some(_)) if resolve == Some(Resolve::Sent) => format!(
                 "Alertmanager sent the resolve, so it had probably notified {to} before. tocsin did \
                  not read its log in between."
             ),
@@ -132,6 +143,10 @@ impl Sentences<'_> {
             (State::Waiting { deadline, .. }, None) => format!(
                 "Alertmanager {has} not notified {to} yet. The deadline {is} {}.",
                 self.zone.time(*deadline)
+            ),
+            (State::Overdue { .. }, _) if resolve == Some(Resolve::Missing) => format!(
+                "Alertmanager {has} not notified {to} again: it never sent the previous firing's \
+                 resolve."
             ),
             (State::Overdue { .. }, _) => format!("Alertmanager {has} not notified {to}."),
             (State::Misrouted { .. }, _) => {
@@ -211,9 +226,15 @@ fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str> {
     };
     let mut routes = evidence.confirmations.routes();
     let route = routes.find(|route| route.receiver == record.integration.receiver);
+    let gap = record.at.since(previous.at);
+    let mut outages = evidence.alertmanagers.outages.iter();
     Some(match record.new_alerts.filter(|_| record.firing)? {
         1.. => "alerts joined its group",
-        0 if record.at.since(previous.at) >= route?.repeat_interval => "repeat_interval elapsed",
+        0 if gap >= route?.repeat_interval => "repeat_interval elapsed",
+        0 if gap < route?.group_interval / 2 => "a duplicate, as when two Alertmanagers both send",
+        0 if outages.any(|outage| (previous.at..record.at).contains(&outage.since)) => {
+            "after an outage of Alertmanager, in which it may have lost its log"
+        }
         0 => "before repeat_interval: other alerts of its group changed, or the log was lost",
     })
 }

@@ -72,11 +72,12 @@ impl Sentences<'_> {
             return format!("An earlier firing paged {names} at {last}.");
         }
         let pages = evidence.pages();
-        let repeated = counts(&pages).into_iter().filter(|(_, count)| *count > 1);
-        let repeated = Vec::from_iter(repeated.map(|(name, count)| format!("{count} to {name}")));
-        if repeated.is_empty() {
+        let counts = counts(&pages);
+        if counts.values().all(|count| *count == 1) {
             return String::new();
         }
+        let repeated =
+            Vec::from_iter(counts.iter().map(|(name, count)| format!("{count} to {name}")));
         let is_exact = evidence.past.skipped == 0
             && evidence.missing.is_history_complete()
             && !evidence.missing.has_peers

@@ -1,7 +1,5 @@
 //! The text of a verdict: failures, the cause, the doubt and the caveats, in this order.
 
-use std::collections::BTreeSet;
-
 use super::text::{Zone, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute};
 use crate::explain::verdict::{
@@ -67,13 +65,14 @@ impl Sentences<'_> {
         if self.verdict.is_partial() {
             own.reverse();
         }
-        let (mut missed, mut others) = (self.missed_upstream(), self.upstream());
+        let (missed, mut others) = (self.missed_upstream(), self.upstream());
         others.retain(|sentence| !missed.contains(sentence));
-        if missed.is_empty() && delivery.first.is_some_and(|first| first.fallback) {
-            missed.extend(self.fallback_cause());
-        }
         let upstream = self.evidence.confirmations.notified.first().zip(delivery.first);
-        if missed.is_empty() && upstream.is_some_and(|((_, at), own)| *at < own.at) {
+        let is_upstream_first = upstream.is_some_and(|((_, at), own)| *at < own.at);
+        if missed.is_empty() && delivery.first.is_some_and(|first| first.fallback) {
+            own.splice(..0, self.fallback_cause());
+        }
+        if missed.is_empty() && is_upstream_first {
             std::mem::swap(&mut own, &mut others);
         }
         [missed, own, others].concat()
@@ -82,20 +81,14 @@ impl Sentences<'_> {
     /// Says why the fallback notified, if the evidence shows it.
     fn fallback_cause(&self) -> Option<String> {
         let Evidence { alertmanagers, confirmations, fallback_trigger, .. } = self.evidence;
-        let outages = alertmanagers.outages.iter().map(|outage| &*outage.url);
-        let failed: BTreeSet<&str> =
-            outages.chain(alertmanagers.errors.keys().map(String::as_str)).collect();
+        let has_failed = !alertmanagers.outages.is_empty() || !alertmanagers.errors.is_empty();
         Some(match fallback_trigger {
             _ if confirmations.overdue_at.is_some() => {
-                "The alert was overdue in Alertmanager.".to_owned()
+                "The alert was overdue in Alertmanager.".into()
             }
             Some(name) => format!("{name} matched --delivery.fallback-on."),
-            None if !failed.is_empty() => {
-                format!("Forwarding to {} failed.", hosts(&Vec::from_iter(failed)))
-            }
-            None => {
-                alertmanagers.are_missing.then(|| "No Alertmanager is discovered.".to_owned())?
-            }
+            None if has_failed => "Alertmanager was not accepting alerts from tocsin.".into(),
+            None => alertmanagers.are_missing.then(|| "No Alertmanager is discovered.".into())?,
         })
     }
 

@@ -332,7 +332,7 @@ fn detail(
         let late = failed.last().map(|first| seconds(record.at.since(first.flushed_at)));
         parts.extend(late.map(|late| format!("{late} after the first attempt")));
     }
-    parts.extend((repeats > 0).then(|| format!("{repeats} identical failures are not shown")));
+    parts.extend((repeats > 0).then(|| format!("identical failures not shown: {repeats}")));
     parts.extend(record.fallback.then(|| "as the fallback".to_owned()));
     parts.extend(record.escalation.iter().map(ToString::to_string));
     parts.extend(record.warnings.iter().cloned());

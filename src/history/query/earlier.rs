@@ -17,6 +17,8 @@ const MAX_PAGES: usize = 200;
 pub struct EarlierPages {
     /// Newest first.
     pub pages: Vec<Page>,
+    /// The receivers that an Alertmanager paged and has not sent the resolve.
+    pub unresolved: Vec<String>,
     /// Older pages were not read.
     pub since: Timestamp,
 }
@@ -37,7 +39,7 @@ impl EarlierPages {
             let outcomes = [NotificationOutcome::Notified, NotificationOutcome::UpstreamNotified];
             (*firing && outcomes.contains(&entry.outcome)).then_some(entry)
         });
-        let mut pages = Vec::new();
+        let (mut pages, mut unresolved) = (Vec::new(), Vec::new());
         for entry in delivered.by_ref().take(MAX_PAGES) {
             let read = |row: &Row<'_>| {
                 let (receiver, integration) = (row.get(0)?, row.get(1)?);
@@ -45,8 +47,18 @@ impl EarlierPages {
                 let page = Page { at: timestamp(entry.at), receiver, integration, sender };
                 Ok((!details::is_omitted(row, alert)?).then_some(page))
             };
-            pages.extend(query.query_row([entry.id], read).optional()?.flatten());
+            let Some(page) = query.query_row([entry.id], read).optional()?.flatten() else {
+                continue;
+            };
+            let mut later = entries.iter().take_while(|(other, _)| other.id != entry.id);
+            let is_resolved =
+                later.any(|(other, firing)| !firing && other.receiver == entry.receiver);
+            if page.sender == Sender::Alertmanager && !is_resolved {
+                unresolved.push(page.receiver.clone());
+            }
+            pages.push(page);
         }
-        Ok(Self { pages, since: timestamp(delivered.next().map_or(since, |unread| unread.at + 1)) })
+        let since = timestamp(delivered.next().map_or(since, |unread| unread.at + 1));
+        Ok(Self { pages, unresolved, since })
     }
 }
