@@ -151,12 +151,14 @@ fn take_turn(flush: &mut Flush, index: u8, context: &mut FlushContext<'_>) {
         decide(flush, &due_pages(&flush.runs, &flush.batch, context), context);
     }
     let (run, batch) = (&mut flush.runs[usize::from(index)], &mut flush.batch);
+    // This comes first, because a peer's entry lacks the muted alerts too.
+    let has_rest = !run.is_done() && leave_out_muted(run, batch, context);
     if run.is_done() {
         // The dedup stage has finished it.
     } else if !is_untried && is_outdated(run, batch, context) {
         retry::cancel(run);
         flush.is_stale = true;
-    } else if leave_out_muted(run, batch, context) {
+    } else if has_rest {
         retry::attempt(run, index, batch, context);
     } else {
         retry::cancel(run);

@@ -55,6 +55,11 @@ fn a_cluster_of_three() {
 }
 
 #[test]
+fn a_retry_without_its_muted_alerts_does_not_repeat_a_peer() {
+    simulate(Setup::ClusterOfThree, 593..594);
+}
+
+#[test]
 fn a_cluster_with_an_alertmanager() {
     assert!(simulate(Setup::MixedCluster, 0..40) <= 252, "more duplicates than before");
 }
