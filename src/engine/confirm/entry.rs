@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use super::acceptances::ForwardedEntry;
+use super::acceptances::{ForwardedAlert, ForwardedEntry};
 use super::clock::Clock;
 use super::confirmer::Decision;
 use super::expectation::Expectations;
@@ -64,7 +64,9 @@ impl Entry {
                 Some(mut known)
                     if alert.firing.is_none() || alert.firing == known.forwarded.firing =>
                 {
-                    known.forwarded = alert;
+                    // After a restart, a lagging Alertmanager's acceptance is not the first.
+                    let accepted_at = alert.accepted_at.min(known.forwarded.accepted_at);
+                    known.forwarded = ForwardedAlert { accepted_at, ..alert };
                     Some(known)
                 }
                 Some(mut known) => {

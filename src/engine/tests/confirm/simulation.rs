@@ -90,7 +90,7 @@ fn inject_faults(world: &mut World, checker: &mut Checker, random: &mut Rng) {
     }
 }
 
-fn simulate(seeds: std::ops::Range<u64>) {
+fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
     let (mut overdue, mut demanded, mut failures) = (0, BTreeMap::<_, usize>::new(), Vec::new());
     for seed in seeds.clone() {
         let mut random = Rng::with_seed(seed);
@@ -118,7 +118,8 @@ fn simulate(seeds: std::ops::Range<u64>) {
 
 #[test]
 fn only_undelivered_alerts_are_overdue_and_they_are_paged() {
-    simulate(0..20);
+    // In the last seed, an Alertmanager returns after tocsin has restarted.
+    simulate((0..20).chain([4804]));
 }
 
 #[test]
