@@ -55,7 +55,9 @@ fn violations(scenario: &Scenario, requests: &Requests) -> Vec<String> {
     }
     for group in (0..scenario.groups).map(|number| format!("s{number}")) {
         let mut started = requests.get(&group).into_iter().flatten().map(|it| it.started);
-        if scenario.silenced_at.is_some_and(|at| started.any(|started| started > secs(at))) {
+        // As in Alertmanager, a peer applies silences before it waits for the others.
+        let muted_from = |at| secs(at) + secs(15) * (scenario.peers - 1);
+        if scenario.silenced_at.is_some_and(|at| started.any(|started| started > muted_from(at))) {
             found.push(format!("{group} was sent under its silence"));
         }
         let is_owed = !matches!(scenario.service, Service::Bucket { .. });
@@ -74,7 +76,12 @@ fn violations(scenario: &Scenario, requests: &Requests) -> Vec<String> {
     // A lane sees only its own responses, so a page behind another lane's backlog seems to hang.
     let is_blind = matches!(scenario.service, Service::Worker(_))
         && scenario.pages.iter().any(|page| page.receiver == "other");
-    if scenario.peers == 1 && duplicates(requests) > usize::from(is_blind) {
+    // A service that never hangs has a request cancelled only by the end of its flush.
+    let cut_off = requests
+        .values()
+        .flatten()
+        .filter(|it| it.is_cancelled && matches!(scenario.service, Service::Bucket { .. }));
+    if scenario.peers == 1 && duplicates(requests) > usize::from(is_blind) + cut_off.count() {
         found.push(format!("{} duplicates", duplicates(requests)));
     }
     found

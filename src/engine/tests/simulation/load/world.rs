@@ -14,7 +14,8 @@ use crate::engine::{
     VirtualRun,
 };
 use crate::model::{
-    Alert, DeliveryOutcome, FailureReason, LogEntry, LogKey, Notification, NotifiedBy, Timestamp,
+    Alert, DeliveryId, DeliveryOutcome, FailureReason, LogEntry, LogKey, Notification, NotifiedBy,
+    Timestamp,
 };
 
 pub(super) const GROUP_WAIT: u64 = 1;
@@ -49,6 +50,7 @@ pub(super) struct Request {
     pub(super) is_firing: bool,
     pub(super) started: Duration,
     pub(super) delivered: Option<Duration>,
+    pub(super) is_cancelled: bool,
 }
 
 /// The requests of each group.
@@ -66,6 +68,8 @@ struct Peer {
     scheduled: Scheduled,
     service: Service,
     shared: Rc<RefCell<Shared>>,
+    /// The group of each request.
+    groups: BTreeMap<DeliveryId, String>,
     gossip: Vec<(LogKey, LogEntry)>,
     snapshot: Vec<u8>,
     records: Vec<Vec<u8>>,
@@ -85,7 +89,9 @@ impl VirtualRun for Peer {
             is_firing: !notification.is_resolved(&notification.alerts[0]),
             started: self.now.since(START),
             delivered: delivered.map(|response| response.at.since(START)),
+            is_cancelled: false,
         });
+        self.groups.insert(notification.delivery, group.to_owned());
         if let Some(response) = response {
             self.scheduled.respond(response.at, notification.delivery, response.outcome);
         }
@@ -94,6 +100,9 @@ impl VirtualRun for Peer {
     fn act(&mut self, action: Action) {
         match action {
             Action::Cancel(cancelled) => {
+                let requests = &mut self.shared.borrow_mut().requests;
+                let group = requests.get_mut(&self.groups[&cancelled]).unwrap();
+                group.last_mut().unwrap().is_cancelled = true;
                 self.scheduled.0.retain(|(_, event)| {
                     !matches!(event, DeliveryEvent::Finished { delivery, .. } if *delivery == cancelled)
                 });
@@ -170,6 +179,7 @@ impl Scenario {
             scheduled: Scheduled::default(),
             service: self.service,
             shared: Rc::clone(shared),
+            groups: BTreeMap::new(),
             gossip: Vec::new(),
             snapshot: Vec::new(),
             records: Vec::new(),
