@@ -12,8 +12,9 @@ use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::GroupSlot;
 use crate::model::Timestamp;
 
-/// How long a page goes before the lane's other retries.
-const FRESH_FOR: Duration = Duration::from_secs(30);
+/// How long a page goes before the lane's other retries. In a cluster, the peers' backlogs take most
+/// of a shared limit, so it needs many attempts.
+const FRESH_FOR: Duration = Duration::from_mins(2);
 /// How long a rate-limited page makes lanes with a backlog pause.
 const URGENT_FOR: Duration = Duration::from_secs(15);
 /// More waiting retries than this are a backlog.
@@ -124,8 +125,10 @@ impl Lane {
         now: Timestamp,
     ) -> Option<Timestamp> {
         let waiting = self.waiting();
-        let smaller =
-            urgent.iter().filter(|(other, _)| waiting > MAX_WITHOUT_BACKLOG && *other < waiting);
+        // The end of a rate-limited backlog still takes every token.
+        let has_backlog = waiting > MAX_WITHOUT_BACKLOG
+            || (self.state.pace.is_limited() && self.urgency(now).is_none());
+        let smaller = urgent.iter().filter(|(other, _)| has_backlog && *other < waiting);
         self.state.pause.update(smaller.map(|(_, until)| *until).max(), now)
     }
 
