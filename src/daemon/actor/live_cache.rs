@@ -9,8 +9,7 @@ use tokio::time::Instant;
 use super::mailbox::EngineHandle;
 use crate::engine::StatusView;
 
-/// The cache also expires without a new revision, because resends change annotations and silences
-/// run out.
+/// The cache also expires without a new revision, because resends change annotations.
 const MAX_AGE: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
@@ -25,7 +24,7 @@ struct CacheEntry {
     live: Arc<StatusView>,
     /// [`EngineHandle::changes`] before the copy was made.
     changes: u64,
-    at: Instant,
+    expires_at: Instant,
 }
 
 impl LiveCache {
@@ -40,12 +39,17 @@ impl LiveCache {
         let at = Instant::now();
         if let Some(copy) = &*self.copy.lock().unwrap_or_else(PoisonError::into_inner)
             && copy.changes == changes
-            && copy.at.elapsed() < MAX_AGE
+            && at < copy.expires_at
         {
             return Some(Arc::clone(&copy.live));
         }
         let live = Arc::new(engine.read(|state| state.engine.live(state.now)).await?);
-        let copy = CacheEntry { live: Arc::clone(&live), changes, at };
+        // A silence starts and ends without a change.
+        let silences = live.delivery.iter().flat_map(|view| view.silences().iter());
+        let times = silences.flat_map(|(silence, _)| [silence.starts_at, silence.ends_at]);
+        let ages = times.filter(|time| *time >= live.at).map(|time| time.since(live.at));
+        let expires_at = at + ages.fold(MAX_AGE, Duration::min);
+        let copy = CacheEntry { live: Arc::clone(&live), changes, expires_at };
         *self.copy.lock().unwrap_or_else(PoisonError::into_inner) = Some(copy);
         Some(live)
     }

@@ -50,3 +50,15 @@ async fn a_past_outage_of_the_alertmanager_is_in_the_timeline() {
     wait_for("responds again").await;
     wait_for(" failed from ").await;
 }
+
+#[tokio::test]
+async fn an_alert_is_firing_as_soon_as_its_silence_has_ended() {
+    let yaml = "route: {receiver: team, group_wait: 1h}\nreceivers: [{name: team}]";
+    let tocsin = TocsinBuilder::new(yaml).start().await;
+    tocsin.push(&firing("Disk")).await.expect("a response");
+    super::post_silence(&tocsin, "Disk", 3, json!({ "createdBy": "ana", "comment": "brief" }))
+        .await;
+    super::explain(&tocsin, "Disk").await;
+    tokio::time::sleep(std::time::Duration::from_millis(3100)).await;
+    assert_eq!(super::explain(&tocsin, "Disk").await["alert"]["state"], "firing");
+}
