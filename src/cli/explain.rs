@@ -86,7 +86,10 @@ fn render(response: &Value, at: Option<Timestamp>, lists_all: bool) -> String {
     let texts = [&verdict["summary"], &verdict["text"], &response["error"]];
     let summary = texts.into_iter().find_map(Value::as_str).unwrap_or_default();
     let mut sections = vec![
-        vec![format!("{}   {summary}", label.to_uppercase())],
+        tally(response)
+            .into_iter()
+            .chain([format!("{}   {summary}", label.to_uppercase())])
+            .collect(),
         list(&verdict["details"]).map(|detail| format!("  {}", text(detail))).collect(),
     ];
     if response["alert"].is_object() {
@@ -110,7 +113,6 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     let about = ["summary", "description"].map(|name| alert["annotations"][name].as_str());
     let about = about.into_iter().flatten().map(|text| truncate_for_display(text).into_owned());
     facts.extend(about.map(|text| ("about", text)));
-    facts.extend(tally(response).map(|tally| ("others", tally)));
     facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
     // A route has its own line.
     let is_listed = |rule: &Value| {
@@ -148,17 +150,18 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     facts.iter().map(|(name, value)| format!("  {name:<11}{value}")).collect()
 }
 
-/// Counts the verdicts of the other matches.
+/// Counts the verdicts if several alerts match, so that one does not pass for all.
 fn tally(response: &Value) -> Option<String> {
-    let mut rest = response["others"].as_u64().filter(|others| *others > 0)?;
+    let all = 1 + response["others"].as_u64().filter(|others| *others > 0)?;
     let mut counts = BTreeMap::new();
-    for label in list(&response["matches"]).filter_map(|it| it["verdict"]["label"].as_str()) {
-        *counts.entry(label).or_insert(0) += 1;
-        rest = rest.saturating_sub(1);
+    for one in list(&response["matches"]).chain([response]) {
+        *counts.entry(one["verdict"]["label"].as_str()).or_insert(0) += 1;
     }
-    let counts = counts.iter().map(|(label, count)| format!("{count} {label}"));
-    let counts: Vec<_> = counts.chain((rest > 0).then(|| format!("{rest} more"))).collect();
-    Some(format!("{}; listed below", counts.join(", ")))
+    counts.remove(&None);
+    let rest = all.saturating_sub(counts.values().sum());
+    let counts = counts.iter().filter_map(|(label, count)| Some(format!("{count} {}", (*label)?)));
+    let counts = Vec::from_iter(counts.chain((rest > 0).then(|| format!("{rest} more with -v"))));
+    Some(format!("{all} alerts match: {}. One of them:", counts.join(", ")))
 }
 
 fn timeline(response: &Value) -> Vec<String> {
@@ -265,7 +268,10 @@ mod tests {
         let routes = "  route      root route → team=\"db\" → receiver chat\n  \
                       route      root route → (no matchers) → receiver log\n";
         assert!(output.contains(routes), "{output}");
-        assert!(output.contains("  others     1 MUTED, 2 more; listed below\n"), "{output}");
+        assert!(
+            output.starts_with("4 alerts match: 1 MUTED, 3 more with -v. One of them:\n"),
+            "{output}"
+        );
         assert!(
             output.ends_with(
                 "  then  firing    MUTED         Disk{node=\"b\",zone=\"\"}\n  and 2 more\n"

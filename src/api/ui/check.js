@@ -86,8 +86,9 @@ function lapseSentence({ undelivered = [], stranded }) {
 function overdueClause(lines) {
   const names = lines.map(({ receiver, integration }) => (integration ? `${receiver} (${integration})` : receiver));
   const times = lines.flatMap(({ since }) => (since ? [toMs(since)] : []));
-  const since = times.length && lines.length === 1 ? ` since ${clock(Math.min(...times), { seconds: false })}` : '';
-  return lines.length > 0 && `Alertmanager has not notified ${nameList(names, NAMES_SHOWN)}${since}`;
+  const since = times.length ? ` since ${clock(Math.min(...times), { seconds: false })}` : '';
+  const scope = lines.length > 1 ? ' of some alerts' : since;
+  return lines.length > 0 && `Alertmanager has not notified ${nameList(names, NAMES_SHOWN)}${scope}`;
 }
 
 /** @param {Line[]} undelivered */

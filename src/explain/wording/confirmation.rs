@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::sentences::Sentences;
 use super::text::{Event, Zone, capitalize, event, host, list, seconds, sentence};
-use crate::explain::evidence::{Evidence, receiver_of};
+use crate::explain::evidence::{Evidence, Mode, receiver_of};
 use crate::history::AlertHistory;
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
@@ -66,7 +66,9 @@ impl Sentences<'_> {
             | State::Excluded { accepted_at, deadline },
         ) = self.verdict.unconfirmed.first().map(|one| &one.state)
         else {
-            return String::new();
+            let was_late = self.evidence.confirmations.overdue_at.is_some();
+            let hint = "Alertmanager's log may show why it was late.";
+            return if was_late && self.verdict.unconfirmed.is_empty() { hint } else { "" }.into();
         };
         let at = |at: &Timestamp| (!at.is_zero()).then(|| format!("at {}", self.zone.time(*at)));
         format!(
@@ -161,9 +163,13 @@ impl Sentences<'_> {
                 format!("In Alertmanager, the alert {is} {}{to}.", muted(self.evidence, mute))
             }
             (State::NoIntegrations, _) => {
+                let states = &self.evidence.confirmations.states;
+                let is_deliberate = self.evidence.config.routing.mode == Mode::Fallback
+                    && states.iter().all(|one| one.state == State::NoIntegrations);
                 format!(
-                    "Alertmanager {} the alert to the receiver {to}, which has no integrations.",
-                    if is_now { "routes" } else { "routed" }
+                    "Alertmanager {} the alert to the receiver {to}, which has no integrations.{}",
+                    if is_now { "routes" } else { "routed" },
+                    if is_deliberate { " The fallback takes that as deliberate." } else { "" }
                 )
             }
             (State::Unknown(reason), _) => {

@@ -1,6 +1,6 @@
 //! The text of a verdict: failures, the cause, the doubt and the caveats, in this order.
 
-use super::text::{Zone, host, list, seconds, sentence, subject, ui_url};
+use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute};
 use crate::explain::verdict::{
     Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, UpstreamMute, Verdict,
@@ -70,7 +70,11 @@ impl Sentences<'_> {
         let upstream = self.evidence.confirmations.notified.first().zip(delivery.first);
         let is_upstream_first = upstream.is_some_and(|((_, at), own)| *at < own.at);
         if missed.is_empty() && delivery.first.is_some_and(|first| first.fallback) {
-            own.splice(..0, self.fallback_cause());
+            let cause = self.fallback_cause().map(|cause| match is_upstream_first {
+                true => format!("Later, {cause}"),
+                false => capitalize(&cause),
+            });
+            own.splice(..0, cause);
         }
         if missed.is_empty() && is_upstream_first {
             std::mem::swap(&mut own, &mut others);
@@ -83,12 +87,10 @@ impl Sentences<'_> {
         let Evidence { alertmanagers, confirmations, fallback_trigger, .. } = self.evidence;
         let has_failed = !alertmanagers.outages.is_empty() || !alertmanagers.errors.is_empty();
         Some(match fallback_trigger {
-            _ if confirmations.overdue_at.is_some() => {
-                "The alert was overdue in Alertmanager.".into()
-            }
-            Some(name) => format!("{name} matched --delivery.fallback-on."),
+            _ if confirmations.overdue_at.is_some() => "Alertmanager did not page in time.".into(),
+            Some(name) => format!("the alert {name} matched --delivery.fallback-on."),
             None if has_failed => "Alertmanager was not accepting alerts from tocsin.".into(),
-            None => alertmanagers.are_missing.then(|| "No Alertmanager is discovered.".into())?,
+            None => alertmanagers.are_missing.then(|| "no Alertmanager was discovered.".into())?,
         })
     }
 
