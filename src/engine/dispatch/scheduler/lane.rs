@@ -141,12 +141,13 @@ impl Lane {
             return None;
         }
         let fresh = self.pages.first().filter(|(due_at, ..)| due_at.0 + FRESH_FOR > now);
+        // An older notification would take the token that a page was told to wait for.
+        let deferred = self.deferred.last().map(|(at, _)| *at).filter(|at| *at + FRESH_FOR > now);
+        if deferred > fresh.map(|(due_at, ..)| due_at.0) {
+            return None;
+        }
         let turn = match fresh {
             Some((due_at, _, run)) => (Rank::Fresh(*due_at), *run),
-            // The backlog would take the token that the page was told to wait for.
-            None if self.deferred.last().is_some_and(|(at, _)| *at + FRESH_FOR > now) => {
-                return None;
-            }
             None => self.turns.first().map(|(place, run)| (Rank::Turn(*place), *run))?,
         };
         Some((self.state.pace.next_start(fresh.is_some()), turn))

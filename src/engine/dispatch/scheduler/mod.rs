@@ -69,11 +69,12 @@ impl Scheduler {
         &mut self,
         run: &IntegrationRun,
         outcome: &DeliveryOutcome,
+        position: u32,
         now: Timestamp,
     ) {
         if !self.is_suspended {
             let state = &mut self.lane(&run.integration).state;
-            state.pace.ended(run.started, outcome, now);
+            state.pace.ended(run.started, outcome, position, now);
             state.responses.ended(run.started, outcome, now);
         }
     }

@@ -13,6 +13,8 @@ const MIN_GAP: Duration = Duration::from_micros(10);
 /// Also the cap on `Retry-After`. Maintenance pages often ask for an hour and are gone in a second.
 pub(super) const MAX_GAP: Duration = Duration::from_secs(30);
 const MAX_FRESH_GAP: Duration = Duration::from_secs(5);
+/// The resolution of `Retry-After`.
+const PEER_DELAY: Duration = Duration::from_secs(1);
 /// A lane pauses for at most `MAX_PAUSE` in each such period.
 const PAUSE_PERIOD: Duration = Duration::from_mins(1);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
@@ -50,8 +52,19 @@ impl Pace {
         }
     }
 
-    pub(super) fn ended(&mut self, started: Timestamp, outcome: &DeliveryOutcome, now: Timestamp) {
-        if let Some(retry_after) = outcome.rate_limit() {
+    /// `position` is this peer's in the cluster.
+    pub(super) fn ended(
+        &mut self,
+        started: Timestamp,
+        outcome: &DeliveryOutcome,
+        position: u32,
+        now: Timestamp,
+    ) {
+        if let Some(mut retry_after) = outcome.rate_limit() {
+            // All peers are told the same time. The first has the newest pages, so it goes first.
+            if !retry_after.is_zero() {
+                retry_after = retry_after.saturating_add(PEER_DELAY * position);
+            }
             if !self.is_limited() {
                 self.last_start = now;
             }

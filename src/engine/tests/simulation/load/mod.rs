@@ -147,14 +147,14 @@ fn simulate(peers: u32, seeds: impl IntoIterator<Item = u64>) -> usize {
 #[test]
 fn standalone() {
     // The last seeds need a backlog to pause, and to wait for a page's `Retry-After`.
-    simulate(1, (0..30).chain([82, 101, 121, 478, 5192]));
+    simulate(1, (0..30).chain([82, 101, 121, 444, 478, 5192]));
 }
 
 #[test]
 fn a_cluster_of_three() {
     assert_eq!(simulate(3, 0..4), 0, "duplicates");
     // A short page competes with the backlogs of two peers.
-    simulate(3, [379, 4828]);
+    simulate(3, [379, 3402, 4828]);
 }
 
 mod long_runs {
