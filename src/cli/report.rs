@@ -141,6 +141,11 @@ impl Format {
             None if problem["mayHaveArrived"] == true => "may have arrived".to_owned(),
             None => "not delivered".to_owned(),
         };
+        let instead = Vec::from_iter(list(&problem["pagedInstead"]).map(|it| self.quote(text(it))));
+        let result = match &instead[..] {
+            [] => result,
+            names => format!("{result}; {} paged instead", names.join(", ")),
+        };
         let target = format!("{}/{}", text(&problem["receiver"]), text(&problem["integration"]));
         // A misrouted alert has no receiver.
         let target = target.trim_start_matches('/').to_owned();

@@ -115,7 +115,7 @@ fn add_unnotified(report: &mut Value, activity: &Activity, periods: &Periods) {
 }
 
 fn problem(activity: &Activity, problem: &Problem<'_>) -> Value {
-    let Problem { record, alerts, delay, may_have_arrived } = problem;
+    let Problem { record, alerts, delay, may_have_arrived, instead } = problem;
     let name = alerts.iter().map(|alert| alertname(activity, *alert)).min().unwrap_or_default();
     json!({
         "kind": if delay.is_some() { "late" } else { "undelivered" },
@@ -128,6 +128,7 @@ fn problem(activity: &Activity, problem: &Problem<'_>) -> Value {
         "delaySeconds": delay.map(|delay| delay.as_secs()),
         "error": record.trouble.as_ref().map(|trouble| truncate_for_display(&trouble.error)),
         "mayHaveArrived": may_have_arrived,
+        "pagedInstead": Vec::from_iter(instead.iter().map(|name| truncate_for_display(name))),
     })
 }
 

@@ -3,7 +3,7 @@
 //! A failing page is sent again at every flush, each time as a new notification. So this follows
 //! each firing at each integration, from its first failure to its delivery.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use crate::history::{Activity, ActivityRecord};
@@ -21,6 +21,8 @@ pub(super) struct Problem<'a> {
     pub(super) delay: Option<Duration>,
     /// True if a failed request with one of the alerts got no response.
     pub(super) may_have_arrived: bool,
+    /// The receivers to which tocsin delivered one of the alerts in place of an Alertmanager.
+    pub(super) instead: BTreeSet<&'a str>,
 }
 
 /// Whether an Alertmanager sends, the receiver, the integration, the alert and its `startsAt`.
@@ -40,11 +42,22 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
     let starts = Starts::of_troubled(activity);
     let mut pending: HashMap<Key<'_>, Pending> = HashMap::new();
     let mut problems = BTreeMap::new();
-    let mut add = |page: Pending, alert: u64, delay: Option<Duration>| {
+    let own = records.iter().filter(|it| !it.is_by_alertmanager && it.delivered_at.is_some());
+    let own = own.flat_map(|record| record.firing.iter().map(move |alert| (record, *alert)));
+    let own = own.filter_map(|(record, alert)| starts.key(record, alert));
+    let own: HashMap<_, _> = own.map(|(_, to, _, alert, start)| ((alert, start), to)).collect();
+    let mut add = |page: Pending, (.., alert, starts_at): Key<'_>, delay: Option<Duration>| {
         let record = &records[page.first];
-        let new = Problem { record, alerts: Vec::new(), delay, may_have_arrived: false };
+        let new = Problem {
+            record,
+            alerts: Vec::new(),
+            delay,
+            may_have_arrived: false,
+            instead: BTreeSet::new(),
+        };
         let problem = problems.entry((page.first, delay.is_some())).or_insert(new);
         problem.alerts.push(alert);
+        problem.instead.extend(own.get(&(alert, starts_at)).filter(|_| record.is_by_alertmanager));
         problem.delay = problem.delay.max(delay);
         problem.may_have_arrived |= page.may_have_arrived;
     };
@@ -58,15 +71,17 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
         let Some(delivered_at) = record.delivered_at else { continue };
         for &alert in &record.firing {
             let key = starts.key(record, alert);
-            let Some(page) = key.and_then(|key| pending.remove(&key)) else { continue };
+            let Some((key, page)) = key.and_then(|key| pending.remove_entry(&key)) else {
+                continue;
+            };
             let delay = delivered_at.since(records[page.first].at);
             if delay > LATE_AFTER || record.is_by_alertmanager {
-                add(page, alert, Some(delay));
+                add(page, key, Some(delay));
             }
         }
     }
-    for ((.., alert, _), page) in pending {
-        add(page, alert, None);
+    for (key, page) in pending {
+        add(page, key, None);
     }
     problems.into_values().collect()
 }

@@ -25,6 +25,7 @@ import { timeField } from './time_field.js';
  * @property {number | null} delaySeconds
  * @property {string | null} error
  * @property {boolean} mayHaveArrived
+ * @property {string[]} pagedInstead
  *
  * @typedef {{ kind: string, alertname: string, firings: number, lastAt: string }} Unnotified
  *
@@ -253,7 +254,7 @@ function unnotifiedRow({ kind, alertname, firings, lastAt }) {
 }
 
 /** @param {Problem} problem */
-function problemRow({ kind, at, sender, receiver, integration, alertname, alerts, delaySeconds, error, mayHaveArrived }) {
+function problemRow({ kind, at, sender, receiver, integration, alertname, alerts, delaySeconds, error, mayHaveArrived, pagedInstead }) {
   const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
   const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname }) }));
   const failure = mayHaveArrived ? 'May not have been delivered' : 'Not delivered';
@@ -264,7 +265,7 @@ function problemRow({ kind, at, sender, receiver, integration, alertname, alerts
       <p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, 'alert')}</small>`}</p>
       <p class="outcome">
         ${outcome}: <b>${[receiver, integration].filter(Boolean).join('/')}</b>${sender === 'alertmanager' && ', by Alertmanager'}
-        <small>${error}</small>
+        <small>${error}${pagedInstead.length > 0 && `; ${pagedInstead.join(', ')} paged instead`}</small>
       </p>
       <time class="faint" datetime=${at}>${dayAndTime(at)}</time>
     </li>

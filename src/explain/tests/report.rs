@@ -536,3 +536,20 @@ fn a_page_by_tocsin_and_one_by_alertmanager_are_two() {
     log(&mut tocsin, 31, &[&alert], &[]);
     assert_eq!(report(&tocsin, 0)["totals"]["pages"]["current"], 2);
 }
+
+#[test]
+fn a_page_that_alertmanager_missed_names_who_was_paged_instead() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let (after, name) = (Some(Duration::from_mins(2)), Some("a".into()));
+    let options = Options { fallback_after: after, fallback_name: name, ..Default::default() };
+    tocsin.reload_with("route: {receiver: pager}", options);
+    let alert = tocsin.fire("Disk").alert;
+    tocsin.run_until(at(100));
+    let state = ConfirmationState::Overdue { accepted_at: at(0), deadline: at(90) };
+    let subject = ConfirmationSubject::Integration(pagerduty(0));
+    let changed = vec![Confirmation { url: destination("am").url, subject, state }];
+    tocsin.note(Report::Confirmations { alert, changed });
+    tocsin.run_until(at(300));
+    let report = report_with(&tocsin, 0, |request| request.confirms = true);
+    assert_eq!(report["problems"][0]["pagedInstead"], json!(["pager"]), "{report:#}");
+}
