@@ -144,6 +144,9 @@ impl Forwarding {
                     "Check that it runs, and that tocsin can reach it at this address."
                 };
                 findings.push(match accepting {
+                    0 if needs_response => {
+                        Finding::failed(format!("only the fallback can page; {message}"), fix)
+                    }
                     0 => Finding::failed(message, fix),
                     _ => Finding::warning(message, fix),
                 });
