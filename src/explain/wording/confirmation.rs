@@ -224,7 +224,7 @@ fn muted(evidence: &Evidence, mute: &UpstreamMute) -> String {
 
 /// Says why the Alertmanagers sent the firing alert in the notification at this index, as far as
 /// their logs show.
-fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str> {
+pub(super) fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str> {
     let (record, older) = evidence.past.upstream.notifications.get(index..)?.split_first()?;
     let previous = older.iter().find(|other| other.integration == record.integration);
     let Some(previous) = previous.filter(|previous| previous.firing) else {

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use super::confirmation::why_sent;
+use super::reasons;
 use super::sentences::Sentences;
 use super::text::{Event, Zone, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, NearMiss};
@@ -83,7 +85,25 @@ impl Sentences<'_> {
             && !evidence.missing.has_peers
             && matches!(self.verdict.cause, Cause::Delivered(_));
         let at_least = if is_exact { "" } else { "at least " };
-        format!("Pages during this firing: {at_least}{}.", list(&repeated))
+        let last = self.last_page().unwrap_or_default();
+        format!("Pages during this firing: {at_least}{}.{last}", list(&repeated))
+    }
+
+    /// Returns a sentence with the reason for the latest page, if that is known.
+    fn last_page(&self) -> Option<String> {
+        let evidence = self.evidence;
+        let own = evidence.while_firing().find(|record| record.was_delivered());
+        let own = own.map(|record| (record.at, &*record.receiver, reasons::sent(evidence, record)));
+        let mut upstream = evidence.past.upstream.notifications.iter().enumerate();
+        let upstream = upstream.find(|(_, record)| {
+            record.firing
+                && evidence.receiver.as_ref().is_none_or(|it| **it == *record.integration.receiver)
+        });
+        let upstream = upstream.map(|(index, record)| {
+            (record.at, &*record.integration.receiver, why_sent(evidence, index).map(String::from))
+        });
+        let (at, to, why) = own.max(upstream)?;
+        Some(format!(" The last went to {to} at {}: {}.", self.zone.time(at), why?))
     }
 }
 
