@@ -109,7 +109,8 @@ fn render(response: &Value, at: Option<Timestamp>, lists_all: bool) -> String {
 fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
     let (alert, verdict) = (&response["alert"], &response["verdict"]);
     let state = if verdict["timedOut"] == true { "timed out" } else { text(&alert["state"]) };
-    let mut facts = vec![("alert", format!("{} {state}", labels(&alert["labels"])))];
+    let stranded = if alert["stranded"] == true { ", stranded" } else { "" };
+    let mut facts = vec![("alert", format!("{} {state}{stranded}", labels(&alert["labels"])))];
     let about = ["summary", "description"].map(|name| alert["annotations"][name].as_str());
     let about = about.into_iter().flatten().map(|text| truncate_for_display(text).into_owned());
     facts.extend(about.map(|text| ("about", text)));

@@ -1,4 +1,4 @@
-//! The text of a verdict: failures, the cause, the doubt and the caveats, in this order.
+//! The text of a verdict: what is broken, the cause, the doubt and the caveats, in this order.
 
 use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute};
