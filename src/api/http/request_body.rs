@@ -101,10 +101,12 @@ impl BodyLimits {
             return Err(BodyError::TooLarge { limit: self.max_bytes });
         }
         let mut reservation = self.budget.reserve();
-        let mut bytes = Vec::new();
+        // A large body gets one block only when it is complete, because the allocator reuses the
+        // address space of large blocks poorly.
+        let (mut segments, mut bytes, mut size) = (Vec::new(), Vec::new(), 0);
         let started = Instant::now();
         loop {
-            let timeout = self.timeout.min(time_allowed(bytes.len()));
+            let timeout = self.timeout.min(time_allowed(size));
             let frame = tokio::select! {
                 frame = tokio::time::timeout_at(started + timeout, body.frame()) => frame,
                 () = reservation.evicted.notified() => return Err(BodyError::Busy),
@@ -112,23 +114,27 @@ impl BodyLimits {
             let Some(frame) = frame.map_err(|_elapsed| BodyError::Timeout(timeout))? else { break };
             let frame = frame.map_err(|error| BodyError::Broken(error.to_string()))?;
             let Ok(data) = frame.into_data() else { continue };
-            let size = bytes.len() + data.len();
+            size += data.len();
             if size > self.max_bytes {
                 return Err(BodyError::TooLarge { limit: self.max_bytes });
             }
             reservation.grow(data.len())?;
-            if bytes.capacity() < size {
-                // Grow in few steps, but never beyond what the body can have: the allocator reuses
-                // the address space of freed large blocks poorly.
-                let most = if size <= content_length { content_length } else { self.max_bytes };
-                bytes.reserve_exact(most.min(4 * size) - bytes.len());
+            if bytes.is_empty() {
+                // Trust `Content-Length` only up to four times what has arrived.
+                bytes.reserve(content_length.min(4 * data.len()));
+            } else if bytes.len() + data.len() > SMALL_BODY_BYTES {
+                segments.push(std::mem::replace(&mut bytes, Vec::with_capacity(SMALL_BODY_BYTES)));
             }
             bytes.extend_from_slice(&data);
-            if bytes.len() > SMALL_BODY_BYTES {
+            if size > SMALL_BODY_BYTES {
                 tokio::time::sleep_until(reservation.throttle(data.len())).await;
             }
         }
         reservation.complete()?;
+        if !segments.is_empty() {
+            segments.push(bytes);
+            bytes = segments.concat();
+        }
         if let Some(exchange) = exchange {
             exchange.mark_complete();
         }
@@ -281,8 +287,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn allocates_no_more_than_the_limit() {
         let size =
-            limits_of(usize::MAX / 8).read(Request::new(chunked(9))).await.unwrap().bytes.len();
-        let body = limits_of(size).read(Request::new(chunked(9))).await.unwrap();
+            limits_of(usize::MAX / 8).read(Request::new(chunked(90))).await.unwrap().bytes.len();
+        let body = limits_of(size).read(Request::new(chunked(90))).await.unwrap();
         assert_eq!(body.bytes.capacity(), size);
     }
 
