@@ -13,7 +13,7 @@ const card = (page, name) => page.getByRole('region', { name });
 /** A running tocsin cannot have a week of history, so this replaces the figures of a real response. */
 function busyWeek(real) {
   const at = days => new Date(Date.parse(real.until) - days * DAY);
-  const problem = { sender: 'tocsin', receiver: 'oncall', integration: 'pagerduty[0]', alerts: 1, mayHaveArrived: false };
+  const problem = { sender: 'tocsin', receiver: 'oncall', integration: 'pagerduty[0]', alerts: 1, mayHaveArrived: false, pagedInstead: [] };
   const current = [1, 0, 9, 6, 2, 0, 0, 1, 3, 7, 12, 8, 4, 5, 10, 6, 5, 3, 2, 1, 0, 2, 1, 0];
   const previous = [0, 1, 2, 1, 0, 0, 1, 0, 4, 6, 7, 9, 3, 4, 6, 8, 3, 2, 0, 1, 1, 0, 0, 1];
   const pages = rows => rows.map(([name, ...counts]) => ({ name, pages: pair(...counts) }));
