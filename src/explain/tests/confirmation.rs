@@ -6,13 +6,16 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
-use crate::engine::{DeliveryEvent, Event, Options, Report, alert_hash};
+use crate::engine::{
+    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, Report,
+    VirtualRun as _, alert_hash,
+};
 use crate::explain::{Question, Sources, gather};
 use crate::history::UpstreamRecord;
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState as State, ConfirmationSubject as Subject,
-    ForwardOutcome, IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, Outcome, Timestamp,
-    UpstreamMute, UpstreamNotification,
+    ForwardOutcome, IntegrationId, LabelSet, LogEntry, LogKey, NameValidation, NotifiedBy, Outcome,
+    Timestamp, UpstreamMute, UpstreamNotification,
 };
 
 fn integration(receiver: &str) -> IntegrationId {
@@ -189,6 +192,7 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     tocsin.resolve("Disk", 0);
     let text = "ended after 20s, and Alertmanager's log showed no notification to oncall";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
+    assert_eq!(tocsin.explain("Disk")["verdict"]["label"], "NO PAGE SEEN");
     let mut evidence = tocsin.evidence("Disk");
     for (resolved_to, text) in [("chat", text), ("oncall", "so it had probably notified oncall")] {
         let (url, integration) = (destination("am").url, integration(resolved_to));
@@ -211,14 +215,57 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     );
 }
 
-#[test]
-fn a_fallback_page_starts_with_what_is_broken() {
+fn fallback() -> (Instance, Arc<Alert>) {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let after = Some(Duration::from_mins(2));
     let options =
         Options { fallback_after: after, fallback_name: Some("a".into()), ..Options::default() };
     tocsin.reload_with("route: {receiver: pager}", options);
     let alert = tocsin.fire("Disk").alert;
+    (tocsin, alert)
+}
+
+#[test]
+fn being_overdue_explains_only_a_later_fallback_page() {
+    for (overdue_at, text) in [
+        (100, "Alertmanager did not page in time. pager was"),
+        (600, "Alertmanager was not accepting alerts from tocsin. pager was"),
+    ] {
+        let (mut tocsin, alert) = fallback();
+        tocsin.forwarding_errors.insert(destination("am").url.to_string(), "refused".into());
+        tocsin.run_until(at(overdue_at));
+        set(&mut tocsin, &alert, "oncall", overdue());
+        tocsin.run_until(at(700));
+        notify(&mut tocsin, &alert, "oncall", 700);
+        assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+    }
+}
+
+#[test]
+fn an_unconfirmed_match_comes_before_a_newer_one() {
+    let (mut tocsin, _) = sidecar();
+    let (am, (engine, ..)) = (destination("am"), tocsin.parts());
+    engine.track_acceptances(&[EntryDefinition::new(am.set, &[], NameValidation::Utf8)]);
+    let settings = ConfirmSettings {
+        fallback_after: Duration::from_mins(2),
+        only: None,
+        must_page: Vec::new(),
+    };
+    let mut confirmer = Confirmer::new(settings, at(0));
+    confirmer.begin(at(0), engine.forwarded(at(0)));
+    confirmer.read(&am, Err("clustering is off".into()));
+    confirmer.questions();
+    confirmer.decide();
+    tocsin.run_until(at(10));
+    forward(&mut tocsin, "Disk node=new");
+    assert_eq!(tocsin.evidence("Disk").labels().get("node"), Some("new"));
+    let sources = Sources { confirmations: confirmer.states(), ..tocsin.sources() };
+    assert_eq!(gather(&sources, &question("Disk")).unwrap().labels().get("node"), None);
+}
+
+#[test]
+fn a_fallback_page_starts_with_what_is_broken() {
+    let (mut tocsin, alert) = fallback();
     tocsin.run_until(at(100));
     set(&mut tocsin, &alert, "oncall", overdue());
     tocsin.run_until(at(200));

@@ -1,5 +1,7 @@
 //! The text of a verdict: what is broken, the cause, the doubt and the caveats, in this order.
 
+use std::time::Duration;
+
 use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute};
 use crate::explain::verdict::{
@@ -12,6 +14,8 @@ use crate::model::{Escalation, quote, truncate_for_display};
 const MAX_FAILURES: usize = 3;
 /// Receivers with further delays are only counted.
 const MAX_DELAYS: usize = 4;
+/// The fallback may notify of an overdue alert before the history receives that state.
+const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
 
 pub(super) struct Sentences<'a> {
     pub(super) evidence: &'a Evidence,
@@ -69,8 +73,10 @@ impl Sentences<'_> {
         others.retain(|sentence| !missed.contains(sentence));
         let upstream = self.evidence.confirmations.notified.first().zip(delivery.first);
         let is_upstream_first = upstream.is_some_and(|((_, at), own)| *at < own.at);
-        if missed.is_empty() && delivery.first.is_some_and(|first| first.fallback) {
-            let cause = self.fallback_cause().map(|cause| match is_upstream_first {
+        if missed.is_empty()
+            && let Some(first) = delivery.first.filter(|first| first.fallback)
+        {
+            let cause = self.fallback_cause(first).map(|cause| match is_upstream_first {
                 true => format!("Later, {cause}"),
                 false => capitalize(&cause),
             });
@@ -82,12 +88,13 @@ impl Sentences<'_> {
         [missed, own, others].concat()
     }
 
-    /// Says why the fallback notified, if the evidence shows it.
-    fn fallback_cause(&self) -> Option<String> {
+    /// Says why the fallback sent `page`, if the evidence shows it.
+    fn fallback_cause(&self, page: &NotificationRecord) -> Option<String> {
         let Evidence { alertmanagers, confirmations, fallback_trigger, .. } = self.evidence;
         let has_failed = !alertmanagers.outages.is_empty() || !alertmanagers.errors.is_empty();
+        let was_late = confirmations.overdue_at.is_some_and(|at| at <= page.at + OVERDUE_TOLERANCE);
         Some(match fallback_trigger {
-            _ if confirmations.overdue_at.is_some() => "Alertmanager did not page in time.".into(),
+            _ if was_late => "Alertmanager did not page in time.".into(),
             Some(name) => format!("the alert {name} matched --delivery.fallback-on."),
             None if has_failed => "Alertmanager was not accepting alerts from tocsin.".into(),
             None => alertmanagers.are_missing.then(|| "no Alertmanager was discovered.".into())?,
