@@ -70,6 +70,7 @@ pub(super) enum Reply {
     /// Accepts a message whose template failed.
     PlainText,
     Unavailable,
+    RateLimited,
     BadRequest,
     /// Accepts the message, but the response is lost.
     Lost,
@@ -377,7 +378,7 @@ impl VirtualRun for Instance {
         let count = match reply {
             Reply::Ok | Reply::PlainText | Reply::Lost => notification.alerts.len(),
             Reply::FirstAlertOnly => 1,
-            Reply::Unavailable | Reply::BadRequest => 0,
+            Reply::Unavailable | Reply::RateLimited | Reply::BadRequest => 0,
         };
         let (arrived, omitted) = notification.alerts.split_at(count);
         for alert in arrived.iter().filter(|alert| !notification.is_resolved(alert)) {
@@ -399,6 +400,12 @@ impl VirtualRun for Instance {
                 DeliveryOutcome::Delivered(None)
             }
             Reply::Unavailable => retry("503", false),
+            Reply::RateLimited => DeliveryOutcome::Retry {
+                error: "unexpected status code 429".into(),
+                reason: FailureReason::RateLimited,
+                unconfirmed: false,
+                after: Some(Duration::from_secs(30)),
+            },
             Reply::Lost => retry("no response", true),
             Reply::BadRequest => {
                 DeliveryOutcome::Failed { error: "400".into(), reason, unconfirmed: false }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::instance::{Instance, Reply, assert_verdict, at, labels, question, rendered};
 use crate::engine::Report;
-use crate::explain::Question;
+use crate::explain::{Question, Sources, gather};
 use crate::model::decode_alerts;
 
 const PAGER: &str = "route: {receiver: pager}";
@@ -331,4 +331,38 @@ fn a_truncated_annotation_is_noted() {
         decode_alerts(body.to_string().as_bytes()).unwrap().remove(0).annotations;
     let note = &rendered(&evidence)["notes"][0];
     assert!(note.as_str().unwrap().starts_with("The annotation log was truncated"), "{note}");
+}
+
+#[test]
+fn an_unreachable_peer_gets_a_note() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(60));
+    for has_failed_peers in [false, true] {
+        let sources = Sources { has_failed_peers, ..tocsin.sources() };
+        let notes = rendered(&gather(&sources, &question("Disk")).unwrap())["notes"].to_string();
+        assert_eq!(notes.contains("A cluster peer is unreachable"), has_failed_peers, "{notes}");
+    }
+}
+
+#[test]
+fn a_rate_limited_page_is_retrying_while_the_alert_fires() {
+    let mut tocsin = Instance::new("route: {receiver: both}");
+    tocsin.replies.extend([0, 1].map(|index| (("both", index), Reply::RateLimited)));
+    tocsin.fire("Disk");
+    tocsin.run_until(at(40));
+    let response = tocsin.explain("Disk");
+    assert_verdict(
+        &response,
+        "failed",
+        1,
+        "both/webhook[0] is rate limited, and tocsin will retry",
+    );
+    assert_eq!(response["verdict"]["label"], "RETRYING");
+
+    tocsin.replies.insert(("both", 1), Reply::BadRequest);
+    tocsin.run_until(at(200));
+    assert_eq!(tocsin.explain("Disk")["verdict"]["label"], "FAILED");
+    tocsin.resolve("Disk", 0);
+    assert_verdict(&tocsin.explain("Disk"), "failed", 1, "both/webhook[0] failed after");
 }

@@ -53,12 +53,16 @@ fn recorded_failure<'a>(evidence: &'a Evidence, target: (&'a str, &'a str)) -> O
     };
     let streak = records.iter().filter(|other| other.target() == target && other.at <= record.at);
     let streak = streak.take_while(|other| has_failed(other) && other.firing == record.firing);
+    let unmuted = evidence.current.iter().filter(|current| current.mute.is_none());
+    let mut statuses = unmuted.flat_map(|current| &current.statuses);
     Some(Failure {
         receiver: target.0,
         integration: target.1,
         impact,
         error: &record.reason,
         attempts: Attempts::of(evidence, streak),
+        is_rate_limited: statuses
+            .any(|it| (&*it.receiver, &*it.integration) == target && is_rate_limited(it)),
         record: Some(record),
     })
 }
@@ -71,6 +75,13 @@ fn current_failure(found: &IntegrationStatus) -> Option<Failure<'_>> {
         impact: Impact::Missed,
         error: error.as_deref().unwrap_or("the error was not kept"),
         attempts: Attempts { count: *attempts, is_exact: false },
+        is_rate_limited: is_rate_limited(found),
         record: None,
     })
+}
+
+/// The status has only the text of the error.
+fn is_rate_limited(found: &IntegrationStatus) -> bool {
+    let NotifyStatus::Failed { error: Some(error), .. } = &found.status else { return false };
+    error.contains("unexpected status code 429")
 }

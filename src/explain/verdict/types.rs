@@ -196,6 +196,8 @@ pub(crate) struct Failure<'a> {
     pub(crate) impact: Impact,
     pub(crate) error: &'a str,
     pub(crate) attempts: Attempts,
+    /// True if the service asked to slow down, and a retry is still to come.
+    pub(crate) is_rate_limited: bool,
     /// `None` if only the engine knows of the failure.
     pub(crate) record: Option<&'a NotificationRecord>,
 }

@@ -18,7 +18,7 @@ pub(crate) fn render_absence(absence: &Absence, zone: &Zone) -> Value {
         }
         _ => (Kind::Unknown, Kind::Unknown, false),
     };
-    let mut verdict = verdict_text(kind, &sentences(absence, zone));
+    let mut verdict = verdict_text(kind, None, &sentences(absence, zone));
     verdict["answer"] = json!(answer);
     verdict["notified"] = json!(false);
     verdict["known"] = json!(is_known);

@@ -75,13 +75,10 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
 }
 
 fn summary(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
-    let mut json = verdict_text(verdict.kind(), &Sentences { evidence, verdict, zone }.parts());
+    let parts = Sentences { evidence, verdict, zone }.parts();
+    let mut json = verdict_text(verdict.kind(), Some(verdict), &parts);
     json["notified"] = json!(verdict.is_notified());
     json["known"] = json!(verdict.doubt.is_none());
-    // Where the log was read, the other label would sound like a success.
-    if matches!((verdict.kind(), &verdict.cause), (Kind::Forwarded, Cause::Upstream(_))) {
-        json["label"] = json!("NO PAGE SEEN");
-    }
     json
 }
 

@@ -411,6 +411,9 @@ pub(super) fn failure(failure: &Failure<'_>) -> String {
         Impact::Missed if is_unconfirmed => {
             format!("The notification to {name} is unconfirmed{attempts}: {error}")
         }
+        Impact::Missed if failure.is_rate_limited => {
+            format!("{name} is rate limited{attempts}, and tocsin will retry: {error}")
+        }
         Impact::Missed => format!("{name} failed{attempts}: {error}"),
         Impact::Repeat => format!("The latest notification to {name} failed{attempts}: {error}"),
         Impact::Resolve => format!("The resolve to {name} failed{attempts}: {error}"),

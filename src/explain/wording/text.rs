@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
-use crate::explain::verdict::Kind;
+use crate::explain::verdict::{Cause, Kind, Verdict};
 use crate::history::{Gap, Rule};
 use crate::model::{Timestamp, format_duration};
 
@@ -42,7 +42,9 @@ impl Zone {
 }
 
 /// Returns the headline of a verdict.
-const fn label(kind: Kind) -> &'static str {
+fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
+    let cause = verdict.map(|verdict| &verdict.cause);
+    let is_waiting = verdict.iter().flat_map(|it| &it.failures).all(|it| it.is_rate_limited);
     match kind {
         Kind::Notified => "NOTIFIED",
         Kind::Partial => "PARTIAL",
@@ -51,8 +53,11 @@ const fn label(kind: Kind) -> &'static str {
         Kind::Silenced => "SILENCED",
         Kind::Inhibited => "INHIBITED",
         Kind::Muted => "MUTED",
+        Kind::Failed if matches!(cause, Some(Cause::Failed)) && is_waiting => "RETRYING",
         Kind::Failed => "FAILED",
         Kind::Pending => "PENDING",
+        // Where the log was read, the other label would sound like a success.
+        Kind::Forwarded if matches!(cause, Some(Cause::Upstream(_))) => "NO PAGE SEEN",
         Kind::Forwarded => "FORWARDED",
         Kind::Overdue => "OVERDUE",
         Kind::Misrouted => "MISROUTED",
@@ -66,7 +71,7 @@ const fn label(kind: Kind) -> &'static str {
 
 /// Returns the JSON fields of a verdict that consists of these statements. The summary ends at
 /// the last sentence that fits, or else at a colon or a word.
-pub(super) fn verdict_text(kind: Kind, parts: &[String]) -> Value {
+pub(super) fn verdict_text(kind: Kind, verdict: Option<&Verdict<'_>>, parts: &[String]) -> Value {
     let text = parts.join(" ");
     let ends = || text.match_indices(' ').map(|(at, _)| at).chain([text.len()]);
     let last_with = |suffix: &str| {
@@ -82,7 +87,7 @@ pub(super) fn verdict_text(kind: Kind, parts: &[String]) -> Value {
         rest
     });
     let details: Vec<&str> = details.collect();
-    json!({ "kind": kind, "label": label(kind), "text": text, "summary": summary, "details": details })
+    json!({ "kind": kind, "label": label(kind, verdict), "text": text, "summary": summary, "details": details })
 }
 
 /// Capitalizes a phrase, unless it starts with the program's name.
