@@ -101,8 +101,12 @@ fn an_unknown_alert_gets_hints() {
         assert_verdict(&tocsin.explain(name), "unknown", 3, "Did you mean DiskFull?");
     }
     tocsin.has_peers = true;
+    for name in ["Disk", "Swap"] {
+        let summary = tocsin.explain(name)["verdict"]["summary"].to_string();
+        assert!(summary.contains("Its rule may still be pending in Prometheus."), "{summary}");
+    }
     let text =
-        "while it is pending. The last known push of any alert was 12s ago. A cluster peer may";
+        "`for` has elapsed. The last known push of any alert was 12s ago. A cluster peer may";
     assert_verdict(&tocsin.explain("Swap"), "unknown", 3, text);
 }
 

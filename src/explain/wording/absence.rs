@@ -65,11 +65,13 @@ fn sentences(absence: &Absence, zone: &Zone) -> Vec<String> {
                 }
                 None => format!("No alert {selector} {arrived}, or its history has expired."),
             };
+            let be = if asked.is_some() { "have been" } else { "still be" };
             vec![
                 Some(first),
                 rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone)),
+                Some(format!("Its rule may {be} pending in Prometheus.")),
                 Some(match &similar[..] {
-                    [] => "A rule engine does not push an alert while it is pending.".to_owned(),
+                    [] => "An alert is pushed only once its rule's `for` has elapsed.".to_owned(),
                     names => format!("Did you mean {}?", names.join(" or ")),
                 }),
                 last_push.map(|ago| {
