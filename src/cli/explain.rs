@@ -78,7 +78,7 @@ fn exit_code(verdict: &Value) -> u8 {
     }
 }
 
-fn render(response: &Value, at: Option<Timestamp>, lists_all: bool) -> String {
+fn render(response: &Value, at: Option<Timestamp>, verbose: bool) -> String {
     let verdict = &response["verdict"];
     // An older server sends no label and no summary.
     let label =
@@ -86,7 +86,7 @@ fn render(response: &Value, at: Option<Timestamp>, lists_all: bool) -> String {
     let texts = [&verdict["summary"], &verdict["text"], &response["error"]];
     let summary = texts.into_iter().find_map(Value::as_str).unwrap_or_default();
     let mut sections = vec![
-        tally(response)
+        tally(response, verbose)
             .into_iter()
             .chain([format!("{}   {summary}", label.to_uppercase())])
             .collect(),
@@ -97,7 +97,7 @@ fn render(response: &Value, at: Option<Timestamp>, lists_all: bool) -> String {
             facts(response, at),
             timeline(response),
             earlier(response),
-            matches(response, lists_all),
+            matches(response, verbose),
         ]);
     }
     let sections = sections.iter().filter(|lines| !lines.is_empty());
@@ -152,16 +152,18 @@ fn facts(response: &Value, at: Option<Timestamp>) -> Vec<String> {
 }
 
 /// Counts the verdicts if several alerts match, so that one does not pass for all.
-fn tally(response: &Value) -> Option<String> {
+fn tally(response: &Value, verbose: bool) -> Option<String> {
     let all = 1 + response["others"].as_u64().filter(|others| *others > 0)?;
+    let listed = || list(&response["matches"]).chain([response]);
     let mut counts = BTreeMap::new();
-    for one in list(&response["matches"]).chain([response]) {
-        *counts.entry(one["verdict"]["label"].as_str()).or_insert(0) += 1;
+    for label in listed().filter_map(|one| one["verdict"]["label"].as_str()) {
+        *counts.entry(label).or_insert(0) += 1;
     }
-    counts.remove(&None);
     let rest = all.saturating_sub(counts.values().sum());
-    let counts = counts.iter().filter_map(|(label, count)| Some(format!("{count} {}", (*label)?)));
-    let counts = Vec::from_iter(counts.chain((rest > 0).then(|| format!("{rest} more with -v"))));
+    // With `--verbose`, the server checks every match that it lists.
+    let remedy = if !verbose && listed().count() as u64 == all { "-v" } else { "labels" };
+    let mut counts = Vec::from_iter(counts.iter().map(|(label, count)| format!("{count} {label}")));
+    counts.extend((rest > 0).then(|| format!("{rest} not checked (add {remedy})")));
     Some(format!("{all} alerts match: {}. One of them:", counts.join(", ")))
 }
 
@@ -193,14 +195,14 @@ fn earlier(response: &Value) -> Vec<String> {
     (count > 0).then_some(title).into_iter().chain(lines).chain(more).collect()
 }
 
-fn matches(response: &Value, lists_all: bool) -> Vec<String> {
+fn matches(response: &Value, verbose: bool) -> Vec<String> {
     let count = response["others"].as_u64().unwrap_or_default() as usize;
     let mut lines = vec![match count {
         0 => return Vec::new(),
         1 => "1 other alert matches. Add its differing labels to explain it:".to_owned(),
         _ => format!("{count} other alerts match. Add the differing labels to explain one:"),
     }];
-    let limit = if lists_all { usize::MAX } else { MAX_MATCHES };
+    let limit = if verbose { usize::MAX } else { MAX_MATCHES };
     let own = &response["alert"]["labels"];
     lines.extend(list(&response["matches"]).take(limit).map(|other| {
         let mut differing = other["labels"].as_object().cloned().unwrap_or_default();
@@ -270,7 +272,8 @@ mod tests {
                       route      root route → (no matchers) → receiver log\n";
         assert!(output.contains(routes), "{output}");
         assert!(
-            output.starts_with("4 alerts match: 1 MUTED, 3 more with -v. One of them:\n"),
+            output
+                .starts_with("4 alerts match: 1 MUTED, 3 not checked (add labels). One of them:\n"),
             "{output}"
         );
         assert!(
@@ -279,6 +282,21 @@ mod tests {
             ),
             "{output}"
         );
+    }
+
+    #[test]
+    fn verbose_is_suggested_only_if_it_checks_all_matches() {
+        for (others, verbose, expected) in [
+            (1, false, "1 not checked (add -v)"),
+            (1, true, "1 not checked (add labels)"),
+            (200, false, "200 not checked (add labels)"),
+            (200, true, "200 not checked (add labels)"),
+        ] {
+            let response =
+                json!({ "verdict": { "label": "MUTED" }, "others": others, "matches": [{}] });
+            let output = render(&response, None, verbose);
+            assert!(output.contains(expected), "{output}");
+        }
     }
 
     #[test]
