@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::labels;
+use super::explain::{labels, target};
 use super::time::{Since, format_local, parse_since, zone};
 use crate::model::{printable, printable_line};
 
@@ -132,10 +132,6 @@ fn unreceived(response: &Value) -> Option<String> {
          every rule engine.\n{}",
         table.text()
     ))
-}
-
-fn target(one: &Value) -> String {
-    format!("{}/{}", text(&one["receiver"]), text(&one["integration"]))
 }
 
 fn text(value: &Value) -> &str {

@@ -239,6 +239,14 @@ pub(super) fn labels(labels: &Value) -> String {
     format!("{}{{{}}}", text(&labels["alertname"]), pairs.join(","))
 }
 
+/// Formats `team/webhook[0]`, or only the receiver if there is no integration.
+pub(super) fn target(row: &Value) -> String {
+    match ["receiver", "integration"].map(|field| text(&row[field])) {
+        [receiver, ""] => receiver.to_owned(),
+        parts => parts.join("/"),
+    }
+}
+
 fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::labels;
+use super::explain::{labels, target};
 use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
 use crate::model::{format_duration, printable, printable_line};
@@ -146,16 +146,13 @@ impl Format {
             [] => result,
             names => format!("{result}; {} paged instead", names.join(", ")),
         };
-        let target = format!("{}/{}", text(&problem["receiver"]), text(&problem["integration"]));
-        // A misrouted alert has no receiver.
-        let target = target.trim_start_matches('/').to_owned();
         let name = self.quote(text(&problem["alertname"]));
         let alerts = match problem["alerts"].as_u64() {
             Some(count @ 2..) => format!("{name} and {} more", count - 1),
             _ => name,
         };
         let at = local_time(report, &problem["at"]);
-        vec![at, result, self.quote(&target), alerts, self.quote(text(&problem["error"]))]
+        vec![at, result, self.quote(&target(problem)), alerts, self.quote(text(&problem["error"]))]
     }
 
     /// Renders one of the report's lists, and says how many rows it leaves out.

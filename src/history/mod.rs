@@ -21,6 +21,7 @@ pub use error::HistoryError;
 pub use event::{HistoryEvent, PushOrigin};
 pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};
+pub(crate) use format::upstream::integration_name;
 pub use handle::History;
 pub use pages::{Page, Sender};
 pub(crate) use pages::{PagePart, one_per_page};

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::coverage::{CURRENT, Counts, Coverage, Periods};
 use super::problems::{self, Problem};
 use super::{Request, pages, unnotified};
-use crate::history::Activity;
+use crate::history::{Activity, integration_name};
 use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
 
 /// An alert flaps if it fires again this soon after it resolved.
@@ -122,7 +122,7 @@ fn problem(activity: &Activity, problem: &Problem<'_>) -> Value {
         "at": record.at.to_rfc3339_millis(),
         "sender": if record.is_by_alertmanager { "alertmanager" } else { "tocsin" },
         "receiver": truncate_for_display(&record.receiver),
-        "integration": record.integration,
+        "integration": integration_name(&record.integration),
         "alertname": truncate_for_display(name),
         "alerts": alerts.len(),
         "delaySeconds": delay.map(|delay| delay.as_secs()),

@@ -42,10 +42,7 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
     let starts = Starts::of_troubled(activity);
     let mut pending: HashMap<Key<'_>, Pending> = HashMap::new();
     let mut problems = BTreeMap::new();
-    let own = records.iter().filter(|it| !it.is_by_alertmanager && it.delivered_at.is_some());
-    let own = own.flat_map(|record| record.firing.iter().map(move |alert| (record, *alert)));
-    let own = own.filter_map(|(record, alert)| starts.key(record, alert));
-    let own: HashMap<_, _> = own.map(|(_, to, _, alert, start)| ((alert, start), to)).collect();
+    let own = own_pages(records, &starts);
     let mut add = |page: Pending, (.., alert, starts_at): Key<'_>, delay: Option<Duration>| {
         let record = &records[page.first];
         let new = Problem {
@@ -57,7 +54,8 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
         };
         let problem = problems.entry((page.first, delay.is_some())).or_insert(new);
         problem.alerts.push(alert);
-        problem.instead.extend(own.get(&(alert, starts_at)).filter(|_| record.is_by_alertmanager));
+        let instead = own.get(&(alert, starts_at)).filter(|_| record.is_by_alertmanager);
+        problem.instead.extend(instead.into_iter().flatten());
         problem.delay = problem.delay.max(delay);
         problem.may_have_arrived |= page.may_have_arrived;
     };
@@ -84,6 +82,24 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
         add(page, key, None);
     }
     problems.into_values().collect()
+}
+
+/// Returns the receivers that tocsin paged for each troubled firing, by alert and `startsAt`.
+/// Empty unless an Alertmanager missed a page.
+fn own_pages<'a>(
+    records: &'a [ActivityRecord],
+    starts: &Starts,
+) -> HashMap<(u64, Timestamp), BTreeSet<&'a str>> {
+    let mut pages: HashMap<_, BTreeSet<_>> = HashMap::new();
+    if !records.iter().any(|it| it.is_by_alertmanager && it.trouble.is_some()) {
+        return pages;
+    }
+    for record in records.iter().filter(|it| !it.is_by_alertmanager && it.delivered_at.is_some()) {
+        for (.., alert, start) in record.firing.iter().filter_map(|it| starts.key(record, *it)) {
+            pages.entry((alert, start)).or_default().insert(record.receiver.as_str());
+        }
+    }
+    pages
 }
 
 /// When each firing of an alert arrived, and its `startsAt`, oldest first.

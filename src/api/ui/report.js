@@ -264,7 +264,7 @@ function problemRow({ kind, at, sender, receiver, integration, alertname, alerts
       ${icon(kind === 'late' ? 'warning' : 'failed')}
       <p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, 'alert')}</small>`}</p>
       <p class="outcome">
-        ${outcome}: <b>${[receiver, integration].filter(Boolean).join('/')}</b>${sender === 'alertmanager' && ', by Alertmanager'}
+        ${outcome}: <b>${[receiver, integration].filter(Boolean).join('/') || 'no receiver'}</b>${sender === 'alertmanager' && ', by Alertmanager'}
         <small>${error}${pagedInstead.length > 0 && `; ${pagedInstead.join(', ')} paged instead`}</small>
       </p>
       <time class="faint" datetime=${at}>${dayAndTime(at)}</time>

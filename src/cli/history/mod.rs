@@ -206,8 +206,6 @@ fn row(event: &Value) -> [String; 6] {
         || event["lastError"].is_string()
         || list(&event["warnings"]).next().is_some();
     let receivers = list(&event[if had_trouble { "integrations" } else { "receivers" }]).map(text);
-    // A misrouted alert has no receiver.
-    let receivers = receivers.filter(|name| !name.starts_with('/'));
     let cells = [
         event["id"].to_string(),
         format_local(shown_time(event)),
@@ -343,6 +341,14 @@ mod tests {
         assert_eq!(result("notified", &long), "200 OK in 4 ms");
         assert_eq!(result("resolved", "200 OK: ok in 4 ms"), "200 OK: ok in 4 ms");
         assert_eq!(result("failed", &long), format!("FAILED: {long}"));
+    }
+
+    #[test]
+    fn a_receivers_name_may_start_with_a_slash() {
+        assert_eq!(
+            row(&json!({ "outcome": "notified", "receivers": ["/dev/null"] }))[2],
+            "/dev/null"
+        );
     }
 
     #[test]

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::instance::{Instance, Reply, at, destination, labels};
 use crate::engine::{Engine, Event, Options, Report, Scheduled, VirtualRun};
-use crate::history::Scope;
+use crate::history::{Scope, Search};
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState, ConfirmationSubject, EscalateWhen,
     ForwardOutcome, IntegrationId, LabelSet, Matchers, Notification, NotificationReason as Reason,
@@ -542,7 +542,8 @@ fn a_page_that_alertmanager_missed_names_who_was_paged_instead() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let (after, name) = (Some(Duration::from_mins(2)), Some("a".into()));
     let options = Options { fallback_after: after, fallback_name: name, ..Default::default() };
-    tocsin.reload_with("route: {receiver: pager}", options);
+    let route = "route: {receiver: pager, routes: [{continue: true}, {receiver: quiet}]}";
+    tocsin.reload_with(route, options);
     let alert = tocsin.fire("Disk").alert;
     tocsin.run_until(at(100));
     let state = ConfirmationState::Overdue { accepted_at: at(0), deadline: at(90) };
@@ -551,5 +552,24 @@ fn a_page_that_alertmanager_missed_names_who_was_paged_instead() {
     tocsin.note(Report::Confirmations { alert, changed });
     tocsin.run_until(at(300));
     let report = report_with(&tocsin, 0, |request| request.confirms = true);
-    assert_eq!(report["problems"][0]["pagedInstead"], json!(["pager"]), "{report:#}");
+    assert_eq!(report["problems"][0]["pagedInstead"], json!(["pager", "quiet"]), "{report:#}");
+}
+
+#[test]
+fn a_misrouted_alert_has_no_integration() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let alert = tocsin.fire("Disk").alert;
+    tocsin.run_until(at(100));
+    let state = ConfirmationState::Misrouted { accepted_at: at(0), deadline: at(90) };
+    let subject = ConfirmationSubject::Pager;
+    let changed = vec![Confirmation { url: destination("am").url, subject, state }];
+    tocsin.note(Report::Confirmations { alert, changed });
+    let report = report_with(&tocsin, 0, |request| request.confirms = true);
+    let history = tocsin.sources().history.unwrap();
+    let entry = history.search(&Search::default()).unwrap().entries.remove(0);
+    let shown = history.notification_detail(entry.id).unwrap().unwrap().notifications.remove(0);
+    assert_eq!(
+        json!([report["problems"][0]["integration"], entry.integrations, shown.integration]),
+        json!(["", [], ""])
+    );
 }

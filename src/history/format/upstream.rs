@@ -81,6 +81,11 @@ pub(crate) fn columns(subject: &Subject) -> (&str, String) {
     }
 }
 
+/// Returns the name in the column `integration`. A misrouted alert has none.
+pub(crate) fn integration_name(stored: &str) -> &str {
+    if stored == PAGER { "" } else { stored }
+}
+
 fn subject(row: &Row<'_>) -> rusqlite::Result<Subject> {
     let receiver: Arc<str> = row.get::<_, String>("receiver")?.into();
     let integration: String = row.get("integration")?;

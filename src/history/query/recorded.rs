@@ -10,7 +10,7 @@ use crate::config::FileKind;
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{from_nanos, millis, timestamp};
 use crate::history::format::texts::ContentReader;
-use crate::history::format::{blocks, file, gaps, notified};
+use crate::history::format::{blocks, file, gaps, notified, upstream};
 use crate::history::records::NotificationOutcome;
 use crate::history::types::{Gap, RecordedFiring};
 use crate::model::{Fingerprint, LabelSet, Silence, Timestamp};
@@ -230,7 +230,7 @@ impl HistoryReader {
                     id: row.get(0)?,
                     at: timestamp(row.get(1)?),
                     receiver: row.get(2)?,
-                    integration: row.get(3)?,
+                    integration: upstream::integration_name(row.get_ref(3)?.as_str()?).to_owned(),
                     why: row.get(4)?,
                     reason: row.get(5)?,
                     alerts: alerts.remove(&row.get(0)?).unwrap_or_default(),

@@ -9,7 +9,7 @@ use super::alerts;
 use super::names::{AlertName, add_names};
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
-use crate::history::format::{details, notified};
+use crate::history::format::{details, notified, upstream};
 use crate::history::handle::History;
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::rules::Rule;
@@ -225,7 +225,8 @@ pub(super) fn entry_by_id(
 }
 
 fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
-    let (receiver, integration): (String, String) = (row.get("receiver")?, row.get("integration")?);
+    let receiver: String = row.get("receiver")?;
+    let integration = upstream::integration_name(row.get_ref("integration")?.as_str()?);
     let outcome: NotificationOutcome = row.get("outcome")?;
     let at = row.get("at")?;
     // A peer's notification has no response time, and `at` is when it was sent.
