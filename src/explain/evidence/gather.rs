@@ -1,6 +1,6 @@
 //! Reads the evidence from the engine's status view and the history.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,8 +17,7 @@ use crate::history::{
     AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, RecordedFiring,
 };
 use crate::model::{
-    ConfirmationState, Fingerprint, LabelSet, Matchers, Silence, Timestamp, UpstreamMute,
-    truncate_for_display,
+    ConfirmationState, LabelSet, Matchers, Silence, Timestamp, UpstreamMute, truncate_for_display,
 };
 
 /// Clients may round `startsAt` down to whole seconds.
@@ -128,17 +127,10 @@ fn past_inhibitors(
 ) -> Result<HashMap<String, String>, HistoryError> {
     let states = evidence.past.upstream.states.iter();
     let wanted = states.filter_map(|(_, one)| match &one.state {
-        ConfirmationState::Muted(UpstreamMute::Inhibition(source)) => source.parse().ok(),
+        ConfirmationState::Muted(UpstreamMute::Inhibition(source)) => Some(source.as_str()),
         _ => None,
     });
-    let (wanted, mut names): (HashSet<Fingerprint>, _) = (wanted.collect(), HashMap::new());
-    if let Some(history) = sources.history.as_ref().filter(|_| !wanted.is_empty()) {
-        history.visit_since(evidence.began, |fingerprint, labels| {
-            let name = labels.get("alertname").filter(|_| wanted.contains(&fingerprint));
-            names.extend(name.map(|name| (fingerprint.to_string(), name.to_owned())));
-        })?;
-    }
-    Ok(names)
+    read(sources, |history| history.alert_names(wanted, evidence.began))
 }
 
 /// Runs a query. Without a history, the result is empty.

@@ -1,5 +1,6 @@
 //! Finds the alerts that have fired.
 
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use rusqlite::Connection;
@@ -56,6 +57,24 @@ impl History {
         let query = "SELECT (SELECT until FROM changes ORDER BY id DESC LIMIT 1)";
         let last: Option<i64> = self.open()?.query_row(query, [], |row| row.get(0))?;
         Ok(last.map(timestamp))
+    }
+
+    /// Returns the names of these alerts by fingerprint, if they were firing at or after `since`.
+    /// Blocks on I/O.
+    pub(crate) fn alert_names<'a>(
+        &self,
+        fingerprints: impl Iterator<Item = &'a str>,
+        since: Timestamp,
+    ) -> Result<HashMap<String, String>, HistoryError> {
+        let wanted: HashSet<Fingerprint> = fingerprints.flat_map(str::parse).collect();
+        let mut names = HashMap::new();
+        if !wanted.is_empty() {
+            self.visit_since(since, |fingerprint, labels| {
+                let name = labels.get("alertname").filter(|_| wanted.contains(&fingerprint));
+                names.extend(name.map(|name| (fingerprint.to_string(), name.to_owned())));
+            })?;
+        }
+        Ok(names)
     }
 
     /// Visits every alert that was firing at or after `since`. Blocks on I/O.

@@ -33,6 +33,7 @@ impl History {
         let connection = self.open()?;
         let Some(mut entry) = entry_by_id(&connection, id)? else { return Ok(None) };
         add_names(&connection, std::slice::from_mut(&mut entry), None)?;
+        self.name_inhibitors(std::slice::from_mut(&mut entry));
         let recording = HistoryReader::of(connection);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };
         let at = notification.at;

@@ -13,7 +13,7 @@ use crate::history::format::{details, notified, upstream};
 use crate::history::handle::History;
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::rules::Rule;
-use crate::model::{LabelSet, Matchers, Timestamp};
+use crate::model::{LabelSet, Matchers, Timestamp, truncate_for_display};
 
 /// The default and maximum of [`Search::limit`].
 const DEFAULT_LIMIT: usize = 100;
@@ -92,6 +92,8 @@ pub struct SearchEntry {
     pub why: String,
     /// The service's response, or what muted the notification.
     pub reason: String,
+    /// The ID of the silence, or the fingerprint of the inhibiting alert.
+    cause: String,
     pub attempts: u32,
     /// The error of the last failed attempt, even if a retry succeeded.
     pub last_error: Option<String>,
@@ -109,8 +111,23 @@ pub struct SearchEntry {
 impl History {
     /// Runs a search. Blocks on I/O.
     pub fn search(&self, search: &Search) -> Result<SearchResult, HistoryError> {
-        let connection = self.open()?;
-        find(&connection, search)
+        let mut found = find(&self.open()?, search)?;
+        self.name_inhibitors(&mut found.entries);
+        Ok(found)
+    }
+
+    /// An Alertmanager reports an inhibitor only by its fingerprint. That stays in the reason if
+    /// tocsin has not received the alert, or the lookup fails.
+    pub(super) fn name_inhibitors(&self, entries: &mut [SearchEntry]) {
+        let inhibited =
+            || entries.iter().filter(|it| it.outcome == NotificationOutcome::UpstreamInhibited);
+        let Some(since) = inhibited().map(|entry| entry.at).min() else { return };
+        let names = self.alert_names(inhibited().map(|it| &*it.cause), since).unwrap_or_default();
+        for entry in entries {
+            if let Some(name) = names.get(&entry.cause) {
+                entry.reason = entry.reason.replace(&entry.cause, &truncate_for_display(name));
+            }
+        }
     }
 }
 
@@ -255,6 +272,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         are_matches_resolved: false,
         why: row.get("why")?,
         reason: row.get("reason")?,
+        cause: row.get("cause")?,
         attempts: row.get("attempts")?,
         last_error: row.get("last_error")?,
         unconfirmed: row.get("unconfirmed")?,

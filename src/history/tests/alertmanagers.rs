@@ -81,3 +81,18 @@ fn each_change_of_a_confirmation_is_stored_once() {
     );
     assert!(listed.iter().all(|entry| !entry.unconfirmed && entry.delivered_at.is_none()));
 }
+
+#[test]
+fn an_alertmanagers_inhibitor_is_named_if_it_is_known() {
+    let directory = tempfile::tempdir().unwrap();
+    let [known, unknown] = ["Down", "Other"].map(|name| alert(name, NOW).fingerprint().to_string());
+    let by = |source: &str| ConfirmationState::Muted(UpstreamMute::Inhibition(source.into()));
+    let events =
+        vec![fired("Down"), fired("Disk"), changed(10, by(&unknown)), changed(20, by(&known))];
+    let history = written_across_restarts(directory.path(), vec![events]);
+    let entries = history.search(&Search::default()).unwrap().entries;
+    assert_eq!(
+        Vec::from_iter(entries.into_iter().map(|entry| entry.reason)),
+        ["Down", &unknown].map(|name| format!("inhibited in Alertmanager by {name}"))
+    );
+}
