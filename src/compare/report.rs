@@ -151,7 +151,7 @@ fn difference(finding: &Finding<'_>, reason: Option<&str>) -> Value {
 fn unreceived_json(Unreceived { key, at, alerts }: &Unreceived) -> Value {
     json!({
         "receiver": key.integration.receiver,
-        "integration": format!("{}[{}]", key.integration.kind, key.integration.index),
+        "integration": key.integration.short_name(),
         "groupKey": key.group_key,
         "alerts": alerts,
         "lastAt": at.to_rfc3339_millis(),

@@ -13,7 +13,6 @@ use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
 use crate::compare::{CompareError, report};
 use crate::daemon::{Handle, clock};
-use crate::engine::ConfirmationStates;
 use crate::explain::{Sources, Zone};
 
 const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
@@ -67,7 +66,7 @@ async fn sources(daemon: &Handle) -> Option<Sources> {
         history: daemon.history().cloned(),
         rules: daemon.rules(),
         alertmanager_plans: Vec::new(),
-        confirmations: ConfirmationStates::default(),
+        confirmations: None,
         has_failed_reload: daemon.has_failed_reload(),
         drops: Vec::new(),
         lacks_alertmanagers: false,

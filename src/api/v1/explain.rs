@@ -34,7 +34,7 @@ pub(crate) async fn get(
         history: daemon.history().cloned(),
         rules: daemon.rules(),
         alertmanager_plans: daemon.alertmanager_plans(),
-        confirmations: daemon.confirmation().map(|it| it.states.clone()).unwrap_or_default(),
+        confirmations: daemon.confirmation().map(|it| it.states.clone()),
         has_failed_reload: daemon.has_failed_reload(),
         drops,
         lacks_alertmanagers: daemon.lacks_alertmanagers(),
@@ -61,10 +61,6 @@ pub(crate) async fn get(
         Ok(found) => found,
         Err(rejection) => return *rejection,
     };
-    evidence.add_confirmations(daemon.confirmations(evidence.labels()));
-    for other in &mut evidence.other_evidence {
-        other.add_confirmations(daemon.confirmations(other.labels()));
-    }
     let asked = evidence.alertmanagers_to_ask();
     let acceptors: Vec<Arc<str>> = evidence.accepted_by().into_iter().map(Arc::from).collect();
     let (statuses, silences) = tokio::join!(

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
+use super::routing::distinct;
 use crate::engine::{
     DecisionReason, ForwardStatus, LiveAlert, MuteReason, NextEscalation, NotifyStatus,
     RouteOptions, StatusView, muted_in_all,
@@ -133,7 +134,7 @@ impl CurrentState {
             statuses.extend(group.statuses(alert, member).filter_map(|(id, status)| {
                 Some(IntegrationStatus {
                     receiver: Arc::clone(&id.receiver),
-                    integration: format!("{}[{}]", id.kind, id.index),
+                    integration: id.short_name(),
                     status: if mute.is_some() { while_muted(&status)? } else { status },
                     wait: group.wait,
                     options: Arc::clone(&group.options),
@@ -177,13 +178,7 @@ impl CurrentState {
 
     /// Returns the receivers that have an integration with such a status, each once.
     pub(crate) fn receivers(&self, is_wanted: impl Fn(&NotifyStatus) -> bool) -> Vec<&str> {
-        let mut names = Vec::new();
-        for found in self.statuses.iter().filter(|found| is_wanted(&found.status)) {
-            if !names.contains(&&*found.receiver) {
-                names.push(&*found.receiver);
-            }
-        }
-        names
+        distinct(self.statuses.iter().filter(|it| is_wanted(&it.status)).map(|it| &*it.receiver))
     }
 
     pub(crate) fn waits_for_peers(&self) -> bool {

@@ -26,8 +26,7 @@ impl Evidence {
             let mut routes = self.routing_at(record.at).routes.iter();
             let options = &routes.find(|route| record.is_for(&route.options.receiver))?.options;
             let DecisionRecord { at, reason, until, .. } = *record;
-            let is_asked = self.receiver.as_deref().is_none_or(|name| *name == *options.receiver);
-            is_asked.then_some(Held { at, options, reason, until })
+            self.is_asked_about(&options.receiver).then_some(Held { at, options, reason, until })
         })
     }
 
@@ -43,8 +42,7 @@ impl Evidence {
     pub(crate) fn sent_because(&self, record: &NotificationRecord) -> Option<DecisionReason> {
         let plan = self.routing_at(record.flushed_at).rules.plan()?;
         let mut integrations = plan.receiver(&record.receiver)?.integrations.iter();
-        let position = integrations
-            .position(|(id, _)| format!("{}[{}]", id.kind, id.index) == record.integration)?;
+        let position = integrations.position(|(id, _)| id.short_name() == record.integration)?;
         let decision = self.past.decisions.iter().find(|decision| {
             !decision.reason.withholds()
                 && decision.at == record.flushed_at

@@ -100,10 +100,10 @@ impl Evidence {
         let upstream = upstream.map(|UpstreamRecord { at, integration: id, .. }| Page {
             at: *at,
             receiver: id.receiver.to_string(),
-            integration: format!("{}[{}]", id.kind, id.index),
+            integration: id.short_name(),
             sender: Sender::Alertmanager,
         });
-        own.chain(upstream).filter(|page| self.is_asked_about(page)).collect()
+        own.chain(upstream).filter(|page| self.is_asked_about(&page.receiver)).collect()
     }
 
     /// Returns the pages of the earlier firing at this index, newest first. `None` if they were not
@@ -113,14 +113,16 @@ impl Evidence {
             return None;
         };
         let pages = self.past.earlier.pages.iter().filter(|page| {
-            (firing.accepted_at..next.accepted_at).contains(&page.at) && self.is_asked_about(page)
+            (firing.accepted_at..next.accepted_at).contains(&page.at)
+                && self.is_asked_about(&page.receiver)
         });
         (self.past.earlier.since..self.began)
             .contains(&firing.began())
             .then(|| pages.cloned().collect())
     }
 
-    fn is_asked_about(&self, page: &Page) -> bool {
-        self.receiver.as_ref().is_none_or(|name| *name == page.receiver)
+    /// Returns true unless the question is about another receiver.
+    pub(crate) fn is_asked_about(&self, receiver: &str) -> bool {
+        self.receiver.as_ref().is_none_or(|name| name == receiver)
     }
 }

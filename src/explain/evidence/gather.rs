@@ -75,6 +75,7 @@ pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evide
 }
 
 /// Removes the evidence about Alertmanagers that do not get the alert, and about other receivers.
+/// Then adds the current states at the Alertmanagers.
 fn narrow(
     mut evidence: Evidence,
     sources: &Sources,
@@ -97,6 +98,8 @@ fn narrow(
     if let Some(receiver) = question.receiver {
         restrict_to(&mut evidence, sources, receiver)?;
     }
+    let states = sources.confirmations.as_ref().map(|all| all.of(evidence.labels()).to_vec());
+    evidence.add_confirmations(states);
     Ok(evidence)
 }
 
@@ -229,10 +232,7 @@ fn alertmanagers(sources: &Sources, question: &Question<'_>) -> Alertmanagers {
         holding_resolves: question
             .at
             .map_or_else(|| sources.live.holding_resolves.clone(), |_| Vec::new()),
-        outages: Vec::new(),
-        silences: Vec::new(),
-        statuses: Vec::new(),
-        inhibitors: HashMap::new(),
+        ..Alertmanagers::default()
     }
 }
 
@@ -264,23 +264,14 @@ fn configurations(
 ) -> Configurations {
     let running = Routing::of(&sources.rules, labels);
     let periods = configs.periods.iter().map(|(since, rules)| (*since, Routing::of(rules, labels)));
-    let periods = periods.collect();
-    let Some((_, rules)) = configs.periods.first().filter(|_| !is_firing_now) else {
-        return Configurations {
-            routing: running,
-            is_recorded: is_firing_now,
-            periods,
-            rerouted: None,
-            has_failed_reload: sources.has_failed_reload,
-        };
-    };
-    let routing = Routing::of(rules, labels);
+    let past = configs.periods.first().filter(|_| !is_firing_now);
     let receivers = running.receivers();
+    let routing = past.map_or(running, |(_, rules)| Routing::of(rules, labels));
     let rerouted = configs.last_at.filter(|_| receivers != routing.receivers());
     Configurations {
         routing,
-        is_recorded: true,
-        periods,
+        is_recorded: is_firing_now || past.is_some(),
+        periods: periods.collect(),
         rerouted: rerouted.map(|at| (at, receivers)),
         has_failed_reload: sources.has_failed_reload,
     }

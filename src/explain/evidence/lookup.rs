@@ -84,7 +84,8 @@ fn by_matchers(
         let delivered = sources.live.known();
         for live in &sources.live.alerts {
             if matchers.passes_filter(&live.alert.labels) {
-                let is_delivered = match sources.confirmations.of(&live.alert.labels) {
+                let states = sources.confirmations.as_ref().map(|all| all.of(&live.alert.labels));
+                let is_delivered = match states.unwrap_or_default() {
                     [] => delivered.contains(&live.id),
                     all => {
                         all.iter().all(|it| matches!(it.state, ConfirmationState::Confirmed { .. }))

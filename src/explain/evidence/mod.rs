@@ -17,5 +17,5 @@ pub(super) use decisions::Held;
 pub(crate) use gather::gather;
 pub(super) use near_misses::NearMiss;
 pub(crate) use question::{Absence, ExplainError, Question, Sources, check_receiver};
-pub(super) use routing::{MatchedRoute, Mismatch, Mode, Routing, Unmatched};
+pub(super) use routing::{MatchedRoute, Mismatch, Mode, Routing, Unmatched, distinct};
 pub(crate) use types::Evidence;

@@ -1,9 +1,10 @@
 //! What is asked, where the evidence comes from, and why there may be none.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::routing::distinct;
 use crate::engine::{ConfirmationStates, Plan, StatusView};
 use crate::explain::relabel_drops::RelabelDrop;
 use crate::history::{Dropped, Gap, History, HistoryError, Rules};
@@ -31,7 +32,8 @@ pub(crate) struct Sources {
     pub(crate) rules: Rules,
     /// The Alertmanagers' configurations. Empty without `--delivery.confirm`.
     pub(crate) alertmanager_plans: Vec<Arc<Plan>>,
-    pub(crate) confirmations: ConfirmationStates,
+    /// `None` without `--delivery.confirm`.
+    pub(crate) confirmations: Option<ConfirmationStates>,
     /// True if the last reload failed, so that the files differ from `rules`.
     pub(crate) has_failed_reload: bool,
     pub(crate) drops: Vec<RelabelDrop>,
@@ -118,9 +120,7 @@ pub(crate) fn check_receiver(
 ) -> Result<(), UnknownReceiver> {
     let own = live.delivery.iter().flat_map(|view| &view.plan().definition().receivers);
     let upstream = alertmanager_plans.iter().flat_map(|plan| &plan.definition().receivers);
-    let mut seen = HashSet::new();
-    let names = own.chain(upstream).map(|receiver| &receiver.name);
-    let known: Vec<_> = names.filter(|name| seen.insert(*name)).cloned().collect();
+    let known = distinct(own.chain(upstream).map(|receiver| Arc::clone(&receiver.name)));
     if known.iter().any(|name| **name == *receiver) {
         return Ok(());
     }

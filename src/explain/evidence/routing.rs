@@ -1,5 +1,7 @@
 //! Applies one configuration to an alert: its routes, and the rules that do not apply to it.
 
+use std::collections::HashSet;
+use std::hash::Hash;
 use std::sync::Arc;
 
 use smol_str::SmolStr;
@@ -100,13 +102,7 @@ impl Routing {
 
     /// Returns the receivers of the routes, each once.
     pub(crate) fn receivers(&self) -> Vec<Arc<str>> {
-        let mut names: Vec<Arc<str>> = Vec::new();
-        for route in &self.routes {
-            if !names.contains(&route.options.receiver) {
-                names.push(Arc::clone(&route.options.receiver));
-            }
-        }
-        names
+        distinct(self.routes.iter().map(|route| Arc::clone(&route.options.receiver)))
     }
 
     /// Returns true if a route or an escalation rule leads to this receiver.
@@ -132,7 +128,7 @@ impl Routing {
     /// Returns an integration's `send_resolved`, or `None` if the configuration lacks it.
     pub(crate) fn sends_resolved(&self, (receiver, integration): (&str, &str)) -> Option<bool> {
         let mut all = self.rules.plan()?.receiver(receiver)?.integrations.iter();
-        let found = all.find(|(id, _)| format!("{}[{}]", id.kind, id.index) == integration);
+        let found = all.find(|(id, _)| id.short_name() == integration);
         found.map(|(_, send_resolved)| *send_resolved)
     }
 
@@ -170,6 +166,12 @@ impl Routing {
         });
         unmatched.collect()
     }
+}
+
+/// Collects each item once, in order of appearance.
+pub(crate) fn distinct<T: Clone + Eq + Hash>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut seen = HashSet::new();
+    items.filter(|item| seen.insert(item.clone())).collect()
 }
 
 fn first_mismatch(matchers: &[Matcher], labels: &LabelSet) -> Option<Mismatch> {

@@ -92,7 +92,7 @@ pub(crate) struct Missing {
 }
 
 /// The current state of the Alertmanagers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Alertmanagers {
     /// Their push URLs.
     pub(crate) discovered: Vec<Arc<str>>,

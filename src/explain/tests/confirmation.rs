@@ -259,7 +259,7 @@ fn an_unconfirmed_match_comes_before_a_newer_one() {
     tocsin.run_until(at(10));
     forward(&mut tocsin, "Disk node=new");
     assert_eq!(tocsin.evidence("Disk").labels().get("node"), Some("new"));
-    let sources = Sources { confirmations: confirmer.states(), ..tocsin.sources() };
+    let sources = Sources { confirmations: Some(confirmer.states()), ..tocsin.sources() };
     assert_eq!(gather(&sources, &question("Disk")).unwrap().labels().get("node"), None);
 }
 

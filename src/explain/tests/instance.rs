@@ -302,7 +302,7 @@ impl Instance {
             history: self.history.clone(),
             rules: self.rules.clone(),
             alertmanager_plans: Vec::new(),
-            confirmations: crate::engine::ConfirmationStates::default(),
+            confirmations: None,
             has_failed_reload: false,
             drops: Vec::new(),
             forwarding_errors: self.forwarding_errors.clone(),

@@ -1,13 +1,15 @@
 //! Finds what decided whether a receiver was notified.
 
+use smol_str::SmolStr;
+
 use super::confirmation;
 use super::escalations::{excluded, not_escalated};
-use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, UpstreamMute, Wait};
+use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::{DecisionReason, NotifyStatus};
-use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode};
+use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode, distinct};
 use crate::history::{Gap, NotificationOutcome, NotificationRecord, Rule};
-use crate::model::{Outcome, Suppression, Timestamp};
+use crate::model::{Outcome, Suppression, Timestamp, UpstreamMute};
 
 /// Returns the cause and, if that lies with the Alertmanagers, why tocsin did not notify itself.
 /// The first of these that applies is the cause:
@@ -89,12 +91,7 @@ fn delivery(evidence: &Evidence, is_shadow: bool) -> Option<Delivery<'_>> {
         _ => false,
     });
     let logged = logged.map(|found| (&*found.receiver, &*found.integration));
-    let mut targets = Vec::new();
-    for target in recorded().map(NotificationRecord::target).chain(logged) {
-        if !targets.contains(&target) {
-            targets.push(target);
-        }
-    }
+    let targets = distinct(recorded().map(NotificationRecord::target).chain(logged));
     let firsts =
         targets.iter().filter_map(|target| recorded().find(|record| record.target() == *target));
     let firsts: Vec<_> = firsts.collect();
@@ -204,7 +201,7 @@ fn forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
     }
     let statuses = &evidence.alertmanagers.statuses;
     let mutes: Option<Vec<_>> =
-        statuses.iter().map(|found| Some((&*found.url, upstream_mute(evidence, found)?))).collect();
+        statuses.iter().map(|found| Some((&*found.url, upstream_mute(found)?))).collect();
     let mute = mutes.and_then(|mutes| mutes.into_iter().next());
     // The rule engine may push to an Alertmanager that tocsin cannot reach.
     let others = evidence.alertmanagers.discovered.iter().map(|url| &**url);
@@ -229,19 +226,13 @@ fn silenced_throughout<'a>(evidence: &'a Evidence, url: &'a str) -> Option<Cause
     Some(Cause::SilencedUpstream { url, id: &silence.id, author: &silence.created_by })
 }
 
-pub(super) fn upstream_mute<'a>(
-    evidence: &'a Evidence,
-    found: &'a UpstreamStatus,
-) -> Option<UpstreamMute<'a>> {
-    let first = |list: &'a Option<Vec<String>>| list.as_ref()?.first().map(String::as_str);
-    if let Some(id) = first(&found.status.silenced_by) {
-        return Some(UpstreamMute::Silence { id, author: evidence.author_of(id) });
-    }
-    if let Some(source) = first(&found.status.inhibited_by) {
-        let name = evidence.alertmanagers.inhibitors.get(source);
-        return Some(UpstreamMute::Inhibition(name.map_or(source, String::as_str)));
-    }
-    first(&found.status.muted_by).map(UpstreamMute::TimeInterval)
+pub(super) fn upstream_mute(
+    UpstreamStatus { status, .. }: &UpstreamStatus,
+) -> Option<UpstreamMute> {
+    let first = |list: &Option<Vec<String>>| list.as_ref()?.first().map(SmolStr::new);
+    (first(&status.silenced_by).map(UpstreamMute::Silence))
+        .or_else(|| first(&status.inhibited_by).map(UpstreamMute::Inhibition))
+        .or_else(|| first(&status.muted_by).map(UpstreamMute::Time))
 }
 
 /// Returns why no Alertmanager has accepted the alert.

@@ -254,7 +254,6 @@ fn outage<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Caveat<'a>> {
 /// Finds an Alertmanager that mutes the alert although another one does not.
 fn muted_only_at(evidence: &Evidence) -> Option<Caveat<'_>> {
     let mut statuses = evidence.alertmanagers.statuses.iter();
-    let (url, mute) =
-        statuses.find_map(|found| Some((&found.url, upstream_mute(evidence, found)?)))?;
+    let (url, mute) = statuses.find_map(|found| Some((&found.url, upstream_mute(found)?)))?;
     Some(Caveat::MutedOnlyAt(url, mute))
 }

@@ -12,7 +12,7 @@ pub(super) fn not_escalated(evidence: &Evidence) -> impl Iterator<Item = NotEsca
         .iter()
         .flat_map(|route| route.escalations.iter().map(move |rule| (route, &**rule)));
     let is_asked = |rule: &Escalation| {
-        evidence.receiver.as_deref().is_none_or(|name| *name == *rule.to || *name == *rule.from)
+        evidence.is_asked_about(&rule.to) || evidence.is_asked_about(&rule.from)
     };
     rules
         .filter(move |(_, rule)| is_asked(rule) && sent_to(evidence, &rule.to).next().is_none())

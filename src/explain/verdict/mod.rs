@@ -11,7 +11,7 @@ mod types;
 
 pub(super) use types::{
     Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, MuteEffect,
-    NotEscalated, RuleKind, UnsentResolve, UpstreamMute, Verdict, Wait,
+    NotEscalated, RuleKind, UnsentResolve, Verdict, Wait,
 };
 
 use super::evidence::Evidence;

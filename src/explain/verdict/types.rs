@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::engine::{DecisionReason, Disagreement, RouteOptions};
 use crate::explain::evidence::{Evidence, Held, Mute, MuteKind};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
-use crate::model::{Confirmation, Escalation, Matcher, Silence, Timestamp};
+use crate::model::{Confirmation, Escalation, Matcher, Silence, Timestamp, UpstreamMute};
 
 /// Whether a receiver was notified that the alert fires, and why or why not.
 #[derive(Debug)]
@@ -63,7 +63,7 @@ pub(crate) enum Cause<'a> {
     /// These Alertmanagers accepted the alert. `mute` is set if all that responded mute it.
     Forwarded {
         urls: Vec<&'a str>,
-        mute: Option<(&'a str, UpstreamMute<'a>)>,
+        mute: Option<(&'a str, UpstreamMute)>,
     },
     /// What the Alertmanagers' notification logs show. The evidence has the details.
     Upstream(Kind),
@@ -140,18 +140,6 @@ pub(crate) struct Wait<'a> {
     /// When a timer ends.
     pub(crate) until: Option<Timestamp>,
     pub(crate) options: &'a RouteOptions,
-}
-
-/// What mutes an alert at an Alertmanager.
-#[derive(Debug)]
-pub(crate) enum UpstreamMute<'a> {
-    Silence {
-        id: &'a str,
-        author: Option<&'a str>,
-    },
-    /// The name or fingerprint of the source.
-    Inhibition(&'a str),
-    TimeInterval(&'a str),
 }
 
 /// Why it is unknown whether a receiver was notified.
@@ -294,7 +282,7 @@ pub(crate) enum Caveat<'a> {
     AlertmanagersReplaced,
     Outage(&'a Outage),
     /// The Alertmanager with this push URL mutes the alert, and another one does not.
-    MutedOnlyAt(&'a str, UpstreamMute<'a>),
+    MutedOnlyAt(&'a str, UpstreamMute),
     Downtime(&'a Gap),
 }
 

@@ -2,7 +2,7 @@
 
 use super::period::outage;
 use super::reasons::{phrase, withheld};
-use super::sentences::{Sentences, failure, muted, name, not_accepted};
+use super::sentences::{Sentences, failure, muted_now, name, not_accepted};
 use super::text::{capitalize, host, list, seconds, sentence, subject};
 use crate::explain::evidence::Mute;
 use crate::explain::verdict::{Cause, Caveat, MuteEffect, UnsentResolve};
@@ -102,7 +102,7 @@ impl Sentences<'_> {
             Caveat::Outage(found) => outage(found, self.zone),
             Caveat::MutedOnlyAt(url, mute) => format!(
                 "It is {} only at {}, so another Alertmanager may notify.",
-                muted(mute),
+                muted_now(self.evidence, mute),
                 host(url)
             ),
             Caveat::Downtime(gap) => sentence(&capitalize(&gap.to_string())),

@@ -27,8 +27,9 @@ enum Resolve {
 }
 
 impl Sentences<'_> {
-    /// Returns the sentences about what the Alertmanagers did. They are empty without `--delivery.confirm`.
-    pub(super) fn upstream(&self) -> Vec<String> {
+    /// Returns the sentences about the pages that the Alertmanagers missed, and about what else they
+    /// did. Both are empty without `--delivery.confirm`.
+    pub(super) fn upstream(&self) -> [Vec<String>; 2] {
         let notified = self.evidence.confirmations.notified.iter();
         let notified =
             grouped(notified.map(|(id, at)| {
@@ -38,11 +39,7 @@ impl Sentences<'_> {
             .iter()
             .map(|(at, names)| format!("Alertmanager notified {} {at}.", list(names)));
         let (notified, others) = (limited(notified.collect()), self.states(false));
-        [self.missed_upstream(), notified, others, self.muted_before()].concat()
-    }
-
-    pub(super) fn missed_upstream(&self) -> Vec<String> {
-        self.states(true)
+        [self.states(true), [notified, others, self.muted_before()].concat()]
     }
 
     /// Words the states in which a pager has missed the alert, or else the other ones.
@@ -202,7 +199,7 @@ fn limited(mut sentences: Vec<String>) -> Vec<String> {
 }
 
 /// Completes "The alert is".
-fn muted(evidence: &Evidence, mute: &UpstreamMute) -> String {
+pub(super) fn muted(evidence: &Evidence, mute: &UpstreamMute) -> String {
     match mute {
         UpstreamMute::Silence(id) => match evidence.author_of(id) {
             Some(author) => format!("silenced by {} (silence {id})", truncate_for_display(author)),
@@ -248,11 +245,11 @@ pub(super) fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str
 /// Returns the Alertmanagers' notifications and each change of a state.
 pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
     let upstream = &evidence.past.upstream;
-    let is_wanted = |name: &str| evidence.receiver.as_ref().is_none_or(|wanted| wanted == name);
+    let is_wanted = |name: &str| evidence.is_asked_about(name);
     let notified = |at, id: &IntegrationId, url: &str, what: &str, why: Option<&str>| {
         let text = format!("Alertmanager notified {}{what}", id.receiver);
         let why = why.map(|why| format!("; {why}")).unwrap_or_default();
-        let detail = format!("{}[{}]: in the log of {}{why}", id.kind, id.index, host(url));
+        let detail = format!("{}: in the log of {}{why}", id.short_name(), host(url));
         event(at, "notified", &text, &detail)
     };
     let sent = upstream.notifications.iter().enumerate();
@@ -321,7 +318,7 @@ pub(super) fn to_json(Confirmation { url, subject, state }: &Confirmation) -> Va
         json["receiver"] = json!(receiver);
     }
     if let Subject::Integration(id) = subject {
-        json["integration"] = json!(format!("{}[{}]", id.kind, id.index));
+        json["integration"] = json!(id.short_name());
     }
     match state {
         State::Waiting { accepted_at, deadline }

@@ -9,7 +9,9 @@ use super::caveats::warning;
 use super::sentences::Sentences;
 use super::text::{Zone, add_rule, gap_notes, list, route_name, seconds, verdict_text};
 use super::{confirmation, period, timeline};
-use crate::explain::evidence::{Evidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched};
+use crate::explain::evidence::{
+    Evidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
+};
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
 use crate::history::{Gap, NotificationRecord, Rule};
 use crate::model::{
@@ -47,7 +49,7 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
         },
         "verdict": verdict_json(evidence, &verdict, zone),
         "receivers": evidence.config.routing.receivers(),
-        "route": route_steps(&evidence.config.routing.routes),
+        "route": distinct(evidence.config.routing.routes.iter().flat_map(|route| &route.path)),
         "routes": evidence.routes().iter().map(|found| route(evidence, found)).collect::<Vec<_>>(),
         "next": timeline::next(evidence),
         "events": timeline::events(evidence, zone),
@@ -153,17 +155,6 @@ fn state(evidence: &Evidence) -> Value {
         evidence.current.is_some() || mute.until.is_some_and(|until| until > evidence.at)
     });
     mute.map_or_else(|| json!("firing"), |mute| json!(Kind::from(mute.kind)))
-}
-
-/// Returns the steps of all routes, each once.
-fn route_steps(routes: &[MatchedRoute]) -> Vec<&String> {
-    let mut steps = Vec::new();
-    for step in routes.iter().flat_map(|route| &route.path) {
-        if !steps.contains(&step) {
-            steps.push(step);
-        }
-    }
-    steps
 }
 
 fn route(evidence: &Evidence, route: &MatchedRoute) -> Value {

@@ -95,10 +95,8 @@ impl Sentences<'_> {
         let own = evidence.while_firing().find(|record| record.was_delivered());
         let own = own.map(|record| (record.at, &*record.receiver, reasons::sent(evidence, record)));
         let mut upstream = evidence.past.upstream.notifications.iter().enumerate();
-        let upstream = upstream.find(|(_, record)| {
-            record.firing
-                && evidence.receiver.as_ref().is_none_or(|it| **it == *record.integration.receiver)
-        });
+        let upstream =
+            upstream.find(|(_, it)| it.firing && evidence.is_asked_about(&it.integration.receiver));
         let upstream = upstream.map(|(index, record)| {
             (record.at, &*record.integration.receiver, why_sent(evidence, index).map(String::from))
         });

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use super::confirmation::muted;
 use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute};
 use crate::explain::verdict::{
-    Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, UpstreamMute, Verdict,
+    Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, Verdict,
 };
 use crate::history::NotificationRecord;
-use crate::model::{Escalation, quote, truncate_for_display};
+use crate::model::{Escalation, UpstreamMute, quote, truncate_for_display};
 
 /// Further failures are only counted.
 const MAX_FAILURES: usize = 3;
@@ -27,7 +28,6 @@ impl Sentences<'_> {
     /// Returns the verdict's statements, the most important first.
     pub(super) fn parts(&self) -> Vec<String> {
         let Verdict { cause, local, doubt, caveats, .. } = self.verdict;
-        let (upstream, deadlines) = (self.upstream(), self.deadlines());
         let mut doubt = doubt.as_ref();
         let mut parts = match cause {
             Cause::Delivered(delivery) => self.delivered(delivery),
@@ -38,8 +38,8 @@ impl Sentences<'_> {
                 .into_iter()
                 .chain([self.cause(cause)])
                 .collect(),
-            Cause::Upstream(_) => upstream,
-            _ => [vec![self.cause(cause)], upstream].concat(),
+            Cause::Upstream(_) => self.upstream().concat(),
+            _ => [vec![self.cause(cause)], self.upstream().concat()].concat(),
         };
         match local {
             Some(local) if self.evidence.config.routing.mode == Mode::Shadow => {
@@ -58,7 +58,7 @@ impl Sentences<'_> {
         }
         parts.extend(doubt.map(|doubt| self.doubt(doubt)));
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.extend([deadlines, self.before_interruption(), self.period()]);
+        parts.extend([self.deadlines(), self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());
         parts
     }
@@ -69,8 +69,7 @@ impl Sentences<'_> {
         if self.verdict.is_partial() {
             own.reverse();
         }
-        let (missed, mut others) = (self.missed_upstream(), self.upstream());
-        others.retain(|sentence| !missed.contains(sentence));
+        let [missed, mut others] = self.upstream();
         let upstream = self.evidence.confirmations.notified.first().zip(delivery.first);
         let is_upstream_first = upstream.is_some_and(|((_, at), own)| *at < own.at);
         if missed.is_empty()
@@ -174,7 +173,7 @@ impl Sentences<'_> {
             Cause::NotYet => self.not_yet(),
             Cause::NoEvidence => "No notification is recorded.".to_owned(),
             Cause::Forwarded { urls, mute } => self.forwarded(urls, mute.as_ref()),
-            Cause::Upstream(_) => self.upstream().join(" "),
+            Cause::Upstream(_) => self.upstream().concat().join(" "),
             Cause::SilencedUpstream { url, id, author } => {
                 format!(
                     "The alert {} silenced by {author} at {} (silence {id}).",
@@ -305,7 +304,7 @@ impl Sentences<'_> {
         format!("{by} after {after}{attempts}")
     }
 
-    fn forwarded(&self, urls: &[&str], mute: Option<&(&str, UpstreamMute<'_>)>) -> String {
+    fn forwarded(&self, urls: &[&str], mute: Option<&(&str, UpstreamMute)>) -> String {
         let pages: Vec<&str> = urls.iter().map(|url| ui_url(url)).collect();
         let mut parts = vec![format!("{} accepted the alert ({}).", hosts(urls), list(&pages))];
         let statuses = self.evidence.alertmanagers.statuses.iter();
@@ -313,9 +312,9 @@ impl Sentences<'_> {
         let mut receivers: Vec<_> = receivers.map(|name| truncate_for_display(name)).collect();
         receivers.sort_unstable();
         receivers.dedup();
-        parts
-            .extend(mute.map(|(url, mute)| format!("At {} it is now {}.", host(url), muted(mute))));
-        if mute.is_none() && !receivers.is_empty() {
+        if let Some((url, mute)) = mute {
+            parts.push(format!("At {} it is now {}.", host(url), muted_now(self.evidence, mute)));
+        } else if !receivers.is_empty() {
             let receiver = if receivers.len() == 1 { "receiver" } else { "receivers" };
             parts.push(format!("Alertmanager routes it to the {receiver} {}.", list(&receivers)));
         }
@@ -426,15 +425,12 @@ pub(super) fn failure(failure: &Failure<'_>) -> String {
     })
 }
 
-pub(super) fn muted(mute: &UpstreamMute<'_>) -> String {
+/// Like [`muted`], for what an Alertmanager reports at present.
+pub(super) fn muted_now(evidence: &Evidence, mute: &UpstreamMute) -> String {
     match mute {
-        UpstreamMute::Silence { id, author: Some(author) } => {
-            format!("silenced by {author} (silence {id})")
-        }
-        UpstreamMute::Silence { id, author: None } => format!("silenced (silence {id})"),
-        UpstreamMute::Inhibition(source) => format!("inhibited by {source}"),
         // The Alertmanager's API does not tell `mute_time_intervals` from `active_time_intervals`.
-        UpstreamMute::TimeInterval(name) => format!("muted during or outside of {name}"),
+        UpstreamMute::Time(name) => format!("muted during or outside of {name}"),
+        _ => muted(evidence, mute),
     }
 }
 

@@ -77,7 +77,7 @@ pub(crate) fn columns(subject: &Subject) -> (&str, String) {
         Subject::Alert => ("", String::new()),
         Subject::Pager => ("", PAGER.to_owned()),
         Subject::Receiver(name) => (name, String::new()),
-        Subject::Integration(id) => (&id.receiver, format!("{}[{}]", id.kind, id.index)),
+        Subject::Integration(id) => (&id.receiver, id.short_name()),
     }
 }
 

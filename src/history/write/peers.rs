@@ -42,7 +42,7 @@ impl RowWriter<'_> {
             let row = NotificationRow {
                 outcome: NotificationOutcome::delivered(alerts.iter().any(|(_, fires)| *fires)),
                 receiver: &group.receiver,
-                integration: format!("{}[{}]", integration.kind, integration.index),
+                integration: integration.short_name(),
                 reason: format!("by a peer of the cluster{which}{when}"),
                 rule: Cow::Borrowed(event.rules.route(group.route)),
                 escalation: event.rules.escalation(group.route),

@@ -83,7 +83,7 @@ impl<'a> NotificationRow<'a> {
         let duration = receipt.and_then(|receipt| i64::try_from(receipt.duration.as_millis()).ok());
         let row = Self {
             receiver: &request.integration.receiver,
-            integration: format!("{}[{}]", request.integration.kind, request.integration.index),
+            integration: request.integration.short_name(),
             why: if request.is_after_acknowledgement {
                 "acknowledgement ended"
             } else {
