@@ -7,7 +7,7 @@ mod classify;
 mod report;
 mod trial;
 
-pub(crate) use report::{CompareError, report};
+pub(crate) use report::report;
 
 #[cfg(test)]
 mod tests;

@@ -16,14 +16,6 @@ const MAX_LISTED: usize = 1000;
 /// The time for explaining differences. The older ones then have no reason.
 const EXPLAIN_BUDGET: Duration = Duration::from_secs(5);
 
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum CompareError {
-    #[error("The period exceeds the memory limit. Choose a shorter one with --since.")]
-    TooLarge,
-    #[error(transparent)]
-    History(#[from] HistoryError),
-}
-
 /// Compares the firings from `since`. `margin` is `--delivery.fallback-after`. Blocks on I/O.
 pub(crate) fn report(
     sources: &Sources,
@@ -32,10 +24,10 @@ pub(crate) fn report(
     since: Timestamp,
     margin: Duration,
     zone: &Zone,
-) -> Result<Value, CompareError> {
+) -> Result<Value, HistoryError> {
     history.flush();
     let gaps = history.gaps()?;
-    let period = history.shadow_period(since, sources.now)?.ok_or(CompareError::TooLarge)?;
+    let period = history.shadow_period(since, sources.now)?.ok_or(HistoryError::TooLarge)?;
     let causes = trial::causes(&period);
     let deadline = |labels: &LabelSet| longest_wait(sources, labels) + margin;
     let findings = trial::findings(&period, &causes, &gaps, &(since..sources.now), deadline);

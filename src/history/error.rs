@@ -15,6 +15,8 @@ pub enum HistoryError {
     Io(#[from] std::io::Error),
     #[error("the search timed out; use more specific matchers")]
     Timeout,
+    #[error("the period exceeds the memory limit; use a shorter --since")]
+    TooLarge,
     #[error(
         "the server uses a different history format; run the export with the same tocsin \
          version as the server"

@@ -41,22 +41,14 @@ impl Request {
     }
 }
 
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ReportError {
-    #[error("the period exceeds the memory limit; use a shorter --since")]
-    TooLarge,
-    #[error(transparent)]
-    History(#[from] HistoryError),
-}
-
 /// Builds the response of `GET /api/v1/report`. Blocks on I/O.
-pub(crate) fn report(history: &History, request: &Request) -> Result<Value, ReportError> {
+pub(crate) fn report(history: &History, request: &Request) -> Result<Value, HistoryError> {
     history.flush();
     let gaps = history.gaps()?;
     let configs = history.configs(request.previous_since(), request.until, &request.rules)?;
     let activity =
         history.activity(&request.both_periods(), problems::LATE_AFTER, &request.scope)?;
-    let activity = activity.ok_or(ReportError::TooLarge)?;
+    let activity = activity.ok_or(HistoryError::TooLarge)?;
     let coverage = coverage::Coverage::new(request, &activity, &gaps, &configs);
     Ok(json::render(request, &activity, coverage))
 }

@@ -9,11 +9,10 @@ use serde_json::{Value, json};
 
 use super::ack_matchers::{MAX_SETS, matcher_sets};
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
-use super::error::shutting_down;
+use super::error::{respond, shutting_down};
 use super::groups::{in_row, parse_states};
 use super::notifications::notifications;
 use super::selection::Selection;
-use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
@@ -57,10 +56,7 @@ pub(crate) async fn list(
             Ok(render(&table, &found, states.is_some()).to_string().into())
         })
     });
-    match result.await {
-        Ok(body) => json_with_etag(headers, body),
-        Err(rejection) => *rejection,
-    }
+    respond(headers, result.await)
 }
 
 /// `found` is ascending. With `covers_all`, the client has chosen the states to acknowledge.

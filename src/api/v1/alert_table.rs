@@ -425,3 +425,27 @@ fn muted_upstream(confirmations: &[Confirmation]) -> Option<AlertState> {
     });
     states.reduce(|first, other| other.and(first))?
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::ConfirmationSubject;
+
+    #[test]
+    fn an_alert_is_muted_upstream_only_if_every_integration_is() {
+        let of =
+            |state| Confirmation { url: "".into(), subject: ConfirmationSubject::Alert, state };
+        let paged = of(ConfirmationState::Confirmed { at: Timestamp::ZERO });
+        assert_eq!(muted_upstream(&[]), None);
+        for (mute, state) in [
+            (UpstreamMute::Silence("id".into()), AlertState::Silenced),
+            (UpstreamMute::Inhibition("00ff".into()), AlertState::Inhibited),
+            (UpstreamMute::Time("nights".into()), AlertState::Muted),
+        ] {
+            let muted = of(ConfirmationState::Muted(mute));
+            assert_eq!(muted_upstream(&[muted.clone(), muted.clone()]), Some(state));
+            assert_eq!(muted_upstream(&[muted.clone(), paged.clone()]), None);
+            assert_eq!(muted_upstream(&[paged.clone(), muted]), None);
+        }
+    }
+}

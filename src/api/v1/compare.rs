@@ -7,11 +7,11 @@ use std::time::Duration;
 use http::StatusCode;
 use serde_json::json;
 
-use super::error::{error_response, history_error, shutting_down};
+use super::error::{history_error, shutting_down};
 use super::params::{has_peers, time};
 use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
-use crate::compare::{CompareError, report};
+use crate::compare::report;
 use crate::daemon::{Handle, clock};
 use crate::explain::{Sources, Zone};
 
@@ -46,10 +46,8 @@ pub(crate) async fn get(
     let result = run_with_permit(permit, move || {
         let since = time(&query, "since")?.unwrap_or(sources.now - DEFAULT_PERIOD);
         let zone = Zone::named(query.last("tz"));
-        report(&sources, &history, unreceived, since, margin, &zone).map_err(|error| match &error {
-            CompareError::TooLarge => error_response(StatusCode::BAD_REQUEST, &error.to_string()),
-            CompareError::History(error) => history_error(error),
-        })
+        report(&sources, &history, unreceived, since, margin, &zone)
+            .map_err(|error| history_error(&error))
     });
     match result.await {
         Ok(report) => response::json(StatusCode::OK, format!("{report}\n")),

@@ -1,14 +1,24 @@
 //! The error responses of `/api/v1`: `{"error": "…"}`, with a message for the user.
 
-use http::StatusCode;
+use bytes::Bytes;
+use http::{HeaderMap, StatusCode};
 use serde_json::json;
 
+use crate::api::http::etag::json_with_etag;
 use crate::api::http::response::{self, Response};
 use crate::explain::{ExplainError, Zone, render_absence};
 use crate::history::HistoryError;
 
 pub(super) fn error_response(status: StatusCode, why: &str) -> Box<Response> {
     Box::new(response::json(status, format!("{}\n", json!({ "error": why }))))
+}
+
+/// Responds with a query's JSON body and its `ETag`, or with its error.
+pub(super) fn respond(
+    headers: &HeaderMap,
+    result: Result<impl Into<Bytes>, Box<Response>>,
+) -> Response {
+    result.map_or_else(|rejection| *rejection, |body| json_with_etag(headers, body))
 }
 
 pub(super) fn shutting_down() -> Box<Response> {
@@ -21,7 +31,7 @@ pub(super) fn history_disabled() -> Box<Response> {
 
 pub(super) fn history_error(error: &HistoryError) -> Box<Response> {
     let status = match error {
-        HistoryError::Timeout => StatusCode::BAD_REQUEST,
+        HistoryError::Timeout | HistoryError::TooLarge => StatusCode::BAD_REQUEST,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
     error_response(status, &error.to_string())

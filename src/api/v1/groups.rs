@@ -11,12 +11,12 @@ use http::{HeaderMap, StatusCode};
 use serde::Serialize;
 
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, Severity, who_notifies};
-use super::error::{error_response, shutting_down};
+use super::error::{error_response, respond, shutting_down};
 use super::facets::Facet;
 use super::notifications::{DISCOVERY_NAME, Notification, notifications, undelivered};
+use super::params::number;
 use super::selection::Selection;
 use super::silences::{Unreadable, unreadable};
-use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
@@ -116,10 +116,7 @@ pub(crate) async fn list(
             Ok(render(&table, &found, &options, &failing, durable))
         })
     });
-    match result.await {
-        Ok(body) => json_with_etag(headers, body),
-        Err(rejection) => *rejection,
-    }
+    respond(headers, result.await)
 }
 
 /// The failures that currently keep alerts from reaching Alertmanagers.
@@ -146,19 +143,13 @@ struct ListOptions {
 impl ListOptions {
     fn read(query: &Query) -> Result<Self, Box<Response>> {
         let text = |name| query.last(name).filter(|text| !text.is_empty());
-        let number = |name, default: usize| {
-            text(name).map_or(Ok(default), str::parse).map_err(|_error| {
-                let why = format!("{name} must be a non-negative integer");
-                error_response(StatusCode::BAD_REQUEST, &why)
-            })
-        };
         Ok(Self {
             states: parse_states(text("state").unwrap_or("firing,acknowledged"))?,
             group: text("group").map(str::to_owned),
-            limit: number("limit", DEFAULT_ROWS)?.min(MAX_ROWS),
+            limit: number(query, "limit")?.unwrap_or(DEFAULT_ROWS).min(MAX_ROWS),
             expand: text("expand").map(str::to_owned),
             open: text("open").map(str::to_owned),
-            offset: number("offset", 0)?,
+            offset: number(query, "offset")?.unwrap_or(0),
         })
     }
 }

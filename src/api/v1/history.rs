@@ -7,9 +7,8 @@ use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
 use super::alert_table::who_notifies;
-use super::error::{error_response, history_disabled, history_error, shutting_down};
-use super::params::{filter, has_peers, time};
-use crate::api::http::etag::json_with_etag;
+use super::error::{error_response, history_disabled, history_error, respond, shutting_down};
+use super::params::{filter, has_peers, number, time};
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
@@ -35,10 +34,7 @@ pub(crate) async fn list(
         let history = history.ok_or_else(history_disabled)?;
         find(&history, &live, &plans, &query, mode, has_peers)
     });
-    match result.await {
-        Ok(body) => json_with_etag(headers, body),
-        Err(rejection) => *rejection,
-    }
+    respond(headers, result.await)
 }
 
 fn find(
@@ -51,12 +47,7 @@ fn find(
 ) -> Result<String, Box<Response>> {
     let text =
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
-    let hours = text("hours").map_or(Ok(0), |hours| hours.parse::<u32>());
-    let hours = hours
-        .map_err(|_error| {
-            error_response(StatusCode::BAD_REQUEST, "hours must be a non-negative integer")
-        })?
-        .min(MAX_HOURS);
+    let hours = number::<u32>(query, "hours")?.unwrap_or(0).min(MAX_HOURS);
     let search = Search {
         labels: filter(query, mode)?,
         text: text("text").unwrap_or_default(),
@@ -65,9 +56,7 @@ fn find(
         only_failures: query.boolean("failures", false),
         since: time(query, "since")?,
         until: time(query, "at")?,
-        limit: text("limit").map(|text| text.parse()).transpose().map_err(|_error| {
-            error_response(StatusCode::BAD_REQUEST, "limit must be a non-negative integer")
-        })?,
+        limit: number(query, "limit")?,
         hours_from: (hours > 0).then(|| this_hour(clock::now()) - HOUR * (hours - 1)),
     };
     let gaps = history.gaps().map_err(|error| history_error(&error))?;
@@ -154,15 +143,11 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         ("alertmanager", json!(entry.alertmanager)),
         ("labels", json!(entry.labels.as_ref().filter(|_| with_labels))),
         ("groupLabels", json!(entry.group_labels.as_ref().map(LabelSet::shortened))),
+        ("fallback", json!(entry.fallback.then_some(true))),
+        ("matchesResolved", json!(entry.are_matches_resolved.then_some(true))),
     ];
     for (name, value) in optional.into_iter().filter(|(_, value)| !value.is_null()) {
         event[name] = value;
-    }
-    if entry.fallback {
-        event["fallback"] = json!(true);
-    }
-    if entry.are_matches_resolved {
-        event["matchesResolved"] = json!(true);
     }
     add_rule(&mut event, &entry.rule);
     event

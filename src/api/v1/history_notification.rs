@@ -5,9 +5,8 @@ use std::collections::HashSet;
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
-use super::error::{error_response, history_disabled, history_error};
+use super::error::{error_response, history_disabled, history_error, respond};
 use super::history::event;
-use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::run_query;
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
@@ -36,10 +35,7 @@ pub(crate) async fn get(daemon: &Handle, path: &str, headers: &HeaderMap) -> Res
         body["plan"] = json!(rules.plan().map(|plan| plan.definition()));
         Ok(body.to_string())
     });
-    match result.await {
-        Ok(body) => json_with_etag(headers, body),
-        Err(rejection) => *rejection,
-    }
+    respond(headers, result.await)
 }
 
 fn to_json(detail: &NotificationDetail) -> Value {

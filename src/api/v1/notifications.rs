@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::alert_table::{AlertTable, Entry, who_notifies};
 use crate::engine::{ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus};
@@ -47,11 +47,24 @@ pub(super) struct Notification {
     /// True if the line is about an Alertmanager or its receiver, and not about tocsin's own delivery.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     upstream: bool,
+    #[serde(flatten)]
+    summary: Summary,
+    /// How many alerts the line applies to. Absent if it applies to all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    count: Option<usize>,
+}
+
+/// The aggregate of the alerts that share one line.
+#[derive(Debug, Clone, Default, Serialize)]
+struct Summary {
+    #[serde(skip)]
+    alerts: usize,
     /// The kind of integration that is overdue.
     #[serde(skip_serializing_if = "Option::is_none")]
     integration: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    since: Option<String>,
+    /// The earliest acceptance of an alert that is overdue or misrouted.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "millis")]
+    since: Option<Timestamp>,
     /// True if the alert is muted because it is outside the active time intervals.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     outside: bool,
@@ -59,36 +72,29 @@ pub(super) struct Notification {
     silence: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<Arc<str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    at: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    until: Option<String>,
-    /// How many alerts the line applies to. Absent if it applies to all.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    count: Option<usize>,
-}
-
-/// The aggregate of the alerts that share one line.
-#[derive(Default)]
-struct Summary {
-    alerts: usize,
     /// The latest notification or acknowledgement.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "millis")]
     at: Option<Timestamp>,
     /// The earliest upcoming notification.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "millis")]
     next: Option<Timestamp>,
     /// The latest end of a silence or time interval.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "millis")]
     until: Option<Timestamp>,
-    /// The earliest acceptance of an alert that is overdue or misrouted.
-    since: Option<Timestamp>,
-    integration: Option<String>,
-    is_outside: bool,
-    silence: Option<Arc<str>>,
-    error: Option<Arc<str>>,
+}
+
+fn millis<S: Serializer>(at: &Option<Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
+    at.map(Timestamp::to_rfc3339_millis).serialize(serializer)
 }
 
 type Summaries = BTreeMap<(LineState, Arc<str>), Summary>;
+
+/// Counts an alert on a line, and returns the line.
+fn count(summaries: &mut Summaries, state: LineState, name: impl Into<Arc<str>>) -> &mut Summary {
+    let summary = summaries.entry((state, name.into())).or_default();
+    summary.alerts += 1;
+    summary
+}
 
 /// Returns one line for each state and receiver of the alerts at `indexes`: who was notified, who
 /// will be, and what mutes them.
@@ -113,15 +119,8 @@ pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notifi
             receiver: is_receiver.then(|| Arc::clone(&name)),
             by: (!is_receiver).then_some(name),
             upstream,
-            integration: summary.integration,
-            since: summary.since.map(Timestamp::to_rfc3339_millis),
-            outside: summary.is_outside,
-            silence: summary.silence,
-            error: summary.error,
-            at: summary.at.map(Timestamp::to_rfc3339_millis),
-            next: summary.next.map(Timestamp::to_rfc3339_millis),
-            until: summary.until.map(Timestamp::to_rfc3339_millis),
             count: (summary.alerts < indexes.len()).then_some(summary.alerts),
+            summary,
         }
     });
     let mut lines: Vec<_> = lines.collect();
@@ -150,8 +149,7 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
         name == other && (*state != LineState::Notified || state == kept)
     });
     for ((state, name), Confirmation { subject, state: found, .. }) in lines {
-        let summary = summaries.entry((state, name.into())).or_default();
-        summary.alerts += 1;
+        let summary = count(summaries, state, name);
         match found {
             ConfirmationState::Confirmed { at } => summary.at = summary.at.max(Some(*at)),
             ConfirmationState::Unknown(reason) => summary.error = Some(Arc::clone(reason)),
@@ -192,10 +190,7 @@ fn line_of(confirmation: &Confirmation) -> Option<(LineState, &str)> {
 fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: &Entry) -> bool {
     match &entry.held {
         Some(MuteReason::Silenced(silence)) => {
-            let summary = summaries
-                .entry((LineState::Silenced, silence.created_by.as_str().into()))
-                .or_default();
-            summary.alerts += 1;
+            let summary = count(summaries, LineState::Silenced, silence.created_by.as_str());
             if summary.until < Some(silence.ends_at) {
                 (summary.until, summary.silence) =
                     (Some(silence.ends_at), Some(silence.id.as_str().into()));
@@ -203,31 +198,24 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
             return false;
         }
         Some(MuteReason::Inhibited(by)) => {
-            summaries.entry((LineState::Inhibited, by.name().into())).or_default().alerts += 1;
+            count(summaries, LineState::Inhibited, by.name());
             return false;
         }
         None => {}
     }
     if let Some(acknowledgement) = &entry.acknowledgement {
-        let summary = summaries
-            .entry((LineState::Acknowledged, acknowledgement.created_by.as_str().into()))
-            .or_default();
-        summary.alerts += 1;
+        let summary =
+            count(summaries, LineState::Acknowledged, acknowledgement.created_by.as_str());
         summary.at = summary.at.max(Some(acknowledgement.starts_at));
     }
     let mut is_forwarded = table.live.delivery.is_none() || alert.is_covered;
     for (group, member, muted) in table.groups(entry) {
         if let Some(muted) = muted.filter(|_| !alert.is_covered) {
-            let summary =
-                summaries.entry((LineState::Muted, muted.names.as_str().into())).or_default();
-            summary.alerts += 1;
+            let summary = count(summaries, LineState::Muted, muted.names.as_str());
             summary.until = summary.until.max(muted.until);
-            summary.is_outside = muted.is_outside;
+            summary.outside = muted.is_outside;
         } else if !group.has_integrations() && !alert.is_covered {
-            summaries
-                .entry((LineState::Nobody, Arc::clone(&group.options.receiver)))
-                .or_default()
-                .alerts += 1;
+            count(summaries, LineState::Nobody, Arc::clone(&group.options.receiver));
         } else {
             is_forwarded |= add_receiver(summaries, group, alert, member);
         }
@@ -260,8 +248,7 @@ fn add_receiver(
     if kind == LineState::Sent {
         return true;
     }
-    let summary = summaries.entry((kind, Arc::clone(&group.options.receiver))).or_default();
-    summary.alerts += 1;
+    let summary = count(summaries, kind, Arc::clone(&group.options.receiver));
     summary.at = summary.at.max(at);
     summary.next = [summary.next, next].into_iter().flatten().min();
     summary.error = error.or_else(|| summary.error.take());
@@ -270,7 +257,7 @@ fn add_receiver(
 
 fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert) {
     if table.live.alertmanagers.is_empty() && who_notifies(&table.live) != "shadow" {
-        summaries.entry((LineState::Failed, DISCOVERY_NAME.into())).or_default().alerts += 1;
+        count(summaries, LineState::Failed, DISCOVERY_NAME);
     }
     let is_dropped =
         table.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, ForwardStatus::NotSent));
@@ -284,8 +271,7 @@ fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &Live
             ForwardStatus::NotSent if is_dropped => (LineState::Dropped, None),
             ForwardStatus::NotSent => continue,
         };
-        let summary = summaries.entry((kind, host(url).into())).or_default();
-        summary.alerts += 1;
+        let summary = count(summaries, kind, host(url));
         summary.error = error.or_else(|| summary.error.take());
     }
 }

@@ -1,5 +1,7 @@
 //! The query parameters and daemon state that several `/api/v1` handlers read.
 
+use std::str::FromStr;
+
 use http::StatusCode;
 
 use super::error::error_response;
@@ -23,6 +25,14 @@ pub(super) fn time(query: &Query, name: &str) -> Result<Option<Timestamp>, Box<R
     let text = query.last(name).filter(|text| !text.is_empty());
     text.map(Timestamp::parse).transpose().map_err(|error| {
         error_response(StatusCode::BAD_REQUEST, &format!("{name} is not a valid time: {error}"))
+    })
+}
+
+/// Parses an optional query parameter as an unsigned integer.
+pub(super) fn number<T: FromStr>(query: &Query, name: &str) -> Result<Option<T>, Box<Response>> {
+    let text = query.last(name).map(str::trim).filter(|text| !text.is_empty());
+    text.map(str::parse).transpose().map_err(|_error| {
+        error_response(StatusCode::BAD_REQUEST, &format!("{name} must be a non-negative integer"))
     })
 }
 

@@ -13,7 +13,7 @@ use crate::daemon::{Handle, clock};
 use crate::explain::check_receiver;
 use crate::history::Scope;
 use crate::model::{MatcherMode, Matchers, Timestamp};
-use crate::report::{ReportError, Request, report};
+use crate::report::{Request, report};
 
 const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
 
@@ -48,10 +48,7 @@ pub(crate) async fn get(
             must_page,
         };
         let request = Request { since, until, scope, zone, rules, confirms, has_peers };
-        let mut report = report(&history, &request).map_err(|error| match &error {
-            ReportError::TooLarge => error_response(StatusCode::BAD_REQUEST, &error.to_string()),
-            ReportError::History(error) => history_error(error),
-        })?;
+        let mut report = report(&history, &request).map_err(|error| history_error(&error))?;
         // A receiver that has been removed may still have pages, so this is only a note.
         let unknown = receiver.and_then(|name| check_receiver(&live, &plans, name).err());
         if let Some(notes) = report["notes"].as_array_mut() {

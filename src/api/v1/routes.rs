@@ -3,8 +3,7 @@
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
-use super::error::error_response;
-use crate::api::http::etag::json_with_etag;
+use super::error::{error_response, respond};
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
@@ -32,10 +31,7 @@ pub(crate) async fn show(
             matched.into_iter().filter_map(|index| plan.routes.get(index)).map(|route| &route.id);
         Ok(json!({ "tree": tree(plan, 0), "matched": matched.collect::<Vec<_>>() }).to_string())
     });
-    match result.await {
-        Ok(body) => json_with_etag(headers, body),
-        Err(rejection) => *rejection,
-    }
+    respond(headers, result.await)
 }
 
 /// Parses a list of `=` matchers as a label set.

@@ -9,9 +9,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
-use super::error::shutting_down;
+use super::error::{respond, shutting_down};
 use super::selection::Selection;
-use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
@@ -50,10 +49,7 @@ pub(crate) async fn silenced(
             Ok(body.to_string().into())
         })
     });
-    match result.await {
-        Ok(body) => json_with_etag(headers, body),
-        Err(rejection) => *rejection,
-    }
+    respond(headers, result.await)
 }
 
 /// A silence as in API v2, with the URL of its Alertmanager's UI.
@@ -107,8 +103,5 @@ pub(crate) async fn preview(
         let sample = sample.collect::<Vec<_>>();
         Ok(json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere }).to_string())
     });
-    match result.await {
-        Ok(body) => json_with_etag(headers, body),
-        Err(rejection) => *rejection,
-    }
+    respond(headers, result.await)
 }
