@@ -2,14 +2,13 @@
 
 use std::process::ExitCode;
 
-use anyhow::bail;
 use clap::Args;
 use jiff::tz::TimeZone;
 use serde_json::Value;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::{labels, target};
+use super::explain::{fetch, labels, list, target, text};
 use super::time::{Since, format_local, parse_since, zone};
 use crate::model::{printable, printable_line};
 
@@ -46,11 +45,7 @@ impl Compare {
         let since = self.since.start(jiff::Timestamp::now());
         let mut query = vec![("since", since.unwrap_or(jiff::Timestamp::UNIX_EPOCH).to_string())];
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
-        let (status, response) = self.connection.get("/api/v1/compare", &query)?;
-        if !status.is_success() {
-            let error = printable_line(text(&response["error"]));
-            bail!("{} returned {status}: {error}", self.connection.display_url());
-        }
+        let response = fetch(&self.connection, "/api/v1/compare", &query)?;
         if self.json {
             println!("{}", printable(&response.to_string()));
         } else {
@@ -84,56 +79,52 @@ fn render(response: &Value) -> String {
     sections.into_iter().flatten().collect::<Vec<_>>().join("\n")
 }
 
+/// Renders a list. Returns `None` if it is empty.
+fn table<const N: usize>(
+    rows: &Value,
+    headings: [&str; N],
+    cells: impl Fn(&Value) -> [String; N],
+) -> Option<String> {
+    let mut table = Table::new(&headings);
+    list(rows).for_each(|row| table.row(cells(row).map(|cell| printable_line(&cell))));
+    list(rows).next().map(|_| table.text())
+}
+
 fn differences(response: &Value) -> Option<String> {
-    let listed = response["differences"].as_array().filter(|listed| !listed.is_empty())?;
-    let mut table =
-        Table::new(&[&format!("Firing since ({})", zone()), "Only", "Receiver", "Alert", "Reason"]);
-    for one in listed {
-        let cells = [
+    let (listed, time) = (&response["differences"], format!("Firing since ({})", zone()));
+    let table = table(listed, [&time, "Only", "Receiver", "Alert", "Reason"], |one| {
+        [
             format_local(text(&one["startsAt"])),
             if one["only"] == "tocsin" { "tocsin" } else { "Alertmanager" }.to_owned(),
             target(one),
             labels(&one["labels"]),
             one["reason"].as_str().unwrap_or("see `tocsin explain`").to_owned(),
-        ];
-        table.row(cells.map(|cell| printable_line(&cell)));
-    }
+        ]
+    })?;
+    let listed = list(listed).count();
     let count = |field: &str| response["counts"][field].as_u64().unwrap_or_default();
-    match (count("onlyAlertmanager") + count("onlyTocsin")).saturating_sub(listed.len() as u64) {
-        0 => Some(table.text()),
-        older => Some(format!("{}{older} older differences are not listed.\n", table.text())),
+    match (count("onlyAlertmanager") + count("onlyTocsin")).saturating_sub(listed as u64) {
+        0 => Some(table),
+        older => Some(format!("{table}{older} older differences are not listed.\n")),
     }
 }
 
 fn unrendered(response: &Value) -> Option<String> {
-    let listed = response["unrendered"].as_array().filter(|listed| !listed.is_empty())?;
-    let mut table =
-        Table::new(&[&format!("Last not rendered ({})", zone()), "Receiver", "Alert", "Error"]);
-    for one in listed {
+    let time = format!("Last not rendered ({})", zone());
+    table(&response["unrendered"], [&time, "Receiver", "Alert", "Error"], |one| {
         let at = format_local(text(&one["lastAt"]));
-        let cells = [at, target(one), labels(&one["labels"]), text(&one["error"]).to_owned()];
-        table.row(cells.map(|cell| printable_line(&cell)));
-    }
-    Some(table.text())
+        [at, target(one), labels(&one["labels"]), text(&one["error"]).to_owned()]
+    })
 }
 
 fn unreceived(response: &Value) -> Option<String> {
-    let listed = response["unreceived"].as_array().filter(|listed| !listed.is_empty())?;
-    let mut table =
-        Table::new(&[&format!("Last notified ({})", zone()), "Receiver", "Alerts", "Group"]);
-    for one in listed {
-        let (at, group) = (format_local(text(&one["lastAt"])), text(&one["groupKey"]).to_owned());
-        table.row(
-            [at, target(one), one["alerts"].to_string(), group].map(|cell| printable_line(&cell)),
-        );
-    }
+    let time = format!("Last notified ({})", zone());
+    let table = table(&response["unreceived"], [&time, "Receiver", "Alerts", "Group"], |one| {
+        let at = format_local(text(&one["lastAt"]));
+        [at, target(one), one["alerts"].to_string(), text(&one["groupKey"]).to_owned()]
+    })?;
     Some(format!(
         "Alertmanager notified of alerts that the shadow never received. Send it the alerts of \
-         every rule engine.\n{}",
-        table.text()
+         every rule engine.\n{table}"
     ))
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use anyhow::bail;
+use anyhow::ensure;
 use clap::Args;
 use http::StatusCode;
 use jiff::Timestamp;
@@ -54,12 +54,8 @@ impl Explain {
         query.extend(self.verbose.then(|| ("verbose", "true".to_owned())));
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
         let (status, response) = self.connection.get("/api/v1/explain", &query)?;
-        if status != StatusCode::OK && status != StatusCode::NOT_FOUND {
-            bail!(
-                "{} returned {status}: {}",
-                self.connection.display_url(),
-                text(&response["error"])
-            );
+        if status != StatusCode::NOT_FOUND {
+            check_status(&self.connection, status, &response)?;
         }
         if self.json {
             println!("{}", printable(&response.to_string()));
@@ -68,6 +64,23 @@ impl Explain {
         }
         Ok(ExitCode::from(exit_code(&response["verdict"])))
     }
+}
+
+/// Sends a GET request to `/api/v1`, and fails with the server's error unless it returns 200.
+pub(super) fn fetch(
+    server: &Connection,
+    path: &str,
+    query: &[(&str, String)],
+) -> anyhow::Result<Value> {
+    let (status, response) = server.get(path, query)?;
+    check_status(server, status, &response)?;
+    Ok(response)
+}
+
+fn check_status(server: &Connection, status: StatusCode, response: &Value) -> anyhow::Result<()> {
+    let error = printable_line(text(&response["error"]));
+    ensure!(status == StatusCode::OK, "{} returned {status}: {error}", server.display_url());
+    Ok(())
 }
 
 fn exit_code(verdict: &Value) -> u8 {
@@ -247,11 +260,11 @@ pub(super) fn target(row: &Value) -> String {
     }
 }
 
-fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
+pub(super) fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-fn text(value: &Value) -> &str {
+pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 

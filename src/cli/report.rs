@@ -3,7 +3,6 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::bail;
 use clap::Args;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -11,7 +10,7 @@ use serde_json::Value;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::{labels, target};
+use super::explain::{fetch, labels, list, target, text};
 use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
 use crate::model::{format_duration, printable, printable_line};
@@ -71,11 +70,7 @@ impl Report {
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.until.map(|until| ("until", until.to_string())));
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
-        let (status, response) = self.connection.get("/api/v1/report", &query)?;
-        if !status.is_success() {
-            let error = printable_line(text(&response["error"]));
-            bail!("{} returned {status}: {error}", self.connection.display_url());
-        }
+        let response = fetch(&self.connection, "/api/v1/report", &query)?;
         let format = if self.markdown { Format::Markdown } else { Format::Text };
         let shown = if self.json { format!("{response}\n") } else { format.render(&response) };
         print!("{}", printable(&shown));
@@ -242,12 +237,4 @@ fn local_time(report: &Value, at: &Value) -> String {
     let zone = TimeZone::get(text(&report["timeZone"])).unwrap_or(TimeZone::UTC);
     let at = text(at).parse::<Timestamp>().unwrap_or_default();
     at.to_zoned(zone).strftime("%Y-%m-%d %H:%M").to_string()
-}
-
-fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::cli::explain::{list, text};
 use crate::history::describe_attempts;
 use crate::model::Timestamp;
 
@@ -74,12 +75,4 @@ fn result_with(entry: &Value, reason: &str) -> String {
 
 pub(super) fn time(value: &Value) -> Option<Timestamp> {
     Timestamp::parse(value.as_str()?).ok()
-}
-
-pub(super) fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-pub(super) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

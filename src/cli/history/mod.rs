@@ -10,15 +10,15 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use http::StatusCode;
 use serde_json::Value;
 
-use self::entry::{is_announcement, list, short_result, shown_time, text};
+use self::entry::{is_announcement, short_result, shown_time};
 use self::names::names;
 use crate::cli::amtool::Table;
 use crate::cli::connection::Connection;
+use crate::cli::explain::{fetch, list, text};
 use crate::cli::selector::selector;
 use crate::cli::time::{Since, format_local, parse_since, parse_time, zone};
 use crate::history;
@@ -142,15 +142,7 @@ impl History {
         query.extend(since.start(end).map(|since| ("since", since.to_string())));
         query.extend(self.until.map(|until| ("at", until.to_string())));
         query.push(("limit", limit.to_string()));
-        let (status, response) = self.connection.get("/api/v1/history", &query)?;
-        if status != StatusCode::OK {
-            bail!(
-                "{} returned {status}: {}",
-                self.connection.display_url(),
-                text(&response["error"])
-            );
-        }
-        Ok(response)
+        fetch(&self.connection, "/api/v1/history", &query)
     }
 
     /// Prints each new or changed event. A failed notification changes if a retry succeeds.
@@ -173,19 +165,15 @@ impl History {
                 }
             };
             is_down = false;
-            let mut lines = Vec::new();
             let mut known = HashSet::new();
             for event in events(&response).filter(|event| event["outcome"] != "pending") {
                 let key = event.to_string();
                 if !shown.contains(&key) {
-                    lines.push(row(event).join("  "));
+                    println!("{}", row(event).join("  "));
                 }
                 known.insert(key);
             }
             shown = known;
-            for line in lines {
-                println!("{line}");
-            }
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use super::entry::{clip, list, text};
+use super::entry::clip;
+use crate::cli::explain::{list, text};
 
 /// The limits of the column. `tocsin history show` lists every alert.
 const MAX_NAMES: usize = 3;

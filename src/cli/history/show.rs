@@ -4,14 +4,13 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use http::StatusCode;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::as_test::{RecordedAlert, RecordedEscalation, Scenario};
-use super::entry::{list, result, shown_time, text, time};
+use super::entry::{result, shown_time, time};
 use crate::cli::connection::Connection;
-use crate::cli::explain;
+use crate::cli::explain::{self, fetch, list, text};
 use crate::cli::time::format_local;
 use crate::engine::PlanDefinition;
 use crate::model::{LabelSet, printable, printable_line};
@@ -33,15 +32,7 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) fn run(&self) -> anyhow::Result<ExitCode> {
-        let (status, response) =
-            self.connection.get(&format!("/api/v1/history/{}", self.id), &[])?;
-        if status != StatusCode::OK {
-            bail!(
-                "{} returned {status}: {}",
-                self.connection.display_url(),
-                text(&response["error"])
-            );
-        }
+        let response = fetch(&self.connection, &format!("/api/v1/history/{}", self.id), &[])?;
         let requested = list(&response["notifications"]).next_back().context(UNEXPECTED_FORMAT)?;
         if !self.as_test {
             print!("{}", render(&response, requested));
