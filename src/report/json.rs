@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::coverage::{CURRENT, Counts, Coverage, Periods};
 use super::problems::{self, Problem};
-use super::{Request, pages, unnotified};
-use crate::history::{Activity, integration_name};
+use super::{Request, unnotified};
+use crate::history::{Activity, ActivityRecord, integration_name, one_per_page};
 use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
 
 /// An alert flaps if it fires again this soon after it resolved.
@@ -48,8 +48,12 @@ fn add_pages(report: &mut Value, request: &Request, activity: &Activity, periods
     let mut hours = [Counts::default(); 24];
     let (mut receivers, mut names) = (Tally::default(), Tally::default());
     let (mut escalations, mut listed) = (Tally::default(), Vec::<&str>::new());
-    pages::visit(&activity.notifications, |at, record| {
-        let Some(period) = periods.of(at) else { return };
+    let mut sent =
+        Vec::from_iter(activity.notifications.iter().filter(|it| it.delivered_at.is_some()));
+    sent.sort_by_key(|record| record.delivered_at);
+    for record in one_per_page(sent, ActivityRecord::part) {
+        let at = record.delivered_at.unwrap_or(record.at);
+        let Some(period) = periods.of(at) else { continue };
         let at = jiff::Timestamp::from_second(at.unix_seconds()).unwrap_or_default();
         hours[usize::from(request.zone.to_datetime(at).hour().unsigned_abs())][period] += 1;
         receivers.add(record.receiver.as_str(), period);
@@ -62,7 +66,7 @@ fn add_pages(report: &mut Value, request: &Request, activity: &Activity, periods
         {
             escalations.add((&rule.from, &record.receiver, &rule.when), period);
         }
-    });
+    }
     report["totals"]["pages"] = periods.json(receivers.total());
     report["totals"]["escalations"] = periods.json(escalations.total());
     report["hours"] = json!(hours.map(|counts| periods.json(counts)));
@@ -120,7 +124,7 @@ fn problem(activity: &Activity, problem: &Problem<'_>) -> Value {
     json!({
         "kind": if delay.is_some() { "late" } else { "undelivered" },
         "at": record.at.to_rfc3339_millis(),
-        "sender": if record.is_by_alertmanager { "alertmanager" } else { "tocsin" },
+        "sender": if record.is_upstream() { "alertmanager" } else { "tocsin" },
         "receiver": truncate_for_display(&record.receiver),
         "integration": integration_name(&record.integration),
         "alertname": truncate_for_display(name),

@@ -1,11 +1,10 @@
 //! Totals a period of the history for an on-call review, beside the period before it.
 //!
-//! `coverage` decides which figures are known. `pages`, `problems` and `unnotified` reduce the
+//! `coverage` decides which figures are known. `problems` and `unnotified` reduce the
 //! notifications, and `json` builds the response that the CLI and the web UI display.
 
 mod coverage;
 mod json;
-mod pages;
 mod problems;
 mod unnotified;
 

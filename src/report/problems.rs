@@ -54,7 +54,7 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
         };
         let problem = problems.entry((page.first, delay.is_some())).or_insert(new);
         problem.alerts.push(alert);
-        let instead = own.get(&(alert, starts_at)).filter(|_| record.is_by_alertmanager);
+        let instead = own.get(&(alert, starts_at)).filter(|_| record.is_upstream());
         problem.instead.extend(instead.into_iter().flatten());
         problem.delay = problem.delay.max(delay);
         problem.may_have_arrived |= page.may_have_arrived;
@@ -73,7 +73,7 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
                 continue;
             };
             let delay = delivered_at.since(records[page.first].at);
-            if delay > LATE_AFTER || record.is_by_alertmanager {
+            if delay > LATE_AFTER || record.is_upstream() {
                 add(page, key, Some(delay));
             }
         }
@@ -91,10 +91,10 @@ fn own_pages<'a>(
     starts: &Starts,
 ) -> HashMap<(u64, Timestamp), BTreeSet<&'a str>> {
     let mut pages: HashMap<_, BTreeSet<_>> = HashMap::new();
-    if !records.iter().any(|it| it.is_by_alertmanager && it.trouble.is_some()) {
+    if !records.iter().any(|it| it.is_upstream() && it.trouble.is_some()) {
         return pages;
     }
-    for record in records.iter().filter(|it| !it.is_by_alertmanager && it.delivered_at.is_some()) {
+    for record in records.iter().filter(|it| !it.is_upstream() && it.delivered_at.is_some()) {
         for (.., alert, start) in record.firing.iter().filter_map(|it| starts.key(record, *it)) {
             pages.entry((alert, start)).or_default().insert(record.receiver.as_str());
         }
@@ -124,6 +124,6 @@ impl Starts {
         let arrived = starts.partition_point(|(arrived_at, _)| *arrived_at <= record.at);
         let starts_at = starts.get(arrived.saturating_sub(1)).map_or(Timestamp::ZERO, |one| one.1);
         let (receiver, integration) = (record.receiver.as_str(), record.integration.as_str());
-        Some((record.is_by_alertmanager, receiver, integration, alert, starts_at))
+        Some((record.is_upstream(), receiver, integration, alert, starts_at))
     }
 }

@@ -15,6 +15,7 @@ use crate::history::format::schema::{millis, timestamp};
 use crate::history::format::texts::ContentReader;
 use crate::history::format::{blocks, forwarded};
 use crate::history::handle::History;
+use crate::history::pages::{PagePart, Sender};
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::types::RecordedFiring;
 use crate::history::write::receiver_tests::RECEIVER_TEST;
@@ -85,9 +86,7 @@ pub struct ActivityRecord {
     /// The flush, the time of a log entry, or the deadline that an Alertmanager missed.
     pub at: Timestamp,
     pub delivered_at: Option<Timestamp>,
-    pub is_by_alertmanager: bool,
-    /// False for a cluster peer's or an Alertmanager's.
-    pub is_own: bool,
+    pub sender: Sender,
     pub receiver: SmolStr,
     pub integration: SmolStr,
     /// True if it was sent only because alerts resolved.
@@ -328,15 +327,13 @@ fn record(
     if why == RECEIVER_TEST || escalated_when == Some(EscalateWhen::Acknowledged.as_str()) {
         return Ok(None);
     }
-    let is_by_alertmanager = entry.outcome.is_upstream();
     let is_resolve = why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str();
     let has_failed = entry.outcome == NotificationOutcome::Failed || entry.outcome.is_overdue();
     let answered_at = row.get::<_, Option<i64>>(2)?.unwrap_or(entry.at);
     let mut record = ActivityRecord {
         at: timestamp(entry.at),
         delivered_at: (!has_failed).then(|| timestamp(answered_at)),
-        is_by_alertmanager,
-        is_own: !why.is_empty(),
+        sender: Sender::of(entry.outcome, why),
         receiver: row.get_ref(3)?.as_str()?.into(),
         integration: row.get_ref(4)?.as_str()?.into(),
         is_resolve,
@@ -359,11 +356,21 @@ fn record(
 }
 
 impl ActivityRecord {
+    pub(crate) fn is_upstream(&self) -> bool {
+        self.sender == Sender::Alertmanager
+    }
+
+    pub(crate) fn part(&self) -> PagePart<'_> {
+        let Self { at, receiver, integration, sender, firing, .. } = self;
+        let alerts = firing.iter().copied().fold(0, u64::wrapping_add);
+        PagePart { at: *at, receiver, integration, sender: *sender, alerts }
+    }
+
     fn add_trouble(&mut self, row: &Row<'_>) -> rusqlite::Result<()> {
         let omitted = details::omitted(row)?;
         let error = if !omitted.is_empty() {
             "left out of a truncated message".to_owned()
-        } else if self.is_by_alertmanager {
+        } else if self.is_upstream() {
             self.at = timestamp(row.get("failed_at")?);
             row.get("reason")?
         } else {
