@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::episode::interrupted;
 use crate::engine::Plan;
-use crate::history::{AlertHistory, Rule};
+use crate::history::{AlertHistory, Rules};
 use crate::model::{
     Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, LabelSet, Timestamp,
 };
@@ -78,12 +78,13 @@ impl Confirmations {
 
     pub(super) fn with_routes(mut self, plans: &[Arc<Plan>], labels: &LabelSet) -> Self {
         for plan in plans {
+            let rules = Rules::default().for_plan(Some(plan));
             let matching = plan.routes.matching(labels).into_iter();
             self.routes.extend(matching.filter_map(|index| {
                 let options = &plan.routes.get(index)?.options;
                 Some(UpstreamRoute {
                     receiver: Arc::clone(&options.receiver),
-                    path: path(plan, index),
+                    path: rules.path(index),
                     group_wait: options.group_wait,
                     group_interval: options.group_interval,
                     repeat_interval: options.repeat_interval,
@@ -147,17 +148,6 @@ impl Confirmations {
         }
         self.notified.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
     }
-}
-
-fn path(plan: &Plan, index: usize) -> Vec<String> {
-    let parent = |child: &usize| plan.routes.iter().position(|it| it.children.contains(child));
-    let steps = std::iter::successors(Some(index), parent).filter(|index| *index > 0);
-    let steps = steps
-        .filter_map(|index| plan.routes.get(index))
-        .map(|route| route.matchers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
-    let mut path: Vec<String> = steps.chain([Rule::ROOT_ROUTE.to_owned()]).collect();
-    path.reverse();
-    path
 }
 
 /// Returns `None` if the subject is not a receiver or an integration.
