@@ -11,9 +11,10 @@ use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::harness::{
-    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_addr, full,
-};
+use crate::harness::{DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_addr};
+
+/// It must outlast the minute after which a peer first records its contact.
+const OUTAGE: Duration = Duration::from_mins(3);
 
 /// Makes standard error a full pipe that nothing reads.
 const UNREAD_LOG: [&str; 4] =
@@ -115,6 +116,17 @@ impl Deployment {
         .await;
         self.pages += 1;
     }
+
+    /// Pages every second, and at least once.
+    async fn page_for(&mut self, length: Duration) {
+        let began = Instant::now();
+        self.page().await;
+        while began.elapsed() < length {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            self.page().await;
+        }
+        println!("{:?} x{}: {} pages", self.mode, self.tocsins.len(), self.pages);
+    }
 }
 
 /// Runs `test` concurrently in every mode, alone and as a cluster of two.
@@ -124,15 +136,25 @@ async fn in_every_mode<F: Future<Output = ()> + Send + 'static>(test: impl Fn(Mo
     tests.collect::<JoinSet<()>>().join_all().await;
 }
 
-#[tokio::test]
-async fn an_unread_log_stops_neither_pages_nor_the_exit() {
-    in_every_mode(async |mode, size| {
+async fn page_with_an_unread_log(length: Duration) {
+    in_every_mode(|mode, size| async move {
         let unread = |builder: TocsinBuilder| builder.launched_by(&UNREAD_LOG);
         let mut deployment = Deployment::start(mode, size, unread).await;
-        deployment.page().await;
+        deployment.page_for(length).await;
         assert_eq!(deployment.tocsins[0].stop().await, Some(0), "{mode:?}");
     })
     .await;
+}
+
+#[tokio::test]
+async fn an_unread_log_stops_neither_pages_nor_the_exit() {
+    page_with_an_unread_log(Duration::ZERO).await;
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_an_unread_log_stops_no_page() {
+    page_with_an_unread_log(OUTAGE).await;
 }
 
 #[tokio::test]
@@ -168,9 +190,8 @@ async fn a_peer_starts_although_reading_a_state_file_hangs() {
     tocsin.wait_for_log(&["Cannot read the time of the last peer contact", "timed out"]).await;
 }
 
-/// It must outlast the minute after which a peer first records its contact.
 #[tokio::test]
-#[ignore = "takes over a minute"]
+#[ignore = "long"]
 async fn long_a_hung_disk_stops_no_page() {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::write(directory.path().join("hung.c"), HUNG_DISK).expect("a file");
@@ -179,7 +200,6 @@ async fn long_a_hung_disk_stops_no_page() {
     let compiled = cc.current_dir(&directory).output().await.expect("a C compiler");
     assert!(compiled.status.success(), "{compiled:?}");
     let library = directory.path().join("hung.so").display().to_string();
-    let outage = Duration::from_secs(if full() { 180 } else { 70 });
 
     in_every_mode(|mode, size| {
         let library = library.clone();
@@ -190,12 +210,7 @@ async fn long_a_hung_disk_stops_no_page() {
             .await;
             deployment.page().await;
             deployment.tocsins.iter().for_each(|tocsin| tocsin.set_file("hung", ""));
-            let began = Instant::now();
-            while began.elapsed() < outage {
-                deployment.page().await;
-                tokio::time::sleep(Duration::from_secs(1)).await;
-            }
-            println!("{mode:?} x{size}: {} pages", deployment.pages);
+            deployment.page_for(OUTAGE).await;
             for tocsin in &deployment.tocsins {
                 tocsin.wait_for_metric("tocsin_journal_durable", 0.0).await;
                 std::fs::remove_file(tocsin.directory().join("hung")).expect("a file");
