@@ -7,7 +7,7 @@ mod world;
 use std::time::Duration;
 
 use self::service::Service;
-use self::world::{GROUP_WAIT, Page, Requests, Scenario};
+use self::world::{GROUP_WAIT, Page, Request, Requests, Scenario};
 use crate::engine::tests::sim::{START, secs};
 
 /// When each of a group's firing or resolved notifications was delivered.
@@ -54,10 +54,10 @@ fn violations(scenario: &Scenario, requests: &Requests) -> Vec<String> {
         }
     }
     for group in (0..scenario.groups).map(|number| format!("s{number}")) {
-        let mut started = requests.get(&group).into_iter().flatten().map(|it| it.started);
+        let mut sent = requests.get(&group).into_iter().flatten();
         // As in Alertmanager, a peer applies silences before it waits for the others.
-        let muted_from = |at| secs(at) + secs(15) * (scenario.peers - 1);
-        if scenario.silenced_at.is_some_and(|at| started.any(|started| started > muted_from(at))) {
+        let wait = |it: &Request| secs(15) * if it.is_retry { 0 } else { scenario.peers - 1 };
+        if scenario.silenced_at.is_some_and(|at| sent.any(|it| it.started > secs(at) + wait(it))) {
             found.push(format!("{group} was sent under its silence"));
         }
         let is_owed = !matches!(scenario.service, Service::Bucket { .. });

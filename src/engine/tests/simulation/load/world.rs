@@ -48,6 +48,7 @@ pub(super) struct Page {
 #[derive(Debug, Clone)]
 pub(super) struct Request {
     pub(super) is_firing: bool,
+    pub(super) is_retry: bool,
     pub(super) started: Duration,
     pub(super) delivered: Option<Duration>,
     pub(super) is_cancelled: bool,
@@ -87,6 +88,7 @@ impl VirtualRun for Peer {
         let delivered = response.as_ref().filter(|response| response.is_delivered);
         shared.requests.entry(group.to_owned()).or_default().push(Request {
             is_firing: !notification.is_resolved(&notification.alerts[0]),
+            is_retry: notification.attempt > 1,
             started: self.now.since(START),
             delivered: delivered.map(|response| response.at.since(START)),
             is_cancelled: false,
