@@ -59,6 +59,7 @@ impl LocalDelivery {
                 self.firings.end(&key.group_key, *hash, entry.timestamp.min(now), &self.nflog);
             }
             self.forget_resolved(&key, &entry, now);
+            self.dispatcher.scheduler.peer_notified(&key);
             self.counts.entries_propagated += 1;
             self.outbox.push(Action::GossipEntry(key, entry));
         }

@@ -160,7 +160,7 @@ pub(super) fn attempt_ended(
 ) {
     let now = context.now;
     context.counts_of(&run.integration).add_request(outcome.error(), now);
-    context.scheduler.ended(run, &outcome, context.cluster.position, now);
+    context.scheduler.ended(run, &outcome, now);
     run.ticket.is_limited = outcome.rate_limit().is_some() && !context.scheduler.is_suspended;
     let retry_at = run.back_off(&outcome, now);
     let (error, reason, unconfirmed) = match outcome {

@@ -11,13 +11,28 @@ use crate::engine::dispatch::fallback::held::is_held;
 use crate::engine::dispatch::flush::{Flush, Phase, flush_timeout};
 use crate::model::Timestamp;
 
-pub(super) fn wait(flush: &mut Flush, context: &FlushContext<'_>) -> ControlFlow<()> {
+pub(super) fn wait(flush: &mut Flush, context: &mut FlushContext<'_>) -> ControlFlow<()> {
     let duration = peer_wait(context.cluster, context.plan.options().peer_timeout);
     flush.phase = Phase::Waiting(context.now + duration);
     if duration.is_zero() || flush.runs.is_empty() {
         ControlFlow::Continue(())
     } else {
+        await_pages(flush, context);
         ControlFlow::Break(())
+    }
+}
+
+/// Keeps this peer's backlog from using up a rate limit while an earlier peer sends a new page.
+fn await_pages(flush: &Flush, context: &mut FlushContext<'_>) {
+    if !context.scheduler.is_limited() {
+        return;
+    }
+    for run in &flush.runs {
+        let receipts = run.receipts(context.group, context.nflog);
+        let mut firing = flush.batch.firing(run.bit);
+        if firing.any(|alert| run.ticket.lacks(alert.hash) && !receipts.lists(alert.hash)) {
+            context.scheduler.await_peer(run, &context.group.key, context.now);
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -12,8 +13,8 @@ use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::GroupSlot;
 use crate::model::Timestamp;
 
-/// How long a page goes before the lane's other retries. In a cluster, the peers' backlogs take most
-/// of a shared limit, so it needs many attempts.
+/// How long a page goes before the lane's other retries. In a cluster, it competes with the peers'
+/// backlogs once their pauses have ended, and may need many attempts.
 const FRESH_FOR: Duration = Duration::from_mins(2);
 /// How long a rate-limited page makes lanes with a backlog pause.
 const URGENT_FOR: Duration = Duration::from_secs(15);
@@ -42,6 +43,9 @@ pub(super) struct LaneState {
     pub(super) pace: Pace,
     pause: Pause,
     pub(super) responses: Responses,
+    /// The newest page that an earlier peer has yet to deliver: its group key, and when it came due.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) awaited: Option<(Arc<str>, Timestamp)>,
 }
 
 #[derive(Debug, Default)]
@@ -117,19 +121,26 @@ impl Lane {
         (until > now).then_some((self.waiting(), until))
     }
 
-    /// Pauses a backlog while a smaller lane is `urgent`, because receivers often share a host and
-    /// its rate limit. Returns when the pause ends at the latest.
+    /// Until when an earlier peer may be retrying an urgent page of this lane.
+    pub(super) fn peer_urgency(&self, now: Timestamp) -> Option<Timestamp> {
+        Some(self.state.awaited.as_ref()?.1 + URGENT_FOR).filter(|until| *until > now)
+    }
+
+    /// Pauses a backlog while a smaller lane or a peer has an urgent page, because they often share a
+    /// rate limit. Returns when the pause ends at the latest.
     pub(super) fn make_room(
         &mut self,
         urgent: &[(usize, Timestamp)],
+        at_peer: Option<Timestamp>,
         now: Timestamp,
     ) -> Option<Timestamp> {
         let waiting = self.waiting();
         // The end of a rate-limited backlog still takes every token.
-        let has_backlog = waiting > MAX_WITHOUT_BACKLOG
-            || (self.state.pace.is_limited() && self.urgency(now).is_none());
+        let takes_tokens = self.state.pace.is_limited() && self.urgency(now).is_none();
+        let has_backlog = waiting > MAX_WITHOUT_BACKLOG || takes_tokens;
         let smaller = urgent.iter().filter(|(other, _)| has_backlog && *other < waiting);
-        self.state.pause.update(smaller.map(|(_, until)| *until).max(), now)
+        let until = smaller.map(|(_, until)| *until).chain(at_peer.filter(|_| takes_tokens)).max();
+        self.state.pause.update(until, now)
     }
 
     /// The run that starts next, and the earliest time for that.

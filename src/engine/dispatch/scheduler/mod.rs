@@ -10,6 +10,7 @@ mod pace;
 mod ticket;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -21,7 +22,7 @@ use super::group::GroupSlot;
 use super::local_delivery::LocalDelivery;
 use super::outbox::Outbox;
 use super::pipeline::driver::FlushEvent;
-use crate::model::{DeliveryOutcome, IntegrationId, Timestamp};
+use crate::model::{DeliveryOutcome, IntegrationId, LogKey, Timestamp};
 
 #[derive(Debug, Default)]
 pub(crate) struct Scheduler {
@@ -58,6 +59,21 @@ impl Scheduler {
         run.ticket.is_new || self.lanes.get(&run.integration).is_none_or(Lane::is_clear)
     }
 
+    pub(super) fn is_limited(&self) -> bool {
+        self.lanes.values().any(|lane| lane.state.pace.is_limited())
+    }
+
+    /// Makes room for a page that an earlier peer sends, until [`Self::peer_notified`].
+    pub(super) fn await_peer(&mut self, run: &IntegrationRun, group: &Arc<str>, now: Timestamp) {
+        self.lane(&run.integration).state.awaited = Some((Arc::clone(group), now));
+    }
+
+    pub(super) fn peer_notified(&mut self, key: &LogKey) {
+        if let Some(lane) = self.lanes.get_mut(&key.integration) {
+            lane.state.awaited.take_if(|(group, _)| *group == key.group_key);
+        }
+    }
+
     pub(super) fn started(&mut self, run: &IntegrationRun) {
         if !run.ticket.is_new {
             self.lane(&run.integration).state.pace.started(run.started);
@@ -69,12 +85,11 @@ impl Scheduler {
         &mut self,
         run: &IntegrationRun,
         outcome: &DeliveryOutcome,
-        position: u32,
         now: Timestamp,
     ) {
         if !self.is_suspended {
             let state = &mut self.lane(&run.integration).state;
-            state.pace.ended(run.started, outcome, position, now);
+            state.pace.ended(run.started, outcome, now);
             state.responses.ended(run.started, outcome, now);
         }
     }
@@ -95,6 +110,7 @@ impl Scheduler {
         self.lanes.retain(|_, lane| !lane.is_idle(now));
         let urgent: Vec<(usize, Timestamp)> =
             self.lanes.values().filter_map(|lane| lane.urgency(now)).collect();
+        let at_peer = self.lanes.values().filter_map(|lane| lane.peer_urgency(now)).max();
         let (mut first, mut wake_at) = (None, Timestamp::MAX);
         for (integration, lane) in &mut self.lanes {
             match lane.next_hang() {
@@ -102,7 +118,7 @@ impl Scheduler {
                 Some((at, _)) => wake_at = wake_at.min(at),
                 None => {}
             }
-            let paused_until = lane.make_room(&urgent, now);
+            let paused_until = lane.make_room(&urgent, at_peer, now);
             wake_at = wake_at.min(paused_until.unwrap_or(wake_at));
             match lane.next_turn(now) {
                 Some((at, _)) if at > now => wake_at = wake_at.min(at),

@@ -13,8 +13,6 @@ const MIN_GAP: Duration = Duration::from_micros(10);
 /// Also the cap on `Retry-After`. Maintenance pages often ask for an hour and are gone in a second.
 pub(super) const MAX_GAP: Duration = Duration::from_secs(30);
 const MAX_FRESH_GAP: Duration = Duration::from_secs(5);
-/// The resolution of `Retry-After`.
-const PEER_DELAY: Duration = Duration::from_secs(1);
 /// A lane pauses for at most `MAX_PAUSE` in each such period.
 const PAUSE_PERIOD: Duration = Duration::from_mins(1);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
@@ -42,7 +40,8 @@ impl Pace {
     }
 
     pub(super) fn next_start(&self, is_fresh: bool) -> Timestamp {
-        let cap = if is_fresh { MAX_FRESH_GAP.max(self.retry_after) } else { MAX_GAP };
+        let fresh_gap = if self.retry_after.is_zero() { MAX_FRESH_GAP } else { self.retry_after };
+        let cap = if is_fresh { fresh_gap } else { MAX_GAP };
         self.last_start + self.gap.min(cap)
     }
 
@@ -52,19 +51,8 @@ impl Pace {
         }
     }
 
-    /// `position` is this peer's in the cluster.
-    pub(super) fn ended(
-        &mut self,
-        started: Timestamp,
-        outcome: &DeliveryOutcome,
-        position: u32,
-        now: Timestamp,
-    ) {
-        if let Some(mut retry_after) = outcome.rate_limit() {
-            // All peers are told the same time. The first has the newest pages, so it goes first.
-            if !retry_after.is_zero() {
-                retry_after = retry_after.saturating_add(PEER_DELAY * position);
-            }
+    pub(super) fn ended(&mut self, started: Timestamp, outcome: &DeliveryOutcome, now: Timestamp) {
+        if let Some(retry_after) = outcome.rate_limit() {
             if !self.is_limited() {
                 self.last_start = now;
             }

@@ -37,9 +37,14 @@ pub(crate) struct Ticket {
 }
 
 impl Ticket {
+    /// Returns true if no earlier flush has tried to send the alert.
+    pub(in crate::engine) fn lacks(&self, hash: u64) -> bool {
+        self.known.binary_search(&hash).is_err()
+    }
+
     /// Begins a flush in which these alerts are `due`.
     pub(in crate::engine) fn begin(&mut self, mut due: impl Iterator<Item = u64>, now: Timestamp) {
-        if due.any(|hash| self.known.binary_search(&hash).is_err()) {
+        if due.any(|hash| self.lacks(hash)) {
             (self.due_at, self.place, self.is_new) = (Some(now), None, true);
             self.abandoned = self.abandoned.min(1);
         }

@@ -28,8 +28,8 @@ fn count(requests: &Requests) -> usize {
 /// How long a page may take from coming due, which is as soon as the service has capacity for it.
 fn allowance(scenario: &Scenario, due: u64) -> Duration {
     match scenario.service {
-        // The other peers know of no page until their wait ends, so their backlogs compete with it.
-        Service::Bucket { .. } => secs(15) * scenario.peers.pow(2),
+        // Any peer may be the one that gets a token, and each waits 15s longer.
+        Service::Bucket { .. } => secs(15) * scenario.peers,
         Service::Worker(each) => {
             (each * (scenario.groups as u32 + 1) + secs(GROUP_WAIT)).saturating_sub(secs(due))
                 + each
@@ -154,7 +154,7 @@ fn standalone() {
 fn a_cluster_of_three() {
     assert_eq!(simulate(3, 0..4), 0, "duplicates");
     // A short page competes with the backlogs of two peers.
-    simulate(3, [379, 3402, 4828]);
+    simulate(3, [379, 669, 3402, 4668, 4828]);
 }
 
 mod long_runs {
