@@ -21,8 +21,6 @@ pub(super) struct Checker {
     pub(super) disturbed_at: Timestamp,
     /// The last step in which an Alertmanager could not be read or sent to.
     unreadable_at: Timestamp,
-    /// The last step in which none could be sent to.
-    unreachable_at: Timestamp,
     /// How often an alert became overdue.
     pub(super) overdue: usize,
     /// Why each page was demanded.
@@ -50,8 +48,11 @@ struct Watched {
     earlier: Duration,
     /// How long the previous firing certainly waited, if this one followed it closely.
     credit: Duration,
-    /// The start of the last firing that closely followed an outage of all Alertmanagers.
-    after_outage_at: Timestamp,
+    /// The explicit end of the last firing that an Alertmanager accepted. Firings that none accepted
+    /// do not shorten the pause after it.
+    resolved_at: Option<Timestamp>,
+    /// The start of the last firing that was accepted more than a deadline after that.
+    renewed_at: Timestamp,
     was_overdue: bool,
     was_demanded: bool,
 }
@@ -68,7 +69,11 @@ impl Watched {
             fired_at: now - secs(STEP),
             excused_at: now,
             elsewhere_at: self.elsewhere_at,
-            after_outage_at: self.after_outage_at,
+            resolved_at: match self.accepted_at {
+                Some(_) => self.is_resolved.then_some(self.fired_until),
+                None => self.resolved_at.or_else(|| self.is_resolved.then_some(self.fired_until)),
+            },
+            renewed_at: self.renewed_at,
             long_pause: (self.is_resolved && pause + STEP > DEADLINE)
                 .then_some(self.fired_until..now)
                 .or(self.long_pause),
@@ -105,7 +110,7 @@ fn last_word<'a>(world: &'a World, name: &str) -> LastWord<'a> {
             _ if names.contains(&format!("-{name}")) => LastWord::Resolved(sent.at),
             LastWord::Firing(..) => LastWord::Omitted,
             // Another Alertmanager replaced the entry before it could be read.
-            LastWord::Resolved(at) if sent.at < at + secs(MINUTE) => LastWord::Omitted,
+            LastWord::Resolved(at) if sent.at <= world.next_read(at) => LastWord::Omitted,
             last => last,
         }
     })
@@ -139,9 +144,6 @@ impl Checker {
         if !world.alertmanagers.iter().all(|it| it.has(Link::ClusterPort) && it.has(Link::Push)) {
             self.unreadable_at = now;
         }
-        if !world.alertmanagers.iter().any(|it| it.has(Link::Push)) {
-            self.unreachable_at = now;
-        }
         for name in names {
             let stored = world.sidecar.engine.alerts().get(&labels_of(name));
             let mut watched = self.alerts.remove(name).unwrap_or_default();
@@ -157,10 +159,6 @@ impl Checker {
             {
                 if is_paused {
                     watched = watched.next(now, self.disturbed_at);
-                    // Firings that no Alertmanager accepted do not shorten a pause.
-                    if now <= self.unreachable_at + secs(DEADLINE) {
-                        watched.after_outage_at = watched.fired_at;
-                    }
                     // After a startup, an alert that was not resent in time continues its firing.
                     let is_restored = now < self.disturbed_at + secs(15 * MINUTE);
                     watched.was_overdue = is_restored && world.is_overdue(name);
@@ -194,7 +192,10 @@ impl Checker {
             watched.silenced_at = now;
         }
         if running().any(|it| it.has(Link::Push) && has_alert(it, name)) {
-            watched.accepted_at.get_or_insert(now);
+            let accepted_at = *watched.accepted_at.get_or_insert(now);
+            if watched.resolved_at.is_some_and(|at| accepted_at > at + secs(DEADLINE - STEP)) {
+                watched.renewed_at = watched.fired_at;
+            }
         }
         let stored = world.sidecar.engine.alerts().get(&labels);
         let is_valid = stored.is_some_and(|stored| now < stored.valid_until());
@@ -303,8 +304,7 @@ fn check_overdue(world: &World, name: &str, watched: &Watched) -> Result<(), Str
     // The log of an Alertmanager that is down cannot be read.
     let is_up = |sender: &Alertmanager| sender.has(Link::Push) && sender.has(Link::ClusterPort);
     let is_outdated = |at| {
-        watched.long_pause.as_ref().is_some_and(|pause| at < pause.end)
-            || at < watched.after_outage_at
+        watched.long_pause.as_ref().is_some_and(|pause| at < pause.end) || at < watched.renewed_at
     };
     match (&*receiver(world, name), last_word(world, name)) {
         ("null", _) => Err("overdue, but discarded".to_owned()),

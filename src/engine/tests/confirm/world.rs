@@ -125,6 +125,12 @@ impl World {
         self.sidecar.now.since(START).as_secs()
     }
 
+    /// When the logs are first read at or after `at`.
+    pub(super) fn next_read(&self, at: Timestamp) -> Timestamp {
+        let mut reads = (0..).map(|minute| START + secs(minute * MINUTE + self.read_phase));
+        reads.find(|read| *read >= at).unwrap()
+    }
+
     pub(super) fn fire(&mut self, name: &'static str) {
         let now = self.sidecar.now;
         let starts_at = *self.firing.entry(name).or_insert(now);
