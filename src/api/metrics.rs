@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use http::{Method, StatusCode};
 use prometheus::{
-    DEFAULT_BUCKETS, Encoder as _, HistogramOpts, HistogramVec, IntCounter, IntCounterVec,
-    IntGauge, Opts, Registry, TextEncoder, exponential_buckets,
+    DEFAULT_BUCKETS, Encoder as _, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts,
+    Registry, TextEncoder, exponential_buckets,
 };
 
 use super::http::response::{self, Response};
@@ -48,16 +48,6 @@ struct AlertmanagerMetrics {
 
 impl AlertmanagerMetrics {
     fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let durations = HistogramOpts::new(
-            "alertmanager_http_request_duration_seconds",
-            "Time to handle an HTTP request, by handler, method and status code.",
-        );
-        let durations = durations.buckets(DEFAULT_BUCKETS.to_vec());
-        let sizes = HistogramOpts::new(
-            "alertmanager_http_response_size_bytes",
-            "Body size of HTTP responses outside API v2, before compression.",
-        );
-        let sizes = sizes.buckets(exponential_buckets(100.0, 10.0, 7)?);
         let received = Opts::new(
             "alertmanager_alerts_received_total",
             "Alerts pushed to the API, by status. Includes invalid alerts.",
@@ -69,11 +59,18 @@ impl AlertmanagerMetrics {
         let invalid =
             Opts::new("alertmanager_alerts_invalid_total", "Pushed alerts that failed validation.");
         Ok(Self {
-            durations: register(
-                registry,
-                HistogramVec::new(durations, &["handler", "method", "code"])?,
+            durations: Instruments(registry).histograms(
+                "alertmanager_http_request_duration_seconds",
+                "Time to handle an HTTP request, by handler, method and status code.",
+                &["handler", "method", "code"],
+                DEFAULT_BUCKETS,
             )?,
-            sizes: register(registry, HistogramVec::new(sizes, &["handler", "method"])?)?,
+            sizes: Instruments(registry).histograms(
+                "alertmanager_http_response_size_bytes",
+                "Body size of HTTP responses outside API v2, before compression.",
+                &["handler", "method"],
+                &exponential_buckets(100.0, 10.0, 7)?,
+            )?,
             received: register(registry, received)?,
             invalid: register(
                 registry,
@@ -87,11 +84,6 @@ impl ApiMetrics {
     /// Registers the metrics. Fails if a name is already registered.
     pub fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let instruments = Instruments(registry);
-        let buckets = vec![0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10.0];
-        let durations = HistogramOpts::new(
-            "tocsin_http_request_duration_seconds",
-            "Time to handle an HTTP request, including the wait for the journal.",
-        );
         let in_flight = Opts::new(
             "alertmanager_http_requests_in_flight",
             "GET requests in progress that count towards --web.get-concurrency.",
@@ -120,9 +112,11 @@ impl ApiMetrics {
                 "HTTP requests handled, by handler, method and status code.",
                 &["handler", "method", "code"],
             )?,
-            durations: register(
-                registry,
-                HistogramVec::new(durations.buckets(buckets), &["handler"])?,
+            durations: instruments.histograms(
+                "tocsin_http_request_duration_seconds",
+                "Time to handle an HTTP request, including the wait for the journal.",
+                &["handler"],
+                &[0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10.0],
             )?,
             received: received_counters(instruments)?,
             rejected: rejected_counters(instruments)?,

@@ -1,12 +1,11 @@
 use std::time::Duration;
 
 use prometheus::{
-    Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
-    Opts, Registry,
+    Gauge, GaugeVec, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
 };
 
 use super::failures::{Failures, Listed};
-use crate::metrics::SummaryVec;
+use crate::metrics::{Instruments, SummaryVec, register};
 
 /// Service discovery metrics, under Prometheus's names, and the current errors. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -31,70 +30,43 @@ impl Metrics {
     ///
     /// Fails if a name is already registered.
     pub fn new(registry: &Registry) -> prometheus::Result<Self> {
-        let metrics = Self {
+        let instruments = Instruments(registry);
+        Ok(Self {
             failures: Failures::default(),
-            manager: ManagerMetrics::new()?,
-            file: FileMetrics::new()?,
-            http_failures: IntCounter::new(
+            manager: ManagerMetrics::new(registry)?,
+            file: FileMetrics::new(instruments)?,
+            http_failures: instruments.counter(
                 "prometheus_sd_http_failures_total",
                 "http_sd requests that failed or returned an invalid target list.",
             )?,
-            dns_lookups: IntCounter::new(
+            dns_lookups: instruments.counter(
                 "prometheus_sd_dns_lookups_total",
                 "Lookups of dns_sd names, one per name and refresh.",
             )?,
-            dns_lookup_failures: IntCounter::new(
+            dns_lookup_failures: instruments.counter(
                 "prometheus_sd_dns_lookup_failures_total",
                 "Lookups of dns_sd names that failed. NXDOMAIN does not count.",
             )?,
-            consul_failures: IntCounter::new(
+            consul_failures: instruments.counter(
                 "prometheus_sd_consul_rpc_failures_total",
                 "Consul queries that failed or returned an invalid response.",
             )?,
-            consul_duration: SummaryVec::new(
+            consul_duration: instruments.summaries(
                 "prometheus_sd_consul_rpc_duration_seconds",
                 "Time taken by Consul queries, including the time that they block.",
                 &["endpoint", "call"],
             )?,
-            kubernetes_events: IntCounterVec::new(
-                Opts::new(
-                    "prometheus_sd_kubernetes_events_total",
-                    "Kubernetes objects seen to be added, updated or deleted.",
-                ),
+            kubernetes_events: instruments.counters(
+                "prometheus_sd_kubernetes_events_total",
+                "Kubernetes objects seen to be added, updated or deleted.",
                 &["role", "event"],
             )?,
-            kubernetes_failures: IntCounter::new(
+            kubernetes_failures: instruments.counter(
                 "prometheus_sd_kubernetes_failures_total",
                 "Kubernetes list and watch requests that ended in an error.",
             )?,
-            refresh: RefreshVecs::new()?,
-        };
-        metrics.register(registry)?;
-        metrics.file.scan_duration.init(&[]);
-        Ok(metrics)
-    }
-
-    fn register(&self, registry: &Registry) -> prometheus::Result<()> {
-        registry.register(Box::new(self.manager.failed_configs.clone()))?;
-        registry.register(Box::new(self.manager.discovered_targets.clone()))?;
-        registry.register(Box::new(self.manager.received_updates.clone()))?;
-        registry.register(Box::new(self.manager.delayed_updates.clone()))?;
-        registry.register(Box::new(self.manager.sent_updates.clone()))?;
-        registry.register(Box::new(self.manager.last_update.clone()))?;
-        registry.register(Box::new(self.file.read_errors.clone()))?;
-        registry.register(Box::new(self.file.watcher_errors.clone()))?;
-        registry.register(Box::new(self.file.scan_duration.clone()))?;
-        registry.register(Box::new(self.file.mtime.clone()))?;
-        registry.register(Box::new(self.http_failures.clone()))?;
-        registry.register(Box::new(self.dns_lookups.clone()))?;
-        registry.register(Box::new(self.dns_lookup_failures.clone()))?;
-        registry.register(Box::new(self.consul_failures.clone()))?;
-        registry.register(Box::new(self.consul_duration.clone()))?;
-        registry.register(Box::new(self.kubernetes_events.clone()))?;
-        registry.register(Box::new(self.kubernetes_failures.clone()))?;
-        registry.register(Box::new(self.refresh.failures.clone()))?;
-        registry.register(Box::new(self.refresh.duration.clone()))?;
-        registry.register(Box::new(self.refresh.duration_histogram.clone()))
+            refresh: RefreshVecs::new(instruments)?,
+        })
     }
 
     /// Returns the metrics of one polling provider.
@@ -135,39 +107,37 @@ pub(super) struct ManagerMetrics {
 }
 
 impl ManagerMetrics {
-    fn new() -> prometheus::Result<Self> {
+    fn new(registry: &Registry) -> prometheus::Result<Self> {
         let opts = |name: &str, help: &str| Opts::new(name, help).const_label("name", "notify");
+        let counter = |name, help| register(registry, IntCounter::with_opts(opts(name, help))?);
+        let failed = opts(
+            "prometheus_sd_failed_configs",
+            "Discovery sections that could not be set up in the last config load.",
+        );
+        let targets = opts(
+            "prometheus_sd_discovered_targets",
+            "Targets of each Alertmanager entry, before relabeling.",
+        );
+        let last_update = opts(
+            "prometheus_sd_last_update_timestamp_seconds",
+            "Unix time at which the targets were last published to the notifier.",
+        );
         Ok(Self {
-            failed_configs: IntGauge::with_opts(opts(
-                "prometheus_sd_failed_configs",
-                "Discovery sections that could not be set up in the last config load.",
-            ))?,
-            discovered_targets: IntGaugeVec::new(
-                opts(
-                    "prometheus_sd_discovered_targets",
-                    "Targets of each Alertmanager entry, before relabeling.",
-                ),
-                &["config"],
-            )?,
-            received_updates: IntCounter::with_opts(opts(
+            failed_configs: register(registry, IntGauge::with_opts(failed)?)?,
+            discovered_targets: register(registry, IntGaugeVec::new(targets, &["config"])?)?,
+            received_updates: counter(
                 "prometheus_sd_received_updates_total",
                 "Batches of target groups that discovery providers have reported.",
-            ))?,
-            delayed_updates: IntCounter::with_opts(opts(
+            )?,
+            delayed_updates: counter(
                 "prometheus_sd_updates_delayed_total",
                 "Times that publishing targets was postponed because the notifier was busy.",
-            ))?,
-            sent_updates: IntCounter::with_opts(opts(
+            )?,
+            sent_updates: counter(
                 "prometheus_sd_updates_total",
                 "Times that the discovered targets were published to the notifier.",
-            ))?,
-            last_update: GaugeVec::new(
-                opts(
-                    "prometheus_sd_last_update_timestamp_seconds",
-                    "Unix time at which the targets were last published to the notifier.",
-                ),
-                &["config"],
             )?,
+            last_update: register(registry, GaugeVec::new(last_update, &["config"])?)?,
         })
     }
 }
@@ -182,26 +152,23 @@ pub(super) struct FileMetrics {
 }
 
 impl FileMetrics {
-    fn new() -> prometheus::Result<Self> {
+    fn new(instruments: Instruments<'_>) -> prometheus::Result<Self> {
         Ok(Self {
-            read_errors: IntCounter::new(
+            read_errors: instruments.counter(
                 "prometheus_sd_file_read_errors_total",
                 "Attempts to read or parse a file_sd file that failed.",
             )?,
-            watcher_errors: IntCounter::new(
+            watcher_errors: instruments.counter(
                 "prometheus_sd_file_watcher_errors_total",
                 "Errors from the file system watcher of file_sd.",
             )?,
-            scan_duration: SummaryVec::new(
+            scan_duration: instruments.summary(
                 "prometheus_sd_file_scan_duration_seconds",
                 "Time taken to read all files of a file_sd section.",
-                &[],
             )?,
-            mtime: GaugeVec::new(
-                Opts::new(
-                    "prometheus_sd_file_mtime_seconds",
-                    "Unix modification time of each file_sd file at its last successful read.",
-                ),
+            mtime: instruments.floats(
+                "prometheus_sd_file_mtime_seconds",
+                "Unix modification time of each file_sd file at its last successful read.",
                 &["filename"],
             )?,
         })
@@ -217,27 +184,23 @@ struct RefreshVecs {
 }
 
 impl RefreshVecs {
-    fn new() -> prometheus::Result<Self> {
+    fn new(instruments: Instruments<'_>) -> prometheus::Result<Self> {
         Ok(Self {
-            failures: IntCounterVec::new(
-                Opts::new(
-                    "prometheus_sd_refresh_failures_total",
-                    "Polls of a discovery source that ended in an error.",
-                ),
+            failures: instruments.counters(
+                "prometheus_sd_refresh_failures_total",
+                "Polls of a discovery source that ended in an error.",
                 &["mechanism", "config"],
             )?,
-            duration: SummaryVec::new(
+            duration: instruments.summaries(
                 "prometheus_sd_refresh_duration_seconds",
                 "Time taken to poll a discovery source, as quantiles.",
                 &["mechanism", "config"],
             )?,
-            duration_histogram: HistogramVec::new(
-                HistogramOpts::new(
-                    "prometheus_sd_refresh_duration_histogram_seconds",
-                    "Time taken to poll a discovery source, in buckets.",
-                )
-                .buckets(vec![0.01, 0.1, 1.0, 10.0]),
+            duration_histogram: instruments.histograms(
+                "prometheus_sd_refresh_duration_histogram_seconds",
+                "Time taken to poll a discovery source, in buckets.",
                 &["mechanism"],
+                &[0.01, 0.1, 1.0, 10.0],
             )?,
         })
     }

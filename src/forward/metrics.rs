@@ -7,11 +7,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use prometheus::{
-    CounterVec, GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntGaugeVec, Opts, Registry,
-};
+use prometheus::{CounterVec, GaugeVec, HistogramVec, IntCounter, IntGaugeVec, Opts, Registry};
 
-use crate::metrics::SummaryVec;
+use crate::metrics::{Instruments, SummaryVec, register};
 
 /// The forwarding metrics. Counters count alerts, not requests.
 #[derive(Debug)]
@@ -41,13 +39,11 @@ impl Metrics {
     /// Fails if a name is already registered.
     pub fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let label = &["alertmanager"];
-        let counter = |name: &str, help: &str| CounterVec::new(Opts::new(name, help), label);
-        let gauge = |name: &str, help: &str| GaugeVec::new(Opts::new(name, help), label);
-        let histogram = HistogramOpts::new(
-            "prometheus_notifications_latency_histogram_seconds",
-            "Duration of requests in which the Alertmanager accepted alerts, in buckets.",
-        );
-        let metrics = Self {
+        let instruments = Instruments(registry);
+        let counter =
+            |name, help| register(registry, CounterVec::new(Opts::new(name, help), label)?);
+        let gauge = |name, help| instruments.floats(name, help, label);
+        Ok(Self {
             sent: counter(
                 "prometheus_notifications_sent_total",
                 "Alerts that the Alertmanager accepted, including resends.",
@@ -68,20 +64,20 @@ impl Metrics {
                 "prometheus_notifications_queue_capacity",
                 "Queue size at which further alerts overflow to the store.",
             )?,
-            latency: SummaryVec::new(
+            latency: instruments.summaries(
                 "prometheus_notifications_latency_seconds",
                 "Duration of requests in which the Alertmanager accepted alerts, as quantiles.",
                 &["alertmanager"],
             )?,
-            latency_histogram: HistogramVec::new(
-                histogram.buckets(vec![0.01, 0.1, 1.0, 10.0]),
+            latency_histogram: instruments.histograms(
+                "prometheus_notifications_latency_histogram_seconds",
+                "Duration of requests in which the Alertmanager accepted alerts, in buckets.",
                 label,
+                &[0.01, 0.1, 1.0, 10.0],
             )?,
-            discovered: IntGaugeVec::new(
-                Opts::new(
-                    "prometheus_notifications_alertmanagers_discovered",
-                    "Targets that alerts are forwarded to, reachable or not.",
-                ),
+            discovered: instruments.gauges(
+                "prometheus_notifications_alertmanagers_discovered",
+                "Targets that alerts are forwarded to, reachable or not.",
                 &[],
             )?,
             behind: gauge(
@@ -92,25 +88,12 @@ impl Metrics {
                 "tocsin_alertmanager_failing",
                 "1 if the last request to the Alertmanager failed and will be retried.",
             )?,
-            inbox_overflows: IntCounter::new(
+            inbox_overflows: instruments.counter(
                 "tocsin_forward_inbox_overflows_total",
                 "Times that alerts arrived too fast to queue and were sent from the store later.",
             )?,
             users: Mutex::default(),
-        };
-        for vector in [&metrics.sent, &metrics.errors, &metrics.dropped] {
-            registry.register(Box::new(vector.clone()))?;
-        }
-        for vector in
-            [&metrics.queue_length, &metrics.queue_capacity, &metrics.behind, &metrics.failing]
-        {
-            registry.register(Box::new(vector.clone()))?;
-        }
-        registry.register(Box::new(metrics.latency.clone()))?;
-        registry.register(Box::new(metrics.latency_histogram.clone()))?;
-        registry.register(Box::new(metrics.discovered.clone()))?;
-        registry.register(Box::new(metrics.inbox_overflows.clone()))?;
-        Ok(metrics)
+        })
     }
 
     /// Initializes the series of an Alertmanager.

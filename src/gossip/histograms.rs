@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use prometheus::{HistogramOpts, HistogramVec, Registry};
+use prometheus::{DEFAULT_BUCKETS, HistogramVec, Registry};
 
 use super::state::StateKey;
+use crate::metrics::Instruments;
 
 /// The buckets of `alertmanager_cluster_pings_seconds`.
 const PING_BUCKETS: [f64; 7] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5];
@@ -19,25 +20,22 @@ pub struct Metrics {
 
 impl Metrics {
     pub fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let pings = HistogramOpts::new(
+        let pings = Instruments(registry).histograms(
             "alertmanager_cluster_pings_seconds",
             "Round-trip time of successful probes, by peer.",
-        )
-        .buckets(PING_BUCKETS.to_vec());
-        let oversize = HistogramOpts::new(
+            &["peer"],
+            &PING_BUCKETS,
+        )?;
+        let oversize = Instruments(registry).histograms(
             "alertmanager_oversize_gossip_message_duration_seconds",
             "Time taken to send one oversized change to all peers over TCP.",
-        );
-        let metrics = Self {
-            pings: HistogramVec::new(pings, &["peer"])?,
-            oversize: HistogramVec::new(oversize, &["key"])?,
-        };
-        registry.register(Box::new(metrics.pings.clone()))?;
-        registry.register(Box::new(metrics.oversize.clone()))?;
+            &["key"],
+            DEFAULT_BUCKETS,
+        )?;
         for key in StateKey::ALL {
-            metrics.oversize.with_label_values(&[key.as_str()]);
+            oversize.with_label_values(&[key.as_str()]);
         }
-        Ok(metrics)
+        Ok(Self { pings, oversize })
     }
 
     pub(super) fn observe_ping(&self, peer: &str, after: Duration) {

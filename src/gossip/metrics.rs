@@ -3,10 +3,12 @@
 use std::collections::HashMap;
 
 use prometheus::core::{Collector, Desc};
-use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
+use prometheus::proto::MetricFamily;
+use prometheus::proto::MetricType::{COUNTER, GAUGE};
 
 use super::peer::{Peer, Snapshot};
 use super::transport::TlsCounters;
+use crate::metrics::{family, sample};
 
 const MEMBERS_HELP: &str = "Peers in the cluster as this instance sees it, including itself.";
 
@@ -44,12 +46,8 @@ impl Collector for ClusterCollector {
             1.0,
         );
         let help = "Always 1. The peer label holds this instance's name in the cluster.";
-        families.add(
-            "alertmanager_cluster_peer_info",
-            help,
-            MetricType::GAUGE,
-            [(vec![("peer", &*self.peer.view().name)], 1.0)],
-        );
+        let info = sample(GAUGE, Some(("peer", &self.peer.view().name)), 1.0);
+        families.0.push(family("alertmanager_cluster_peer_info", help, GAUGE, vec![info]));
         gauges(&mut families, &snapshot);
         messages(&mut families, &snapshot);
         peers(&mut families, &snapshot);
@@ -65,56 +63,19 @@ impl Collector for ClusterCollector {
 struct Families(Vec<MetricFamily>);
 
 impl Families {
-    fn add<'a>(
-        &mut self,
-        name: &str,
-        help: &str,
-        kind: MetricType,
-        samples: impl IntoIterator<Item = (Vec<(&'a str, &'a str)>, f64)>,
-    ) {
-        let mut family = MetricFamily::default();
-        family.set_name(name.to_owned());
-        family.set_help(help.to_owned());
-        family.set_field_type(kind);
-        let metrics =
-            samples.into_iter().map(|(labels, value)| sample(kind, labels, value)).collect();
-        family.set_metric(metrics);
-        self.0.push(family);
-    }
-
     fn gauge(&mut self, name: &str, help: &str, value: f64) {
-        self.add(name, help, MetricType::GAUGE, [(vec![], value)]);
+        self.0.push(family(name, help, GAUGE, vec![sample(GAUGE, None, value)]));
     }
 
     fn counter(&mut self, name: &str, help: &str, value: u64) {
-        self.add(name, help, MetricType::COUNTER, [(vec![], value as f64)]);
+        self.0.push(family(name, help, COUNTER, vec![sample(COUNTER, None, value as f64)]));
     }
 
     fn by_label(&mut self, name: &str, help: &str, label: &'static str, values: &[(&str, u64)]) {
-        let samples = values.iter().map(|(of, value)| (vec![(label, *of)], *value as f64));
-        self.add(name, help, MetricType::COUNTER, samples);
+        let series =
+            values.iter().map(|&(of, value)| sample(COUNTER, Some((label, of)), value as f64));
+        self.0.push(family(name, help, COUNTER, series.collect()));
     }
-}
-
-fn sample(kind: MetricType, labels: Vec<(&str, &str)>, value: f64) -> Metric {
-    let pair = |(name, value): (&str, &str)| {
-        let mut pair = LabelPair::default();
-        pair.set_name(name.to_owned());
-        pair.set_value(value.to_owned());
-        pair
-    };
-    let mut metric = Metric::default();
-    metric.set_label(labels.into_iter().map(pair).collect());
-    if kind == MetricType::GAUGE {
-        let mut gauge = Gauge::default();
-        gauge.set_value(value);
-        metric.set_gauge(gauge);
-    } else {
-        let mut counter = Counter::default();
-        counter.set_value(value);
-        metric.set_counter(counter);
-    }
-    metric
 }
 
 fn gauges(families: &mut Families, snapshot: &Snapshot) {

@@ -1,12 +1,17 @@
 //! Metric helpers and the collectors that the `prometheus` crate lacks. Each module defines its own
 //! metrics.
 
+mod family;
 mod process;
 mod summary;
 
 use prometheus::core::Collector;
-use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, Result};
+use prometheus::{
+    Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
+    Opts, Registry, Result,
+};
 
+pub use family::{family, sample};
 pub use process::ProcessMetrics;
 pub use summary::SummaryVec;
 
@@ -34,11 +39,35 @@ impl Instruments<'_> {
         register(self.0, Gauge::new(name, help)?)
     }
 
+    pub fn floats(self, name: &str, help: &str, labels: &[&str]) -> Result<GaugeVec> {
+        register(self.0, GaugeVec::new(Opts::new(name, help), labels)?)
+    }
+
     pub fn counter(self, name: &str, help: &str) -> Result<IntCounter> {
         register(self.0, IntCounter::new(name, help)?)
     }
 
     pub fn counters(self, name: &str, help: &str, labels: &[&str]) -> Result<IntCounterVec> {
         register(self.0, IntCounterVec::new(Opts::new(name, help), labels)?)
+    }
+
+    pub fn histograms(
+        self,
+        name: &str,
+        help: &str,
+        labels: &[&str],
+        buckets: &[f64],
+    ) -> Result<HistogramVec> {
+        let options = HistogramOpts::new(name, help).buckets(buckets.to_vec());
+        register(self.0, HistogramVec::new(options, labels)?)
+    }
+
+    /// A summary without labels, which is exported before its first observation.
+    pub fn summary(self, name: &str, help: &str) -> Result<SummaryVec> {
+        self.summaries(name, help, &[]).inspect(|summary| summary.init(&[]))
+    }
+
+    pub fn summaries(self, name: &str, help: &str, labels: &[&str]) -> Result<SummaryVec> {
+        register(self.0, SummaryVec::new(name, help, labels)?)
     }
 }

@@ -4,9 +4,11 @@ use std::collections::HashMap;
 use std::fs::{read_dir, read_to_string};
 
 use prometheus::core::{Collector, Desc};
-use prometheus::proto::{Counter, Gauge, Metric, MetricFamily, MetricType};
+use prometheus::proto::{MetricFamily, MetricType};
 use rlimit::Resource;
 use rustix::param::{clock_ticks_per_second, page_size};
+
+use super::family::{family, sample};
 
 /// Reads the values from `/proc` on each scrape.
 #[derive(Debug)]
@@ -35,31 +37,13 @@ impl Collector for ProcessMetrics {
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
-        readings()
-            .into_iter()
-            .filter_map(|(name, help, value)| Some(family(name, help, value?)))
-            .collect()
+        let known = readings().into_iter().filter_map(|(name, help, value)| {
+            let kind =
+                if name.ends_with("_total") { MetricType::COUNTER } else { MetricType::GAUGE };
+            Some(family(name, help, kind, vec![sample(kind, None, value?)]))
+        });
+        known.collect()
     }
-}
-
-fn family(name: &str, help: &str, value: f64) -> MetricFamily {
-    let mut family = MetricFamily::default();
-    let mut metric = Metric::default();
-    family.set_name(name.to_owned());
-    family.set_help(help.to_owned());
-    if name.ends_with("_total") {
-        family.set_field_type(MetricType::COUNTER);
-        let mut counter = Counter::default();
-        counter.set_value(value);
-        metric.set_counter(counter);
-    } else {
-        family.set_field_type(MetricType::GAUGE);
-        let mut gauge = Gauge::default();
-        gauge.set_value(value);
-        metric.set_gauge(gauge);
-    }
-    family.set_metric(vec![metric]);
-    family
 }
 
 fn readings() -> [Reading; 10] {

@@ -5,8 +5,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use prometheus::core::{Collector, Desc};
-use prometheus::proto::{LabelPair, Metric, MetricFamily, MetricType, Quantile, Summary};
+use prometheus::proto::{Metric, MetricFamily, MetricType, Quantile, Summary};
 use tokio::time::Instant;
+
+use super::family::{family, label_pair};
 
 /// The window for quantiles, the same as client_golang's default.
 const WINDOW: Duration = Duration::from_secs(600);
@@ -19,9 +21,6 @@ const QUANTILES: [f64; 3] = [0.5, 0.9, 0.99];
 #[derive(Debug, Clone)]
 pub struct SummaryVec {
     desc: Desc,
-    name: String,
-    help: String,
-    labels: Vec<String>,
     /// Locked briefly for each observation and scrape.
     series: Arc<Mutex<BTreeMap<Vec<String>, Series>>>,
 }
@@ -41,9 +40,8 @@ impl SummaryVec {
     /// The name or a label is invalid.
     pub fn new(name: &str, help: &str, labels: &[&str]) -> prometheus::Result<Self> {
         let labels: Vec<String> = labels.iter().map(|&label| label.to_owned()).collect();
-        let desc = Desc::new(name.to_owned(), help.to_owned(), labels.clone(), HashMap::new())?;
-        let series = Arc::new(Mutex::new(BTreeMap::new()));
-        Ok(Self { desc, name: name.to_owned(), help: help.to_owned(), labels, series })
+        let desc = Desc::new(name.to_owned(), help.to_owned(), labels, HashMap::new())?;
+        Ok(Self { desc, series: Arc::default() })
     }
 
     /// Exports a series before its first observation.
@@ -55,15 +53,11 @@ impl SummaryVec {
     /// Records a sample in the series with these label values.
     pub fn observe(&self, values: &[&str], sample: f64) {
         let values = values.iter().map(|&value| value.to_owned()).collect();
-        let now = Instant::now();
         let mut all = self.series.lock().unwrap_or_else(PoisonError::into_inner);
         let series = all.entry(values).or_default();
         series.count += 1;
         series.sum += sample;
-        series.recent.push_back((now, sample));
-        if series.recent.len() > MAX_SAMPLES {
-            series.recent.pop_front();
-        }
+        series.remember(sample);
     }
 
     /// Advances a series to totals that were counted elsewhere. For quantiles, the mean of the new
@@ -77,10 +71,7 @@ impl SummaryVec {
         }
         let mean = (sum - series.sum) / (count - series.count) as f64;
         (series.count, series.sum) = (count, sum);
-        series.recent.push_back((Instant::now(), mean));
-        if series.recent.len() > MAX_SAMPLES {
-            series.recent.pop_front();
-        }
+        series.remember(mean);
     }
 
     pub fn remove(&self, values: &[&str]) {
@@ -90,6 +81,13 @@ impl SummaryVec {
 }
 
 impl Series {
+    fn remember(&mut self, sample: f64) {
+        self.recent.push_back((Instant::now(), sample));
+        if self.recent.len() > MAX_SAMPLES {
+            self.recent.pop_front();
+        }
+    }
+
     fn summary(&mut self, now: Instant) -> Summary {
         while self.recent.front().is_some_and(|(at, _)| now.duration_since(*at) > WINDOW) {
             self.recent.pop_front();
@@ -118,18 +116,9 @@ impl Collector for SummaryVec {
 
     fn collect(&self) -> Vec<MetricFamily> {
         let now = Instant::now();
-        let mut family = MetricFamily::default();
-        family.set_name(self.name.clone());
-        family.set_help(self.help.clone());
-        family.set_field_type(MetricType::SUMMARY);
         let mut all = self.series.lock().unwrap_or_else(PoisonError::into_inner);
         let metrics = all.iter_mut().map(|(values, series)| {
-            let pairs = self.labels.iter().zip(values).map(|(name, value)| {
-                let mut pair = LabelPair::default();
-                pair.set_name(name.clone());
-                pair.set_value(value.clone());
-                pair
-            });
+            let pairs = self.desc.variable_labels.iter().zip(values).map(label_pair);
             let mut metric = Metric::from_label(pairs.collect());
             metric.set_summary(series.summary(now));
             metric
@@ -138,8 +127,7 @@ impl Collector for SummaryVec {
         if metrics.is_empty() {
             return Vec::new();
         }
-        family.set_metric(metrics);
-        vec![family]
+        vec![family(&self.desc.fq_name, &self.desc.help, MetricType::SUMMARY, metrics)]
     }
 }
 

@@ -23,17 +23,12 @@ impl Handle {
         self.metrics.set_silent(&self.engine.silent_rule_engines());
         self.metrics.set_heartbeats(&self.heartbeats.borrow());
         self.metrics.set_unreadable(&self.unreadable.borrow());
-        self.metrics.set_journal(&self.journal.status(), &self.journal.stats());
+        self.metrics.journal.set(&self.journal.status(), &self.journal.stats());
         if let Some(history) = &self.history {
             self.metrics.set_history(&history.health());
         }
         self.metrics.update_log();
-        let reload = self.reloader.status();
-        self.metrics.set_reload(
-            reload.last_error.is_none(),
-            reload.last_success,
-            reload.hash as f64,
-        );
+        self.metrics.reload.set(&self.reloader.status());
         self.metrics.set_ready(self.ready.load(Ordering::Acquire));
         *self.metrics_updated_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(began);
     }

@@ -110,12 +110,6 @@ impl DeliveryMetrics {
         for (name, help) in ALWAYS_ZERO {
             instruments.counter(name, help)?;
         }
-        let processing = SummaryVec::new(
-            "alertmanager_dispatcher_alert_processing_duration_seconds",
-            "Time spent storing, routing and grouping accepted alerts.",
-            &[],
-        )?;
-        processing.init(&[]);
         Ok(Self {
             alertname_limit: instruments.gauge(
                 "alertmanager_alerts_per_alert_limit",
@@ -130,7 +124,10 @@ impl DeliveryMetrics {
                 "Alert updates passed to the dispatcher and to the inhibitor.",
                 &["subscriber"],
             )?,
-            processing: register(registry, processing)?,
+            processing: instruments.summary(
+                "alertmanager_dispatcher_alert_processing_duration_seconds",
+                "Time spent storing, routing and grouping accepted alerts.",
+            )?,
             alerts: instruments.gauges(
                 "alertmanager_alerts",
                 "Firing alerts in local delivery: active, suppressed or unprocessed.",
@@ -364,11 +361,7 @@ impl StateMetrics {
     fn new(registry: &Registry, state: &str, what: &str) -> Result<Self, prometheus::Error> {
         let name = |rest: &str| format!("alertmanager_{state}_{rest}");
         let counter = |rest: &str, help: String| Instruments(registry).counter(&name(rest), &help);
-        let summary = |rest: &str, help: String| {
-            let summary = register(registry, SummaryVec::new(&name(rest), &help, &[])?)?;
-            summary.init(&[]);
-            Ok::<_, prometheus::Error>(summary)
-        };
+        let summary = |rest: &str, help: String| Instruments(registry).summary(&name(rest), &help);
         let duration = HistogramOpts::new(
             name("query_duration_seconds"),
             format!("Latency of lookups in the {what}."),

@@ -6,13 +6,14 @@ use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Regist
 
 use super::log_queue;
 use super::stats::EngineStats;
+use crate::config::ReloadStatus;
 use crate::daemon::heartbeat::monitor::States;
 use crate::daemon::storage::unreadable::UnreadableFiles;
 use crate::engine::SilentRuleEngine;
 use crate::history::Health;
 use crate::journal::{Stats, Status};
 use crate::metrics::{Instruments, ProcessMetrics};
-use crate::model::{Outcome, Timestamp};
+use crate::model::Outcome;
 
 /// The Alertmanager version that the API reports. Clients use it to detect features, and some
 /// reject versions that they do not know. tocsin's own version is in `revision`.
@@ -21,7 +22,7 @@ pub const ALERTMANAGER_VERSION: &str = "0.35.0";
 /// Updated on each scrape.
 #[derive(Debug)]
 pub(crate) struct DaemonMetrics {
-    journal: JournalMetrics,
+    pub(crate) journal: JournalMetrics,
     store: StoreMetrics,
     history_dropped: IntCounter,
     log_dropped: IntCounter,
@@ -30,7 +31,7 @@ pub(crate) struct DaemonMetrics {
     receivers_failing: IntGaugeVec,
     last_delivered: IntGaugeVec,
     unreadable: IntGaugeVec,
-    reload: ReloadMetrics,
+    pub(crate) reload: ReloadMetrics,
     ready: IntGauge,
 }
 
@@ -47,14 +48,14 @@ struct StoreMetrics {
 }
 
 #[derive(Debug)]
-struct ReloadMetrics {
+pub(crate) struct ReloadMetrics {
     successful: [IntGauge; 2],
     success_seconds: [Gauge; 2],
     config_hash: Gauge,
 }
 
 #[derive(Debug)]
-struct JournalMetrics {
+pub(crate) struct JournalMetrics {
     durable: IntGauge,
     bytes: IntGaugeVec,
     totals: IntCounterVec,
@@ -129,16 +130,8 @@ impl DaemonMetrics {
         }
     }
 
-    pub(crate) fn set_reload(&self, successful: bool, last_success: Option<Timestamp>, hash: f64) {
-        self.reload.set(successful, last_success, hash);
-    }
-
     pub(crate) fn set_ready(&self, ready: bool) {
         self.ready.set(i64::from(ready));
-    }
-
-    pub(crate) fn set_journal(&self, status: &Status, stats: &Stats) {
-        self.journal.set(status, stats);
     }
 
     pub(crate) fn set_unreadable(&self, unreadable: &UnreadableFiles) {
@@ -252,16 +245,16 @@ impl ReloadMetrics {
         })
     }
 
-    fn set(&self, successful: bool, last_success: Option<Timestamp>, hash: f64) {
+    pub(crate) fn set(&self, status: &ReloadStatus) {
         for gauge in &self.successful {
-            gauge.set(i64::from(successful));
+            gauge.set(i64::from(status.last_error.is_none()));
         }
-        if let Some(time) = last_success {
+        if let Some(time) = status.last_success {
             for gauge in &self.success_seconds {
                 gauge.set(time.unix_seconds_f64().floor());
             }
         }
-        self.config_hash.set(hash);
+        self.config_hash.set(status.hash as f64);
     }
 }
 
@@ -290,7 +283,7 @@ impl JournalMetrics {
         })
     }
 
-    fn set(&self, status: &Status, stats: &Stats) {
+    pub(crate) fn set(&self, status: &Status, stats: &Stats) {
         self.durable.set(i64::from(status.is_durable()));
         let sizes = [
             ("log", stats.log_bytes),
