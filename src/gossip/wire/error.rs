@@ -61,3 +61,12 @@ pub enum WireError {
     #[error("damaged TLS transport frame")]
     Frame,
 }
+
+impl WireError {
+    pub(super) fn check_size(what: &'static str, found: usize, limit: usize) -> Result<(), Self> {
+        if found > limit {
+            return Err(Self::Limit { what, found: found as u64, limit: limit as u64 });
+        }
+        Ok(())
+    }
+}

@@ -69,13 +69,7 @@ impl FrameDecoder {
             return Ok(None);
         };
         let length = u32::from_le_bytes(*length) as usize;
-        if length > MAX_FRAME {
-            return Err(WireError::Limit {
-                what: "TLS transport frame",
-                found: length as u64,
-                limit: MAX_FRAME as u64,
-            });
-        }
+        WireError::check_size("TLS transport frame", length, MAX_FRAME)?;
         let Some(body) = body.get(..length) else { return Ok(None) };
         let message = MemberlistMessage::decode(body).or(Err(WireError::Frame))?;
         self.buffer.drain(..LENGTH_BYTES + length);

@@ -33,13 +33,7 @@ pub fn decompress(data: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
         let step = decoder.decode_bytes(rest, &mut plain[start..]);
         plain.truncate(start + step.consumed_out);
         rest = rest.get(step.consumed_in..).unwrap_or_default();
-        if plain.len() > limit {
-            return Err(WireError::Limit {
-                what: "decompressed message",
-                found: plain.len() as u64,
-                limit: limit as u64,
-            });
-        }
+        WireError::check_size("decompressed message", plain.len(), limit)?;
         match step.status {
             Ok(LzwStatus::Done) => return Ok(plain),
             Ok(LzwStatus::NoProgress) => return Err(WireError::Lzw("unexpected end")),

@@ -147,13 +147,7 @@ pub fn addr_bytes(ip: IpAddr) -> Vec<u8> {
 
 fn name(reader: &mut Reader<'_>) -> Result<String, WireError> {
     let name = reader.string()?;
-    if name.len() > MAX_NAME {
-        return Err(WireError::Limit {
-            what: "name",
-            found: name.len() as u64,
-            limit: MAX_NAME as u64,
-        });
-    }
+    WireError::check_size("name", name.len(), MAX_NAME)?;
     Ok(name)
 }
 
@@ -183,16 +177,13 @@ impl Source<'_> {
 
     fn write(&self, writer: &mut Writer<'_>) {
         if !self.addr.is_empty() {
-            writer.raw(b"SourceAddr");
-            writer.raw(self.addr);
+            writer.key(b"SourceAddr").raw(self.addr);
         }
         if !self.node.is_empty() {
-            writer.raw(b"SourceNode");
-            writer.raw(self.node.as_bytes());
+            writer.key(b"SourceNode").raw(self.node.as_bytes());
         }
         if self.port != 0 {
-            writer.raw(b"SourcePort");
-            writer.uint(self.port.into());
+            writer.key(b"SourcePort").uint(self.port.into());
         }
     }
 }
@@ -202,10 +193,8 @@ impl Ping {
         let source =
             Source { addr: &self.source_addr, node: &self.source_node, port: self.source_port };
         writer.map(2 + source.fields());
-        writer.raw(b"Node");
-        writer.raw(self.node.as_bytes());
-        writer.raw(b"SeqNo");
-        writer.uint(self.seq);
+        writer.key(b"Node").raw(self.node.as_bytes());
+        writer.key(b"SeqNo").uint(self.seq);
         source.write(writer);
     }
 
@@ -231,17 +220,12 @@ impl IndirectPing {
         let source =
             Source { addr: &self.source_addr, node: &self.source_node, port: self.source_port };
         writer.map(5 + source.fields());
-        writer.raw(b"Nack");
-        writer.bool(self.nack);
-        writer.raw(b"Node");
-        writer.raw(self.node.as_bytes());
-        writer.raw(b"Port");
-        writer.uint(self.port.into());
-        writer.raw(b"SeqNo");
-        writer.uint(self.seq);
+        writer.key(b"Nack").bool(self.nack);
+        writer.key(b"Node").raw(self.node.as_bytes());
+        writer.key(b"Port").uint(self.port.into());
+        writer.key(b"SeqNo").uint(self.seq);
         source.write(writer);
-        writer.raw(b"Target");
-        writer.raw(&self.target);
+        writer.key(b"Target").raw(&self.target);
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, WireError> {
@@ -267,10 +251,8 @@ impl IndirectPing {
 impl Ack {
     pub(super) fn write(&self, writer: &mut Writer<'_>) {
         writer.map(2);
-        writer.raw(b"Payload");
-        writer.optional(self.payload.as_deref());
-        writer.raw(b"SeqNo");
-        writer.uint(self.seq);
+        writer.key(b"Payload").optional(self.payload.as_deref());
+        writer.key(b"SeqNo").uint(self.seq);
     }
 
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, WireError> {
@@ -290,12 +272,9 @@ impl Ack {
 impl Accusation {
     fn write(&self, writer: &mut Writer<'_>) {
         writer.map(3);
-        writer.raw(b"From");
-        writer.raw(self.from.as_bytes());
-        writer.raw(b"Incarnation");
-        writer.uint(self.incarnation);
-        writer.raw(b"Node");
-        writer.raw(self.node.as_bytes());
+        writer.key(b"From").raw(self.from.as_bytes());
+        writer.key(b"Incarnation").uint(self.incarnation);
+        writer.key(b"Node").raw(self.node.as_bytes());
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, WireError> {
@@ -317,22 +296,15 @@ impl Alive {
     /// With `state`, writes a push/pull node, which has the key `Name` instead of `Node`.
     pub(super) fn write(&self, writer: &mut Writer<'_>, state: Option<u8>) {
         writer.map(6 + u8::from(state.is_some()));
-        writer.raw(b"Addr");
-        writer.raw(&self.addr);
-        writer.raw(b"Incarnation");
-        writer.uint(self.incarnation);
-        writer.raw(b"Meta");
-        writer.optional(self.meta.as_deref());
-        writer.raw(if state.is_some() { b"Name" } else { b"Node" });
-        writer.raw(self.node.as_bytes());
-        writer.raw(b"Port");
-        writer.uint(self.port.into());
+        writer.key(b"Addr").raw(&self.addr);
+        writer.key(b"Incarnation").uint(self.incarnation);
+        writer.key(b"Meta").optional(self.meta.as_deref());
+        writer.key(if state.is_some() { b"Name" } else { b"Node" }).raw(self.node.as_bytes());
+        writer.key(b"Port").uint(self.port.into());
         if let Some(state) = state {
-            writer.raw(b"State");
-            writer.uint(state.into());
+            writer.key(b"State").uint(state.into());
         }
-        writer.raw(b"Vsn");
-        writer.raw(&self.versions);
+        writer.key(b"Vsn").raw(&self.versions);
     }
 
     /// Also returns the state, which is 0 for an alive message.
@@ -371,10 +343,6 @@ impl Message {
             Self::Dead(_) => kind::DEAD,
             Self::User(_) => kind::USER,
         });
-        if let Self::User(payload) = self {
-            bytes.extend_from_slice(payload);
-            return bytes;
-        }
         let mut writer = Writer::new(&mut bytes);
         match self {
             Self::Ping(ping) => ping.write(&mut writer),
@@ -382,12 +350,11 @@ impl Message {
             Self::Ack(ack) => ack.write(&mut writer),
             Self::Nack(seq) => {
                 writer.map(1);
-                writer.raw(b"SeqNo");
-                writer.uint(*seq);
+                writer.key(b"SeqNo").uint(*seq);
             }
             Self::Suspect(accusation) | Self::Dead(accusation) => accusation.write(&mut writer),
             Self::Alive(alive) => alive.write(&mut writer, None),
-            Self::User(_) => {}
+            Self::User(payload) => bytes.extend_from_slice(payload),
         }
         bytes
     }

@@ -25,7 +25,13 @@ impl<'a> Writer<'a> {
         self.0.push(0x80 | (pairs & 0x0f));
     }
 
-    /// Writes a key, string or byte slice.
+    /// Writes a map key. Its value must follow.
+    pub fn key(&mut self, key: &[u8]) -> &mut Self {
+        self.raw(key);
+        self
+    }
+
+    /// Writes a string or byte slice.
     pub fn raw(&mut self, bytes: &[u8]) {
         match bytes.len() {
             len @ 0..=31 => self.0.push(0xa0 | len as u8),
@@ -157,10 +163,7 @@ impl<'a> Reader<'a> {
         what: &'static str,
         limit: usize,
     ) -> Result<Option<Vec<u8>>, WireError> {
-        let check = |len: usize| match len <= limit {
-            true => Ok(len),
-            false => Err(WireError::Limit { what, found: len as u64, limit: limit as u64 }),
-        };
+        let check = |len: usize| WireError::check_size(what, len, limit).map(|()| len);
         let count = match self.bytes.get(self.position) {
             Some(byte @ 0x90..=0x9f) => Some((1, usize::from(byte & 0x0f))),
             Some(0xdc) => Some((3, Reader::new(self.bytes, self.position + 1).number(2)? as usize)),

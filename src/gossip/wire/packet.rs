@@ -155,10 +155,8 @@ pub(super) fn compressed(plain: &[u8]) -> Vec<u8> {
     bytes.push(kind::COMPRESS);
     let mut writer = Writer::new(&mut bytes);
     writer.map(2);
-    writer.raw(b"Algo");
-    writer.uint(0);
-    writer.raw(b"Buf");
-    writer.raw(&data);
+    writer.key(b"Algo").uint(0);
+    writer.key(b"Buf").raw(&data);
     bytes
 }
 

@@ -68,16 +68,14 @@ impl StreamMessage {
                 bytes.push(kind::USER);
                 let mut writer = Writer::new(&mut bytes);
                 writer.map(1);
-                writer.raw(b"UserMsgLen");
-                writer.uint(u32::try_from(payload.len()).unwrap_or(u32::MAX));
+                writer.key(b"UserMsgLen").uint(u32::try_from(payload.len()).unwrap_or(u32::MAX));
                 bytes.extend_from_slice(payload);
             }
             Self::Error(text) => {
                 bytes.push(kind::ERR);
                 let mut writer = Writer::new(&mut bytes);
                 writer.map(1);
-                writer.raw(b"Error");
-                writer.raw(text.as_bytes());
+                writer.key(b"Error").raw(text.as_bytes());
             }
         }
         bytes
@@ -96,12 +94,9 @@ impl PushPull {
         bytes.push(kind::PUSH_PULL);
         let mut writer = Writer::new(bytes);
         writer.map(3);
-        writer.raw(b"Join");
-        writer.bool(self.join);
-        writer.raw(b"Nodes");
-        writer.uint(u32::try_from(self.nodes.len()).unwrap_or(u32::MAX));
-        writer.raw(b"UserStateLen");
-        writer.uint(u32::try_from(self.user_state.len()).unwrap_or(u32::MAX));
+        writer.key(b"Join").bool(self.join);
+        writer.key(b"Nodes").uint(u32::try_from(self.nodes.len()).unwrap_or(u32::MAX));
+        writer.key(b"UserStateLen").uint(u32::try_from(self.user_state.len()).unwrap_or(u32::MAX));
         for node in &self.nodes {
             node.alive.write(&mut writer, Some(node.state));
         }
@@ -165,15 +160,11 @@ impl StreamDecoder {
         }
         match self.read() {
             Ok(message) => Ok(Some(message)),
-            Err(WireError::Truncated { needed }) if needed <= self.limit => {
+            Err(WireError::Truncated { needed }) => {
+                WireError::check_size("message on a stream", needed, self.limit)?;
                 self.wanted = needed.max(self.buffer.len() + 1);
                 Ok(None)
             }
-            Err(WireError::Truncated { needed }) => Err(WireError::Limit {
-                what: "message on a stream",
-                found: needed as u64,
-                limit: self.limit as u64,
-            }),
             Err(err) => Err(err),
         }
     }
