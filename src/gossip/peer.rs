@@ -4,7 +4,6 @@
 //! handle is dropped.
 
 use std::collections::{BTreeMap, HashSet};
-use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -49,16 +48,6 @@ pub struct PeerOptions {
     pub seed: u64,
     /// Latency histograms.
     pub metrics: Option<Metrics>,
-}
-
-impl fmt::Debug for PeerOptions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PeerOptions")
-            .field("cluster", &self.cluster)
-            .field("listen", &self.listen)
-            .field("advertise", &self.advertise)
-            .finish_non_exhaustive()
-    }
 }
 
 impl PeerOptions {
@@ -140,7 +129,7 @@ const SUSPEND_THRESHOLD: Duration = Duration::from_millis(100);
 const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A handle to the cluster task. Cheap to clone.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub struct Peer {
     commands: mpsc::Sender<Command>,
     view: watch::Receiver<ClusterView>,
@@ -155,12 +144,6 @@ struct Shared {
     outgoing: Pending,
     changes: BTreeMap<StateKey, Pending>,
     snapshot: Mutex<Snapshot>,
-}
-
-impl fmt::Debug for Peer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Peer").field("view", &*self.view.borrow()).finish_non_exhaustive()
-    }
 }
 
 impl Peer {
@@ -568,11 +551,7 @@ impl Node {
         }
         if members_changed || self.viewer.borrow().status != self.cluster.status() {
             let view = view_of(&self.cluster);
-            self.viewer.send_if_modified(|current| {
-                let changed = *current != view;
-                *current = view;
-                changed
-            });
+            self.viewer.send_if_modified(|current| std::mem::replace(current, view) != *current);
         }
     }
 

@@ -78,7 +78,7 @@ impl Cluster {
         self.queue_chunks(to, rest);
         let nodes = self.members.node_states();
         let request = StreamMessage::PushPull(PushPull { join: join.is_some(), nodes, user_state });
-        self.dial(to, request, true, Purpose::Exchange { to, join });
+        self.dial(to, request, Purpose::Exchange { to, join });
     }
 
     fn count_full_state_sent(&mut self, bytes: usize) {

@@ -389,27 +389,21 @@ impl Cluster {
         self.counters.states.entry(key).or_default()
     }
 
-    fn dial(
-        &mut self,
-        to: SocketAddr,
-        request: StreamMessage,
-        reply: bool,
-        purpose: Purpose,
-    ) -> DialId {
+    fn dial(&mut self, to: SocketAddr, request: StreamMessage, purpose: Purpose) -> DialId {
         let timeout = self.options.membership.tcp_timeout;
-        self.dial_within(to, request, reply, purpose, timeout)
+        self.dial_within(to, request, purpose, timeout)
     }
 
     fn dial_within(
         &mut self,
         to: SocketAddr,
         request: StreamMessage,
-        reply: bool,
         purpose: Purpose,
         timeout: Duration,
     ) -> DialId {
         self.next_dial += 1;
         let id = DialId(self.next_dial);
+        let reply = matches!(purpose, Purpose::TcpPing { .. } | Purpose::Exchange { .. });
         self.dials.insert(id, purpose);
         self.outputs.push_back(Output::Dial { id, to, request, reply, timeout });
         id
@@ -424,7 +418,7 @@ impl Cluster {
                 }
                 membership::Output::TcpPing { to, ping, timeout } => {
                     let purpose = Purpose::TcpPing { seq: ping.seq };
-                    self.dial_within(to, StreamMessage::Ping(ping), true, purpose, timeout);
+                    self.dial_within(to, StreamMessage::Ping(ping), purpose, timeout);
                 }
                 membership::Output::PushPull { to } => self.exchange(to, None),
                 membership::Output::User(payload) => self.handle_update(now, payload),

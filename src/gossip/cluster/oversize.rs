@@ -39,8 +39,7 @@ impl Cluster {
         let Some(part) = queue.waiting.pop_front() else { return };
         queue.started = now.elapsed;
         for to in self.peer_addrs() {
-            let id =
-                self.dial(to, StreamMessage::User(part.clone()), false, Purpose::Oversize { key });
+            let id = self.dial(to, StreamMessage::User(part.clone()), Purpose::Oversize { key });
             self.oversize.entry(key).or_default().in_flight.insert(id);
             self.state_counters(key).oversize_sent += 1;
             self.counters.oversize_updates_sent += 1;
@@ -75,7 +74,7 @@ impl Cluster {
         }
         if let Some((to, part)) = self.chunks.pop_front() {
             self.chunk_in_flight = true;
-            self.dial(to, StreamMessage::User(part), false, Purpose::Chunk);
+            self.dial(to, StreamMessage::User(part), Purpose::Chunk);
         }
     }
 }

@@ -63,6 +63,15 @@ enum Kind {
     Tls(tls::Tls),
 }
 
+impl Kind {
+    fn tls(&self) -> Option<Arc<tls::Endpoint>> {
+        match self {
+            Self::Plain(_) => None,
+            Self::Tls(tls) => Some(Arc::clone(&tls.endpoint)),
+        }
+    }
+}
+
 /// The open sockets. Dropping it closes them.
 #[derive(Debug)]
 pub(super) struct Transport {
@@ -103,11 +112,7 @@ impl Transport {
             }
         };
         let listening = listener.local_addr().map_err(listen)?;
-        let acceptor = match &kind {
-            Kind::Plain(_) => None,
-            Kind::Tls(tls) => Some(tls.acceptor()),
-        };
-        tasks.push(accept(listener, shared.clone(), acceptor));
+        tasks.push(accept(listener, shared.clone(), kind.tls()));
         Ok((Self { shared, kind, listening, _tasks: tasks }, arrivals))
     }
 
@@ -143,10 +148,7 @@ impl Transport {
         timeout: Duration,
     ) -> impl Future<Output = Result<Option<StreamMessage>, String>> + Send + use<> {
         let shared = self.shared.clone();
-        let tls = match &self.kind {
-            Kind::Plain(_) => None,
-            Kind::Tls(tls) => Some(tls.connector()),
-        };
+        let tls = self.kind.tls();
         async move {
             let exchange = async {
                 let connection = TcpStream::connect(to).await.map_err(|err| err.to_string())?;
@@ -173,10 +175,7 @@ impl Transport {
 
     /// `None` without TLS.
     pub(super) fn tls_counters(&self) -> Option<TlsCounters> {
-        match &self.kind {
-            Kind::Plain(_) => None,
-            Kind::Tls(tls) => Some(tls.counters()),
-        }
+        self.kind.tls().map(|tls| tls.counters().clone())
     }
 }
 
@@ -221,7 +220,7 @@ fn receive_packets(udp: Arc<UdpSocket>, shared: Arc<Shared>) -> AbortOnDropHandl
 fn accept(
     listener: TcpListener,
     shared: Arc<Shared>,
-    tls: Option<tls::Acceptor>,
+    tls: Option<Arc<tls::Endpoint>>,
 ) -> AbortOnDropHandle<()> {
     AbortOnDropHandle::new(tokio::spawn(async move {
         let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));

@@ -152,38 +152,27 @@ impl<'a> MessageReader<'a> {
 
     async fn feed(&mut self, bytes: &[u8]) -> Result<Option<StreamMessage>, ReadError> {
         let Some(mut decoder) = self.decoder.take() else { return Err(ReadError::Closed) };
-        let outcome = match (self.permit.is_some(), decoder.is_due(bytes.len())) {
-            (true, true) => {
-                let bytes = bytes.to_vec();
-                let push = move || {
-                    let outcome = decoder.push(&bytes);
-                    (decoder, outcome)
-                };
-                let (back, outcome) = tokio::task::spawn_blocking(push)
-                    .await
-                    .map_err(|err| ReadError::Task(err.to_string()))?;
-                decoder = back;
-                outcome
-            }
-            _ => decoder.push(bytes),
-        };
-        let outcome = match outcome {
-            Err(WireError::Limit { .. }) if decoder.is_small() => {
-                self.permit = self.large.acquire().await.ok();
-                decoder.raise_limit();
-                let push = move || {
-                    let outcome = decoder.push(&[]);
-                    (decoder, outcome)
-                };
-                let (back, outcome) = tokio::task::spawn_blocking(push)
-                    .await
-                    .map_err(|err| ReadError::Task(err.to_string()))?;
-                decoder = back;
-                outcome
-            }
-            outcome => outcome,
-        };
+        let mut outcome;
+        if self.permit.is_some() && decoder.is_due(bytes.len()) {
+            (outcome, decoder) = push_blocking(decoder, bytes.to_vec()).await?;
+        } else {
+            outcome = decoder.push(bytes);
+        }
+        if matches!(outcome, Err(WireError::Limit { .. })) && decoder.is_small() {
+            self.permit = self.large.acquire().await.ok();
+            decoder.raise_limit();
+            (outcome, decoder) = push_blocking(decoder, Vec::new()).await?;
+        }
         self.decoder = Some(decoder);
         Ok(outcome?)
     }
+}
+
+/// Decodes on a blocking thread, and hands the decoder back.
+async fn push_blocking(
+    mut decoder: StreamDecoder,
+    bytes: Vec<u8>,
+) -> Result<(Result<Option<StreamMessage>, WireError>, StreamDecoder), ReadError> {
+    let push = tokio::task::spawn_blocking(move || (decoder.push(&bytes), decoder));
+    push.await.map_err(|err| ReadError::Task(err.to_string()))
 }

@@ -6,8 +6,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -41,27 +40,10 @@ pub struct TlsCounters {
     pub stream_write_errors: u64,
 }
 
-#[derive(Debug, Default)]
-struct Counts {
-    packet_bytes_sent: AtomicU64,
-    packet_bytes_received: AtomicU64,
-    stream_connections_sent: AtomicU64,
-    stream_connections_received: AtomicU64,
-    read_errors: AtomicU64,
-    packet_write_errors: AtomicU64,
-    stream_write_errors: AtomicU64,
-}
-
-fn add(counter: &AtomicU64, value: usize) {
-    counter.fetch_add(value as u64, Ordering::Relaxed);
-}
-
 #[derive(Debug)]
 pub(super) struct Tls {
-    tls: PeerTls,
+    pub(super) endpoint: Arc<Endpoint>,
     advertised: String,
-    counts: Arc<Counts>,
-    handshake_log: Arc<HandshakeLog>,
     connections: HashMap<SocketAddr, PacketConnection>,
     uses: u64,
 }
@@ -75,47 +57,16 @@ struct PacketConnection {
 
 impl Tls {
     pub(super) fn new(tls: PeerTls) -> Self {
-        Self {
+        let endpoint = Arc::new(Endpoint {
             tls,
-            advertised: String::new(),
-            counts: Arc::default(),
-            handshake_log: Arc::default(),
-            connections: HashMap::new(),
-            uses: 0,
-        }
+            counters: Mutex::default(),
+            handshake_log: HandshakeLog::default(),
+        });
+        Self { endpoint, advertised: String::new(), connections: HashMap::new(), uses: 0 }
     }
 
     pub(super) fn set_advertised(&mut self, addr: SocketAddr) {
         self.advertised = addr.to_string();
-    }
-
-    pub(super) fn acceptor(&self) -> Acceptor {
-        Acceptor {
-            tls: self.tls.clone(),
-            counts: self.counts.clone(),
-            handshake_log: self.handshake_log.clone(),
-        }
-    }
-
-    pub(super) fn connector(&self) -> Connector {
-        Connector {
-            tls: self.tls.clone(),
-            counts: self.counts.clone(),
-            handshake_log: self.handshake_log.clone(),
-        }
-    }
-
-    pub(super) fn counters(&self) -> TlsCounters {
-        let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        TlsCounters {
-            packet_bytes_sent: read(&self.counts.packet_bytes_sent),
-            packet_bytes_received: read(&self.counts.packet_bytes_received),
-            stream_connections_sent: read(&self.counts.stream_connections_sent),
-            stream_connections_received: read(&self.counts.stream_connections_received),
-            read_errors: read(&self.counts.read_errors),
-            packet_write_errors: read(&self.counts.packet_write_errors),
-            stream_write_errors: read(&self.counts.stream_write_errors),
-        }
     }
 
     /// Queues a packet on the connection to `to`, and opens one if needed.
@@ -127,7 +78,7 @@ impl Tls {
         if !self.connections.contains_key(&to) {
             self.evict_if_full();
             let (packets, waiting) = mpsc::channel(MAX_QUEUED_PACKETS);
-            let task = tokio::spawn(send_packets(self.connector(), to, timeout, waiting));
+            let task = tokio::spawn(send_packets(Arc::clone(&self.endpoint), to, timeout, waiting));
             let task = AbortOnDropHandle::new(task);
             self.connections.insert(to, PacketConnection { packets, last_use: 0, _task: task });
         }
@@ -135,7 +86,7 @@ impl Tls {
         if let Some(connection) = self.connections.get_mut(&to) {
             connection.last_use = self.uses;
             if connection.packets.try_send(frame).is_err() {
-                add(&self.counts.packet_write_errors, 1);
+                self.endpoint.counters().packet_write_errors += 1;
             }
         }
     }
@@ -155,22 +106,20 @@ impl Tls {
 
 /// Writes frames to one peer until the connection fails. The next packet opens a new one.
 async fn send_packets(
-    connector: Connector,
+    endpoint: Arc<Endpoint>,
     to: SocketAddr,
     timeout: Duration,
     mut frames: mpsc::Receiver<Vec<u8>>,
 ) {
-    let connect = async { connector.tls.connect(to.ip(), TcpStream::connect(to).await?).await };
+    let connect = async { endpoint.tls.connect(to.ip(), TcpStream::connect(to).await?).await };
     let outcome = match tokio::time::timeout(timeout, connect).await {
-        Ok(Ok(connection)) => {
-            write_frames(connection, &mut frames, &connector.counts, timeout).await
-        }
+        Ok(Ok(connection)) => write_frames(connection, &mut frames, &endpoint, timeout).await,
         Ok(Err(err)) => Err(err),
         Err(_) => Err(io::ErrorKind::TimedOut.into()),
     };
     if let Err(err) = outcome {
-        add(&connector.counts.packet_write_errors, 1);
-        connector.handshake_log.outbound_failed(to, &err);
+        endpoint.counters().packet_write_errors += 1;
+        endpoint.handshake_log.outbound_failed(to, &err);
         tracing::debug!(component = "cluster", peer = %to, %err, "packet connection failed");
     }
 }
@@ -178,7 +127,7 @@ async fn send_packets(
 async fn write_frames(
     mut connection: TlsStream<TcpStream>,
     frames: &mut mpsc::Receiver<Vec<u8>>,
-    counts: &Counts,
+    endpoint: &Endpoint,
     timeout: Duration,
 ) -> io::Result<()> {
     let mut nothing = [0];
@@ -196,22 +145,24 @@ async fn write_frames(
             connection.write_all(&frame).await?;
             connection.flush().await
         };
-        match tokio::time::timeout(timeout, write).await {
-            Ok(outcome) => outcome?,
-            Err(_) => return Err(io::ErrorKind::TimedOut.into()),
-        }
-        add(&counts.packet_bytes_sent, frame.len());
+        tokio::time::timeout(timeout, write).await??;
+        endpoint.counters().packet_bytes_sent += frame.len() as u64;
     }
 }
 
-#[derive(Clone)]
-pub(super) struct Connector {
+/// Opens and serves connections. The tasks of all connections share it.
+#[derive(Debug)]
+pub(super) struct Endpoint {
     tls: PeerTls,
-    counts: Arc<Counts>,
-    handshake_log: Arc<HandshakeLog>,
+    counters: Mutex<TlsCounters>,
+    handshake_log: HandshakeLog,
 }
 
-impl Connector {
+impl Endpoint {
+    pub(super) fn counters(&self) -> MutexGuard<'_, TlsCounters> {
+        self.counters.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Like [`open_tls_stream`], and counts the result.
     pub(super) async fn open_stream(
         &self,
@@ -219,39 +170,17 @@ impl Connector {
         connection: TcpStream,
     ) -> io::Result<TlsStream<TcpStream>> {
         let opened = open_tls_stream(&self.tls, to, connection).await;
-        let counter = match &opened {
-            Ok(_) => &self.counts.stream_connections_sent,
+        match &opened {
+            Ok(_) => self.counters().stream_connections_sent += 1,
             Err(err) => {
                 self.handshake_log.outbound_failed(to, err);
-                &self.counts.stream_write_errors
+                self.counters().stream_write_errors += 1;
             }
-        };
-        add(counter, 1);
+        }
         opened
     }
-}
 
-/// Performs the TLS handshake and marks the connection as a stream.
-pub(in crate::gossip) async fn open_tls_stream(
-    tls: &PeerTls,
-    to: SocketAddr,
-    connection: TcpStream,
-) -> io::Result<TlsStream<TcpStream>> {
-    let mut connection = tls.connect(to.ip(), connection).await?;
-    connection.write_all(&Frame::Stream.encode()).await?;
-    connection.flush().await?;
-    Ok(connection)
-}
-
-/// Serves inbound connections.
-#[derive(Clone)]
-pub(super) struct Acceptor {
-    tls: PeerTls,
-    counts: Arc<Counts>,
-    handshake_log: Arc<HandshakeLog>,
-}
-
-impl Acceptor {
+    /// Serves an inbound connection.
     pub(super) async fn serve(
         &self,
         shared: &Shared,
@@ -260,7 +189,7 @@ impl Acceptor {
     ) -> Result<(), String> {
         let outcome = self.read_frames(shared, from, connection).await;
         if outcome.is_err() {
-            add(&self.counts.read_errors, 1);
+            self.counters().read_errors += 1;
         }
         outcome
     }
@@ -292,11 +221,11 @@ impl Acceptor {
             while let Some(frame) = decoder.next_frame().map_err(|err| err.to_string())? {
                 match frame {
                     Frame::Packet { from: sender, packet } => {
-                        add(&self.counts.packet_bytes_received, packet.len());
+                        self.counters().packet_bytes_received += packet.len() as u64;
                         shared.packet(sender.parse().unwrap_or(from), packet);
                     }
                     Frame::Stream => {
-                        add(&self.counts.stream_connections_received, 1);
+                        self.counters().stream_connections_received += 1;
                         let rest = decoder.into_rest();
                         let response = stream::serve_request(connection, shared, from, &rest);
                         return tokio::time::timeout(shared.timeout, response)
@@ -307,4 +236,16 @@ impl Acceptor {
             }
         }
     }
+}
+
+/// Performs the TLS handshake and marks the connection as a stream.
+pub(in crate::gossip) async fn open_tls_stream(
+    tls: &PeerTls,
+    to: SocketAddr,
+    connection: TcpStream,
+) -> io::Result<TlsStream<TcpStream>> {
+    let mut connection = tls.connect(to.ip(), connection).await?;
+    connection.write_all(&Frame::Stream.encode()).await?;
+    connection.flush().await?;
+    Ok(connection)
 }
