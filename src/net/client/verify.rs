@@ -1,6 +1,6 @@
 //! Server certificate verification.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -9,6 +9,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
+use crate::blocking::run_blocking;
 use crate::net::handshake_signature;
 
 /// Verifies server certificates according to a `tls_config`.
@@ -39,7 +40,13 @@ struct Roots {
 }
 
 /// The system's roots, read once per process as Go does.
-static SYSTEM: LazyLock<Roots> = LazyLock::new(|| {
+fn system_roots() -> &'static Roots {
+    static ROOTS: OnceLock<Roots> = OnceLock::new();
+    // Waiting for another handshake's read blocks too.
+    ROOTS.get().unwrap_or_else(|| run_blocking(|| ROOTS.get_or_init(load_system_roots)))
+}
+
+fn load_system_roots() -> Roots {
     let loaded = rustls_native_certs::load_native_certs();
     for err in &loaded.errors {
         tracing::warn!(component = "tls", %err, "Failed to load system CA certificates");
@@ -47,7 +54,7 @@ static SYSTEM: LazyLock<Roots> = LazyLock::new(|| {
     let mut anchors = RootCertStore::empty();
     anchors.add_parsable_certificates(loaded.certs.iter().cloned());
     Roots { anchors, certificates: loaded.certs }
-});
+}
 
 impl Verifier {
     pub(super) fn insecure(provider: Arc<CryptoProvider>) -> Self {
@@ -87,12 +94,12 @@ impl ServerCertVerifier for Verifier {
         let roots = match &self.trust {
             Trust::Insecure => return Ok(ServerCertVerified::assertion()),
             Trust::Configured(roots) => roots,
-            Trust::System if SYSTEM.anchors.is_empty() => {
+            Trust::System if system_roots().anchors.is_empty() => {
                 let problem = "the system has no CA certificates: install them, or set \
                                tls_config.ca_file";
                 return Err(Error::General(problem.to_owned()));
             }
-            Trust::System => &*SYSTEM,
+            Trust::System => system_roots(),
         };
         let parsed = ParsedCertificate::try_from(end_entity)?;
         let verify_chain = |anchors: &RootCertStore, intermediates: &[CertificateDer<'_>]| {
