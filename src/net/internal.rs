@@ -16,7 +16,7 @@ pub use super::listen::{
 pub use super::peer_tls::PeerTls;
 pub use super::redact::Redactor;
 pub(crate) use super::reread::Rereader;
-pub(crate) use super::sigv4::element as xml_element;
+pub(crate) use super::sigv4::{clean_path, element as xml_element};
 #[cfg(feature = "internals")]
 pub use super::smtp::deliver_over;
 pub(crate) use super::smtp::xoauth2_response;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::Credentials;
 use super::env::Env;
 use super::metadata::Metadata;
-use crate::config::{Secret, SigV4Config};
+use crate::config::SigV4Config;
 
 /// Where credentials come from. Chosen when the client is built.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,12 +45,8 @@ pub(super) fn resolve(
         )?,
     };
     if let Some(keys) = &config.keys {
-        let access_key = keys.access_key.clone();
-        let secret_key = keys.secret_key.clone();
-        return Ok((
-            region,
-            CredentialSource::Fixed(Credentials { access_key, secret_key, session_token: None }),
-        ));
+        let keys = Credentials::new(keys.access_key.clone(), keys.secret_key.expose(), None);
+        return Ok((region, CredentialSource::Fixed(keys)));
     }
     if config.profile.is_some() {
         return Ok((region, CredentialSource::Fixed(files.credentials(&profile)?)));
@@ -59,12 +55,8 @@ pub(super) fn resolve(
     let access_key = first(["AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"]);
     let secret_key = first(["AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY"]);
     if let (Some(access_key), Some(secret_key)) = (access_key, secret_key) {
-        let session_token = env("AWS_SESSION_TOKEN").map(|token| Secret::new(&token));
-        let secret_key = Secret::new(&secret_key);
-        return Ok((
-            region,
-            CredentialSource::Fixed(Credentials { access_key, secret_key, session_token }),
-        ));
+        let keys = Credentials::new(access_key, &secret_key, env("AWS_SESSION_TOKEN"));
+        return Ok((region, CredentialSource::Fixed(keys)));
     }
     if let (Some(token_file), Some(role_arn)) =
         (env("AWS_WEB_IDENTITY_TOKEN_FILE"), env("AWS_ROLE_ARN"))
@@ -138,13 +130,8 @@ impl SharedFiles {
         if let (Some(access_key), Some(secret_key)) =
             (profile.remove("aws_access_key_id"), profile.remove("aws_secret_access_key"))
         {
-            let session_token =
-                profile.remove("aws_session_token").map(|token| Secret::new(&token));
-            return Ok(Credentials {
-                access_key,
-                secret_key: Secret::new(&secret_key),
-                session_token,
-            });
+            let token = profile.remove("aws_session_token");
+            return Ok(Credentials::new(access_key, &secret_key, token));
         }
         let unsupported = [
             "role_arn",

@@ -101,11 +101,8 @@ impl Metadata {
         let keys: CredentialsResponse = serde_json::from_slice(&response).map_err(|_error| {
             format!("the metadata service at {} sent no credentials", self.url())
         })?;
-        let credentials = Credentials {
-            access_key: keys.access_key_id,
-            secret_key: Secret::new(&keys.secret_access_key),
-            session_token: Some(Secret::new(&keys.token)),
-        };
+        let credentials =
+            Credentials::new(keys.access_key_id, &keys.secret_access_key, Some(keys.token));
         Ok((credentials, lifetime(&keys.expiration, now)))
     }
 

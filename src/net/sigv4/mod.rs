@@ -23,11 +23,12 @@ mod sts;
 mod tests;
 
 use sign::Credentials;
+pub(crate) use sign::clean_path;
 pub(super) use signer::Signer;
 pub(crate) use sts::element;
 
 /// Lets a mock server verify signatures.
 #[cfg(test)]
 pub(super) mod testing {
-    pub(in crate::net) use super::sign::{Credentials, authorization};
+    pub(in crate::net) use super::sign::{Credentials, Scope, authorization};
 }

@@ -19,6 +19,22 @@ pub(in crate::net) struct Credentials {
     pub session_token: Option<Secret>,
 }
 
+impl Credentials {
+    pub(super) fn new(access_key: String, secret_key: &str, token: Option<String>) -> Self {
+        let session_token = token.as_deref().map(Secret::new);
+        Self { access_key, secret_key: Secret::new(secret_key), session_token }
+    }
+}
+
+/// Who signs, for which service, and when.
+#[derive(Clone, Copy)]
+pub(in crate::net) struct Scope<'a> {
+    pub credentials: &'a Credentials,
+    pub region: &'a str,
+    pub service: &'a str,
+    pub now: Timestamp,
+}
+
 /// Headers that are never signed: proxies rewrite them, or they are the signature itself.
 const UNSIGNED_HEADERS: [&str; 7] = [
     "authorization",
@@ -31,55 +47,41 @@ const UNSIGNED_HEADERS: [&str; 7] = [
 ];
 
 /// Adds `Host`, `X-Amz-Date`, the session token and `Authorization` to `headers`.
-#[expect(
-    clippy::too_many_arguments,
-    reason = "the inputs of a signature are independent of each other"
-)]
-pub(super) fn signed_headers(
-    credentials: &Credentials,
-    region: &str,
-    service: &str,
-    now: Timestamp,
+pub(super) fn sign_headers(
+    scope: Scope<'_>,
     method: &Method,
     url: &Url,
-    mut headers: HeaderMap,
+    headers: &mut HeaderMap,
     body: &[u8],
-) -> Result<HeaderMap, String> {
+) -> Result<(), String> {
     let value = |text: &str| {
         HeaderValue::from_str(text).map_err(|_error| {
             "the credentials contain a character that is invalid in an HTTP header".to_owned()
         })
     };
     headers.insert(header::HOST, value(&crate::net::client::authority(url))?);
-    headers.insert(HeaderName::from_static("x-amz-date"), value(&amz_date(now))?);
-    if let Some(token) = &credentials.session_token {
+    headers.insert(HeaderName::from_static("x-amz-date"), value(&amz_date(scope.now))?);
+    if let Some(token) = &scope.credentials.session_token {
         let mut token = value(token.expose())?;
         token.set_sensitive(true);
         headers.insert(HeaderName::from_static("x-amz-security-token"), token);
     }
-    let mut signature =
-        value(&authorization(credentials, region, service, now, method, url, &headers, body))?;
+    let mut signature = value(&authorization(scope, method, url, headers, body))?;
     signature.set_sensitive(true);
     headers.insert(header::AUTHORIZATION, signature);
-    Ok(headers)
+    Ok(())
 }
 
 /// Computes the `Authorization` header. `headers` must hold everything to be signed, including
 /// `host` and `x-amz-date`.
-#[expect(
-    clippy::too_many_arguments,
-    reason = "the inputs of a signature are independent of each other"
-)]
 pub(in crate::net) fn authorization(
-    credentials: &Credentials,
-    region: &str,
-    service: &str,
-    now: Timestamp,
+    scope: Scope<'_>,
     method: &Method,
     url: &Url,
     headers: &HeaderMap,
     body: &[u8],
 ) -> String {
+    let Scope { credentials, region, service, now } = scope;
     let (names, canonical_headers) = canonical_headers(headers);
     let canonical = format!(
         "{method}\n{}\n{}\n{canonical_headers}\n{names}\n{}",
@@ -113,8 +115,8 @@ pub(super) fn amz_date(now: Timestamp) -> String {
         .collect()
 }
 
-/// Removes `.`, `..` and repeated slashes. The request must be sent to the cleaned path.
-pub(super) fn clean_path(path: &str) -> String {
+/// Removes `.`, `..` and repeated slashes. A signed request must be sent to the cleaned path.
+pub(crate) fn clean_path(path: &str) -> String {
     let mut kept: Vec<&str> = Vec::new();
     for segment in path.split('/') {
         match segment {

@@ -1,15 +1,13 @@
 //! Obtains credentials and signs requests with them.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
 use ::http::{HeaderMap, Method};
 use url::Url;
 
 use super::chain::{self, CredentialSource};
 use super::env::Env;
-use super::{Credentials, sign, sts};
-use crate::config::{Position, Proxy, ProxyAddress, SigV4Config, TlsConfig};
+use super::sts::Sts;
+use super::{Credentials, sign};
+use crate::config::{SigV4Config, TlsConfig};
 use crate::net::client::{ConnectOptions, Transport};
 use crate::net::token_cache::TokenCache;
 use crate::net::{NetError, SendError, clock};
@@ -57,16 +55,6 @@ impl Role {
     }
 }
 
-#[derive(Debug)]
-struct Sts {
-    endpoint: Url,
-    transport: Transport,
-    /// Cached web identity credentials.
-    identity: TokenCache<Credentials>,
-    /// Cached credentials of the assumed role.
-    role: TokenCache<Credentials>,
-}
-
 impl Signer {
     /// Determines the region and the credential source.
     pub(in crate::net) fn new(config: &SigV4Config) -> Result<Self, NetError> {
@@ -81,7 +69,8 @@ impl Signer {
         let (region, source) = chain::resolve(config, env).map_err(setup)?;
         let role = Role::of(config);
         let needs_sts = role.is_some() || matches!(source, CredentialSource::WebIdentity { .. });
-        let sts = needs_sts.then(|| Sts::new(&region, config, env)).transpose().map_err(setup)?;
+        let sts = || Sts::new(endpoint("sts", &region, config.use_fips_sts_endpoint, env)?, config);
+        let sts = needs_sts.then(sts).transpose().map_err(setup)?;
         let service = config.service_name.clone();
         let endpoint = endpoint(&service, &region, false, env).map_err(setup)?;
         // The metadata service is link-local, so it is never reached through a proxy.
@@ -107,19 +96,9 @@ impl Signer {
     ) -> Result<(), SendError> {
         let credentials = self.credentials().await.map_err(SendError::Sign)?;
         url.set_path(&sign::clean_path(url.path()));
-        let unsigned = std::mem::take(headers);
-        *headers = sign::signed_headers(
-            &credentials,
-            &self.region,
-            &self.service,
-            clock::now(),
-            method,
-            url,
-            unsigned,
-            body,
-        )
-        .map_err(SendError::Sign)?;
-        Ok(())
+        let (region, service) = (&self.region, &self.service);
+        let scope = sign::Scope { credentials: &credentials, region, service, now: clock::now() };
+        sign::sign_headers(scope, method, url, headers, body).map_err(SendError::Sign)
     }
 
     async fn credentials(&self) -> Result<Credentials, String> {
@@ -156,31 +135,6 @@ impl Signer {
             }
             _ => Ok(own),
         }
-    }
-}
-
-impl Sts {
-    fn new(region: &str, config: &SigV4Config, env: Env<'_>) -> Result<Self, String> {
-        let endpoint = endpoint("sts", region, config.use_fips_sts_endpoint, env)?;
-        // AWS tools honor the proxy environment variables for STS, so users expect the same here.
-        let proxy = Proxy { address: ProxyAddress::Environment, connect_header: BTreeMap::new() };
-        let tls = TlsConfig { position: Position::clone(&config.position), ..TlsConfig::default() };
-        let transport = Transport::new(
-            &tls,
-            Some(&proxy),
-            ConnectOptions { http2: true, ..ConnectOptions::default() },
-        )
-        .map_err(|error| error.to_string())?;
-        Ok(Self { endpoint, transport, identity: TokenCache::new(), role: TokenCache::new() })
-    }
-
-    async fn fetch(
-        &self,
-        region: &str,
-        fields: &[(&str, &str)],
-        signed_by: Option<&Credentials>,
-    ) -> Result<(Credentials, Option<Duration>), String> {
-        sts::fetch(&self.transport, &self.endpoint, region, fields, signed_by, clock::now()).await
     }
 }
 

@@ -6,7 +6,7 @@ use ::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use url::Url;
 
 use super::chain::{CredentialSource, resolve};
-use super::sign::{amz_date, authorization, clean_path};
+use super::sign::{Scope, amz_date, authorization, clean_path};
 use super::{Credentials, Signer, sts};
 use crate::config::{AwsKeys, Position, Secret, SigV4Config};
 use crate::model::Timestamp;
@@ -38,7 +38,8 @@ fn signature(
     for (name, value) in headers {
         all.append(HeaderName::from_static(name), HeaderValue::from_str(value).unwrap());
     }
-    authorization(&test_keys(), "eu-west-1", service, NOW, &method, &url, &all, body.as_bytes())
+    let scope = Scope { credentials: &test_keys(), region: "eu-west-1", service, now: NOW };
+    authorization(scope, &method, &url, &all, body.as_bytes())
 }
 
 /// The expected values were computed with botocore 1.45.8.

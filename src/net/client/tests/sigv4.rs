@@ -3,7 +3,7 @@ use ::http::HeaderMap;
 use super::{TIMEOUT, post};
 use crate::config::{AwsKeys, HttpClientConfig, Position, Secret, SigV4Config};
 use crate::model::Timestamp;
-use crate::net::sigv4::testing::{Credentials, authorization};
+use crate::net::sigv4::testing::{Credentials, Scope, authorization};
 use crate::net::testing::{RecordedRequest, Server};
 use crate::net::{ClientOptions, HttpClient, NetError};
 
@@ -48,7 +48,8 @@ fn verifies(seen: &RecordedRequest) -> bool {
         session_token: None,
     };
     let now = Timestamp::parse(&iso).unwrap();
-    given == authorization(&keys, "us-east-1", "aps", now, &seen.method, &url, &signed, &seen.body)
+    let scope = Scope { credentials: &keys, region: "us-east-1", service: "aps", now };
+    given == authorization(scope, &seen.method, &url, &signed, &seen.body)
 }
 
 #[tokio::test]
