@@ -42,7 +42,7 @@ pub use self::http::{ClientOptions, HttpClient, StreamedResponse};
 pub(crate) use self::oauth2::TokenSource;
 pub(crate) use self::request::status_text;
 pub use self::request::{Request, Response};
-pub(super) use self::tls::{TlsMaterial, client_config};
+pub(super) use self::tls::{ReadError, TlsMaterial, client_config, read_source};
 pub(super) use self::tls_client::TlsClient;
 pub(super) use self::tls_error::describe_tls_error;
 pub(super) use self::transmit::{read, transmit};

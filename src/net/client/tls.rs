@@ -24,7 +24,8 @@ pub(in crate::net) struct TlsMaterial {
 }
 
 /// A TLS file could not be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("unable to read {what} {}: {source}", path.display())]
 pub(in crate::net) struct ReadError {
     pub(in crate::net) what: &'static str,
     pub(in crate::net) path: PathBuf,
@@ -32,7 +33,7 @@ pub(in crate::net) struct ReadError {
 }
 
 impl ReadError {
-    pub(super) fn at(self, position: &Position) -> NetError {
+    pub(in crate::net) fn at(self, position: &Position) -> NetError {
         NetError::File {
             position: position.clone(),
             what: self.what,
@@ -55,11 +56,12 @@ impl std::fmt::Debug for TlsMaterial {
 impl TlsMaterial {
     /// Reads the files in `config`. This blocks, so the request path calls it in `spawn_blocking`.
     pub(in crate::net) fn read(config: &TlsConfig) -> Result<Self, ReadError> {
-        let ca = config.ca.as_ref().map(|ca| read(CA, ca, |text| text.as_bytes())).transpose()?;
+        let ca =
+            config.ca.as_ref().map(|ca| read_source(CA, ca, |text| text.as_bytes())).transpose()?;
         let certificate = match &config.certificate {
             Some(pair) => {
-                let cert = read(CERT, &pair.cert, |text| text.as_bytes())?;
-                let key = read(KEY, &pair.key, |key: &Secret| key.expose().as_bytes())?;
+                let cert = read_source(CERT, &pair.cert, |text| text.as_bytes())?;
+                let key = read_source(KEY, &pair.key, |key: &Secret| key.expose().as_bytes())?;
                 Some((cert, key))
             }
             None => None,
@@ -68,7 +70,8 @@ impl TlsMaterial {
     }
 }
 
-fn read<T>(
+/// Returns the PEM text of `source`. `what` names it in the error.
+pub(in crate::net) fn read_source<T>(
     what: &'static str,
     source: &Source<T>,
     inline: impl Fn(&T) -> &[u8],

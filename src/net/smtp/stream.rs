@@ -92,14 +92,7 @@ impl Stream {
 async fn tls_config(server: &SmtpServer) -> Result<ClientConfig, SmtpError> {
     let tls = server.tls.clone();
     let built = tokio::task::spawn_blocking(move || {
-        let material = TlsMaterial::read(&tls).map_err(|unreadable| {
-            format!(
-                "unable to read {} {}: {}",
-                unreadable.what,
-                unreadable.path.display(),
-                unreadable.source
-            )
-        })?;
+        let material = TlsMaterial::read(&tls).map_err(|error| error.to_string())?;
         client_config(&tls, &material, false)
     });
     let built = built.await.map_err(|error| SmtpError::TlsConfig(error.to_string()))?;

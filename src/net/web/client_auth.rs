@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rustls::crypto::CryptoProvider;
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -27,97 +27,47 @@ pub(super) fn verifier(
     allowed_sans: Option<&[String]>,
     provider: &Arc<CryptoProvider>,
 ) -> Result<Option<Arc<dyn ClientCertVerifier>>, String> {
-    let verified = || {
-        let mut store = RootCertStore::empty();
-        for root in &roots {
-            store.add(root.clone()).map_err(|error| error.to_string())?;
-        }
-        Ok::<_, String>(WebPkiClientVerifier::builder_with_provider(
-            Arc::new(store),
-            Arc::clone(provider),
-        ))
-    };
-    let any = |mandatory| -> Arc<dyn ClientCertVerifier> {
-        Arc::new(AcceptAnyClient { mandatory, provider: Arc::clone(provider) })
-    };
-    let inner: Arc<dyn ClientCertVerifier> = match kind {
+    let ca = match kind {
         ClientAuth::None => return Ok(None),
-        ClientAuth::Request => any(false),
-        ClientAuth::RequireAny => any(true),
-        ClientAuth::VerifyIfGiven => {
-            verified()?.allow_unauthenticated().build().map_err(|error| error.to_string())?
+        ClientAuth::Request | ClientAuth::RequireAny => None,
+        ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify => {
+            let mut store = RootCertStore::empty();
+            for root in &roots {
+                store.add(root.clone()).map_err(|error| error.to_string())?;
+            }
+            let builder =
+                WebPkiClientVerifier::builder_with_provider(Arc::new(store), Arc::clone(provider));
+            Some(builder.build().map_err(|error| error.to_string())?)
         }
-        ClientAuth::RequireAndVerify => verified()?.build().map_err(|error| error.to_string())?,
     };
-    Ok(Some(Arc::new(AllowedClients { inner, roots, names: allowed_sans.map(<[String]>::to_vec) })))
+    Ok(Some(Arc::new(AllowedClients {
+        mandatory: matches!(kind, ClientAuth::RequireAny | ClientAuth::RequireAndVerify),
+        ca,
+        roots,
+        names: allowed_sans.map(<[String]>::to_vec),
+        algorithms: provider.signature_verification_algorithms,
+    })))
 }
 
-/// Accepts any certificate whose private key the client holds.
+/// Accepts what `ca` accepts, plus self-signed certificates that are configured as roots. If
+/// `client_allowed_sans` is set, the certificate must also contain one of those names.
 #[derive(Debug)]
-struct AcceptAnyClient {
+struct AllowedClients {
     mandatory: bool,
-    provider: Arc<CryptoProvider>,
+    /// `None` accepts any certificate whose private key the client holds.
+    ca: Option<Arc<dyn ClientCertVerifier>>,
+    roots: Vec<CertificateDer<'static>>,
+    names: Option<Vec<String>>,
+    algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ClientCertVerifier for AcceptAnyClient {
+impl ClientCertVerifier for AllowedClients {
     fn client_auth_mandatory(&self) -> bool {
         self.mandatory
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
-    }
-
-    fn verify_client_cert(
-        &self,
-        _end_entity: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _now: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
-        Ok(ClientCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        handshake_signature::verify_tls12(message, certificate, signature, algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        handshake_signature::verify_tls13(message, certificate, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
-    }
-}
-
-/// Accepts what `inner` accepts, plus self-signed certificates that are configured as roots. If
-/// `client_allowed_sans` is set, the certificate must also contain one of those names.
-#[derive(Debug)]
-struct AllowedClients {
-    inner: Arc<dyn ClientCertVerifier>,
-    roots: Vec<CertificateDer<'static>>,
-    names: Option<Vec<String>>,
-}
-
-impl ClientCertVerifier for AllowedClients {
-    fn client_auth_mandatory(&self) -> bool {
-        self.inner.client_auth_mandatory()
-    }
-
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.inner.root_hint_subjects()
+        self.ca.as_ref().map_or(&[], |ca| ca.root_hint_subjects())
     }
 
     fn verify_client_cert(
@@ -126,17 +76,17 @@ impl ClientCertVerifier for AllowedClients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = match self.inner.verify_client_cert(end_entity, intermediates, now) {
-            Err(error) if is_known_ca(&error, end_entity, &self.roots) => {
-                ClientCertVerified::assertion()
-            }
-            verified => verified?,
-        };
+        if let Some(ca) = &self.ca
+            && let Err(error) = ca.verify_client_cert(end_entity, intermediates, now)
+            && !is_known_ca(&error, end_entity, &self.roots)
+        {
+            return Err(error);
+        }
         let is_allowed = |names: &Vec<String>| {
             alternative_names(end_entity).iter().any(|name| names.contains(name))
         };
         if self.names.as_ref().is_none_or(is_allowed) {
-            Ok(verified)
+            Ok(ClientCertVerified::assertion())
         } else {
             Err(Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure))
         }
@@ -148,7 +98,7 @@ impl ClientCertVerifier for AllowedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
-        self.inner.verify_tls12_signature(message, certificate, signature)
+        handshake_signature::verify_tls12(message, certificate, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -157,10 +107,10 @@ impl ClientCertVerifier for AllowedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
-        self.inner.verify_tls13_signature(message, certificate, signature)
+        handshake_signature::verify_tls13(message, certificate, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.inner.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
 }

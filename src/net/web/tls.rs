@@ -10,7 +10,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::TlsAcceptor;
 
 use super::client_auth;
-use crate::config::{ClientAuth, Position, Secret, ServerTls, Source, TlsVersion, text_file};
+use crate::config::{ClientAuth, ServerTls, TlsVersion};
+use crate::net::client::{ReadError, read_source};
 use crate::net::listen::{Connection, Stream};
 use crate::net::tls_versions::{self, VersionError};
 use crate::net::{NetError, Rereader, pem};
@@ -108,7 +109,7 @@ impl TlsServer {
         let Connection { mut stream, peer, slot } = connection;
         let handshake = async {
             expect_tls(&mut stream).await?;
-            Ok::<_, HandshakeError>(TlsAcceptor::from(server).accept(stream).await?)
+            Ok::<_, HandshakeError>(TlsAcceptor::from(server).accept(stream.into_io()).await?)
         };
         let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
         let stream = handshake.map_err(|_elapsed| HandshakeError::Timeout)??;
@@ -170,32 +171,13 @@ impl std::fmt::Debug for Current {
 
 impl TlsMaterial {
     fn read(config: &ServerTls) -> Result<Self, NetError> {
-        let position = &config.position;
-        let client_ca = config.client_ca.as_ref();
+        let at = |error: ReadError| error.at(&config.position);
+        let text = |what, source| read_source(what, source, String::as_bytes).map_err(at);
         Ok(Self {
-            cert: read(position, "certificate", &config.cert, |text| text.as_bytes())?,
-            key: read(position, "key", &config.key, |key: &Secret| key.expose().as_bytes())?,
-            client_ca: client_ca
-                .map(|ca| read(position, "client CA", ca, |text| text.as_bytes()))
-                .transpose()?,
+            cert: text("certificate", &config.cert)?,
+            key: read_source("key", &config.key, |key| key.expose().as_bytes()).map_err(at)?,
+            client_ca: config.client_ca.as_ref().map(|ca| text("client CA", ca)).transpose()?,
         })
-    }
-}
-
-fn read<T>(
-    position: &Position,
-    what: &'static str,
-    source: &Source<T>,
-    inline: impl Fn(&T) -> &[u8],
-) -> Result<Vec<u8>, NetError> {
-    match source {
-        Source::Inline(text) => Ok(inline(text).to_vec()),
-        Source::File(path) => text_file::read_pem(path).map_err(|source| NetError::File {
-            position: position.clone(),
-            what,
-            path: path.clone(),
-            source,
-        }),
     }
 }
 
