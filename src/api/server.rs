@@ -6,7 +6,6 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use http::header::{ACCEPT, ALLOW, CONNECTION, ORIGIN};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Version};
 use hyper::body::{Body, Incoming};
@@ -18,8 +17,9 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::http::bare_query::BareQueries;
+use super::http::body::IncomingBody;
 use super::http::cache::ListCache;
+use super::http::client_stream::ClientStream;
 use super::http::compress;
 use super::http::cors::{self, Origins};
 use super::http::get_limit::{self, GetLimit};
@@ -90,11 +90,7 @@ impl Api {
         Self { config, id, tables: Arc::default(), lists: ListCache::default() }
     }
 
-    pub async fn handle<B>(&self, request: Request<B>) -> Response
-    where
-        B: Body<Data = Bytes> + Unpin + Send,
-        B::Error: std::fmt::Display,
-    {
+    pub async fn handle(&self, request: Request<impl IncomingBody>) -> Response {
         let started = Instant::now();
         let method = request.method().clone();
         let path = request.uri().path().to_owned();
@@ -163,11 +159,7 @@ impl Api {
     }
 
     /// Runs the handler, subject to the GET concurrency limit and the request timeout.
-    async fn run_handler<B>(&self, route: Route, request: Request<B>) -> Response
-    where
-        B: Body<Data = Bytes> + Unpin + Send,
-        B::Error: std::fmt::Display,
-    {
+    async fn run_handler(&self, route: Route, request: Request<impl IncomingBody>) -> Response {
         let ApiConfig { get_limit, metrics, timeout, .. } = &self.config;
         let permit = if matches!(*request.method(), Method::GET | Method::HEAD)
             && !route.is_exempt_from_get_limit()
@@ -196,11 +188,7 @@ impl Api {
     }
 
     /// Responds to a push whose path has a wrong prefix or API version.
-    async fn reject_wrong_path<B>(&self, path: &str, request: Request<B>) -> Response
-    where
-        B: Body<Data = Bytes> + Unpin + Send,
-        B::Error: std::fmt::Display,
-    {
+    async fn reject_wrong_path(&self, path: &str, request: Request<impl IncomingBody>) -> Response {
         let ApiConfig { daemon, intake, limits, metrics, route_prefix, .. } = &self.config;
         let status = StatusCode::NOT_FOUND;
         let reason = format!("path {path:.100} was not found; push to {}", push_path(route_prefix));
@@ -230,11 +218,7 @@ impl Api {
         words.into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
 
-    async fn dispatch<B>(&self, route: Route, request: Request<B>) -> Response
-    where
-        B: Body<Data = Bytes> + Unpin + Send,
-        B::Error: std::fmt::Display,
-    {
+    async fn dispatch(&self, route: Route, request: Request<impl IncomingBody>) -> Response {
         let ApiConfig { daemon, intake, limits, metrics, page, .. } = &self.config;
         let (tables, uri, headers) = (&self.tables, request.uri(), request.headers());
         if checks_accept(route)
@@ -461,7 +445,7 @@ async fn serve_requests(
         .timer(TokioTimer::new())
         .keep_alive_interval(Some(HEADER_TIMEOUT))
         .max_concurrent_streams(MAX_HTTP2_STREAMS);
-    let connection = BareQueries::new(monitor.wrap(connection));
+    let connection = ClientStream::new(connection, monitor.clone());
     let serving = builder.serve_connection(TokioIo::new(connection), service);
     let mut serving = pin!(serving);
     tokio::select! {

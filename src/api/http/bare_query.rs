@@ -10,7 +10,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf as _, BufMut as _, BytesMut};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, ReadBuf};
 
 const GET: &[u8] = b"get ";
 const BODY_HEADERS: [&[u8]; 2] = [b"content-length", b"transfer-encoding"];
@@ -28,7 +28,7 @@ enum Position {
 }
 
 #[derive(Debug, Default)]
-struct Rewriter {
+pub(super) struct Rewriter {
     position: Position,
     /// The start of the current line, in lower case.
     line: Vec<u8>,
@@ -71,71 +71,27 @@ impl Rewriter {
             self.line.clear();
         }
     }
-}
 
-/// A connection whose query strings are rewritten.
-#[derive(Debug)]
-pub(crate) struct BareQueries<S> {
-    stream: S,
-    rewriter: Rewriter,
-}
-
-impl<S> BareQueries<S> {
-    pub(crate) fn new(stream: S) -> Self {
-        Self { stream, rewriter: Rewriter::default() }
-    }
-}
-
-impl<S: AsyncRead + Unpin> AsyncRead for BareQueries<S> {
-    fn poll_read(
-        self: Pin<&mut Self>,
+    /// Reads from `stream`, and rewrites its query strings.
+    pub(super) fn poll_read(
+        &mut self,
+        stream: &mut (impl AsyncRead + Unpin),
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Self { stream, rewriter } = self.get_mut();
-        if rewriter.output.is_empty() {
+        if self.output.is_empty() {
             let start = buf.filled().len();
             ready!(Pin::new(stream).poll_read(cx, buf))?;
-            if rewriter.position == Position::Stopped {
+            if self.position == Position::Stopped {
                 return Poll::Ready(Ok(()));
             }
-            rewriter.push(&buf.filled()[start..]);
+            self.push(&buf.filled()[start..]);
             buf.set_filled(start);
         }
-        let length = rewriter.output.len().min(buf.remaining());
-        buf.put_slice(&rewriter.output[..length]);
-        rewriter.output.advance(length);
+        let length = self.output.len().min(buf.remaining());
+        buf.put_slice(&self.output[..length]);
+        self.output.advance(length);
         Poll::Ready(Ok(()))
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for BareQueries<S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, buf)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }
 
@@ -143,7 +99,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for BareQueries<S> {
 mod tests {
     use tokio::io::AsyncReadExt as _;
 
-    use super::*;
+    use crate::api::http::client_stream::ClientStream;
+    use crate::api::http::min_rate::SendMonitor;
 
     const BARE: &str = "GET /?a=\"<b>\" HTTP/1.1\r\nIf-None-Match: \"?\"\r\n\r\n";
     const ENCODED: &str = "GET /?a=%22%3Cb%3E%22 HTTP/1.1\r\nIf-None-Match: \"?\"\r\n\r\n";
@@ -151,7 +108,7 @@ mod tests {
     /// Checks the result for reads of every size.
     async fn assert_rewritten(input: &str, expected: &str) {
         for size in 1..=input.len() {
-            let mut stream = BareQueries::new(input.as_bytes());
+            let mut stream = ClientStream::new(input.as_bytes(), SendMonitor::default());
             let (mut output, mut buffer) = (Vec::new(), vec![0; size]);
             while let length @ 1.. = stream.read(&mut buffer).await.unwrap() {
                 output.extend_from_slice(&buffer[..length]);

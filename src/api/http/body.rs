@@ -1,6 +1,7 @@
 //! The response body type, and an adapter that builds one from a polling closure.
 
 use std::convert::Infallible;
+use std::fmt::Display;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -38,3 +39,8 @@ impl<F: FnMut(&mut Context<'_>) -> Poll<Option<Bytes>> + Unpin> hyper::body::Bod
         (self.0)(context).map(|chunk| chunk.map(|chunk| Ok(Frame::data(chunk))))
     }
 }
+
+/// The body of an incoming request.
+pub trait IncomingBody: hyper::body::Body<Data = Bytes, Error: Display> + Unpin + Send {}
+
+impl<B: hyper::body::Body<Data = Bytes, Error: Display> + Unpin + Send> IncomingBody for B {}

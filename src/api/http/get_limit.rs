@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use http::header::{HeaderName, HeaderValue};
+use http::header::HeaderName;
 use prometheus::IntGauge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -67,11 +67,7 @@ impl Drop for GetPermit {
 /// The response to a request that exceeded `--web.timeout`.
 pub(crate) fn timed_out(after: std::time::Duration) -> Response {
     let text = format!("Exceeded configured timeout of {}.", crate::model::format_duration(after));
-    let mut response = response::with_body(StatusCode::SERVICE_UNAVAILABLE, None, text);
-    response
-        .headers_mut()
-        .insert("content-type", HeaderValue::from_static("text/html; charset=utf-8"));
-    response
+    response::with_body(StatusCode::SERVICE_UNAVAILABLE, Some("text/html; charset=utf-8"), text)
 }
 
 #[cfg(test)]

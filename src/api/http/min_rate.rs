@@ -2,12 +2,10 @@
 //! up the server.
 
 use std::io;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, ready};
+use std::task::Poll;
 use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
 /// The time that every request and response gets, whatever its size.
@@ -74,9 +72,18 @@ impl SendMonitor {
         }
     }
 
-    /// Wraps `stream` to count the bytes written to it.
-    pub(crate) fn wrap<S>(&self, stream: S) -> MonitoredStream<S> {
-        MonitoredStream { stream, flow: self.clone() }
+    /// Counts the result of a write to the connection, and returns it.
+    pub(super) fn count(&self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
+        match written {
+            Poll::Ready(Ok(bytes)) => self.update(|flow| flow.sent += bytes),
+            Poll::Ready(Err(_)) => {}
+            Poll::Pending => self.update(|flow| flow.is_blocked = true),
+        }
+        written
+    }
+
+    pub(super) fn flushed(&self) {
+        self.update(|flow| flow.is_blocked = false);
     }
 }
 
@@ -90,79 +97,18 @@ impl Drop for ResponseGuard {
     }
 }
 
-/// A connection that reports its writes to a [`SendMonitor`].
-#[derive(Debug)]
-pub(crate) struct MonitoredStream<S> {
-    stream: S,
-    flow: SendMonitor,
-}
-
-impl<S> MonitoredStream<S> {
-    fn count(&self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
-        match written {
-            Poll::Ready(Ok(bytes)) => self.flow.update(|flow| flow.sent += bytes),
-            Poll::Ready(Err(_)) => {}
-            Poll::Pending => self.flow.update(|flow| flow.is_blocked = true),
-        }
-        written
-    }
-}
-
-impl<S: AsyncRead + Unpin> AsyncRead for MonitoredStream<S> {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.count(written)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffers: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write_vectored(context, buffers);
-        self.count(written)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(Pin::new(&mut self.stream).poll_flush(context))?;
-        self.flow.update(|flow| flow.is_blocked = false);
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
+    use crate::api::http::client_stream::ClientStream;
 
     #[tokio::test(start_paused = true)]
     async fn detects_a_client_that_does_not_read() {
         let flow = SendMonitor::default();
         let (server, mut client) = tokio::io::duplex(1_000);
-        let mut server = flow.wrap(server);
+        let mut server = ClientStream::new(server, flow.clone());
         let writing = async {
             server.write_all(&[0; 5_000]).await.unwrap();
             server.flush().await.unwrap();
@@ -188,7 +134,7 @@ mod tests {
     async fn tolerates_a_slow_reader_above_the_minimum_rate() {
         let flow = SendMonitor::default();
         let (server, mut client) = tokio::io::duplex(64 << 10);
-        let mut server = flow.wrap(server);
+        let mut server = ClientStream::new(server, flow.clone());
         let size = 2 << 20;
         let writing = async {
             server.write_all(&vec![0; size]).await.unwrap();

@@ -1,8 +1,9 @@
 //! What all endpoints share: routing, limits, authentication, compression and caching.
 
-pub(crate) mod bare_query;
+mod bare_query;
 pub mod body;
 pub mod cache;
+pub(crate) mod client_stream;
 pub mod compress;
 pub mod cors;
 pub mod etag;

@@ -25,7 +25,7 @@ pub(crate) struct AlertFilter {
     started: Instant,
 }
 
-fn bad_request(message: &str) -> Box<Response> {
+pub(super) fn bad_request(message: &str) -> Box<Response> {
     Box::new(response::json_string(StatusCode::BAD_REQUEST, message))
 }
 

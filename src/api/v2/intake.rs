@@ -7,18 +7,17 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use http::header::{RETRY_AFTER, USER_AGENT};
 use http::{Request, StatusCode};
-use hyper::body::Body;
 use tokio::sync::watch;
 
 use super::rejections::{Rejection, RejectionLog};
+use crate::api::http::body::IncomingBody;
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::http::route::is_push;
 use crate::api::metrics::ApiMetrics;
-use crate::blocking::{BLOCKING_THRESHOLD_BYTES, run_blocking};
+use crate::blocking::run_sized;
 use crate::daemon::{Handle, IntakeRules, PushOutcome, clock};
 use crate::explain::RelabelDrops;
 use crate::forward::{leads_through, tocsin_path};
@@ -59,17 +58,13 @@ impl Intake {
         &self.id
     }
 
-    pub(crate) async fn post<B>(
+    pub(crate) async fn post(
         &self,
         daemon: &Handle,
         limits: &BodyLimits,
         metrics: &ApiMetrics,
-        request: Request<B>,
-    ) -> Response
-    where
-        B: Body<Data = Bytes> + Unpin + Send,
-        B::Error: std::fmt::Display,
-    {
+        request: Request<impl IncomingBody>,
+    ) -> Response {
         let client = sender(&request);
         let reject = |status, reason: &str, body: &[u8]| {
             self.rejections.record(
@@ -103,7 +98,8 @@ impl Intake {
         }
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
-        let batch = match self.decode(body.as_ref(), push, &rules, now, metrics) {
+        let decode = || accept(body.as_ref(), push, &rules, now, metrics, &self.drops);
+        let batch = match run_sized(body.as_ref().len(), decode) {
             Ok(batch) => batch,
             Err(error) => {
                 let response = response::undecodable(&error);
@@ -126,31 +122,15 @@ impl Intake {
         push_response(pushed, &errors)
     }
 
-    /// Decodes, validates and relabels a body. A large one is handled as blocking work.
-    fn decode(
-        &self,
-        body: &[u8],
-        push: PushOrigin,
-        rules: &IntakeRules,
-        now: Timestamp,
-        metrics: &ApiMetrics,
-    ) -> Result<Batch, RequestError> {
-        let accept = || accept(body, push, rules, now, metrics, &self.drops);
-        if body.len() >= BLOCKING_THRESHOLD_BYTES { run_blocking(accept) } else { accept() }
-    }
-
     /// Records a push to a path that accepts none. Ignores any other request.
-    pub(crate) async fn record_misdirected<B>(
+    pub(crate) async fn record_misdirected(
         &self,
         daemon: &Handle,
         limits: &BodyLimits,
         metrics: &ApiMetrics,
-        request: Request<B>,
+        request: Request<impl IncomingBody>,
         (status, reason): (StatusCode, &str),
-    ) where
-        B: Body<Data = Bytes> + Unpin + Send,
-        B::Error: std::fmt::Display,
-    {
+    ) {
         if !is_push(request.method(), request.uri().path()) {
             return;
         }
@@ -201,6 +181,7 @@ struct Batch {
     invalid: Vec<(LabelSet, String)>,
 }
 
+/// Decodes, validates and relabels a body.
 fn accept(
     body: &[u8],
     push: PushOrigin,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use serde_json::json;
 
+use super::alert_filter::bad_request;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
 use crate::config::AlertmanagerFile;
@@ -28,12 +29,10 @@ pub async fn list_from(
 ) -> Response {
     let query = Query::new(query);
     let list = run_query(move || {
-        let matchers = query
-            .matchers("receiver_matchers", mode, &mut RegexBudget::default())
-            .map_err(|error| {
-                let message = format!("failed to parse receiver_matchers param: {error}");
-                Box::new(response::json_string(StatusCode::BAD_REQUEST, &message))
-            })?;
+        let matchers =
+            query.matchers("receiver_matchers", mode, &mut RegexBudget::default()).map_err(
+                |error| bad_request(&format!("failed to parse receiver_matchers param: {error}")),
+            )?;
         let wanted = file.receivers.iter().filter(|receiver| {
             matchers.passes_filter(&receiver.labels.iter().collect::<LabelSet>())
         });

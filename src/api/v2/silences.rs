@@ -1,17 +1,17 @@
 //! `/api/v2/silences` and `/api/v2/silence/{id}`.
 
-use bytes::Bytes;
 use http::{Request, StatusCode};
-use hyper::body::Body;
 use serde::Serialize;
 use serde_json::json;
 use smol_str::SmolStr;
 
+use super::alert_filter::bad_request;
+use crate::api::http::body::IncomingBody;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::http::stream;
-use crate::blocking::run_blocking_if_large;
+use crate::blocking::run_sized;
 use crate::daemon::{Handle, SilenceEditError, clock};
 use crate::engine::{DeliveryView, SilenceError, SilenceQuery};
 use crate::model::{
@@ -37,9 +37,7 @@ pub async fn list_from(
     let query = Query::new(query);
     let (query, matchers) = match run_query(move || {
         let matchers = query.matchers("filter", mode, &mut RegexBudget::default());
-        let bad_request =
-            |error: String| Box::new(response::json_string(StatusCode::BAD_REQUEST, &error));
-        matchers.map(|matchers| (query, matchers)).map_err(bad_request)
+        matchers.map(|matchers| (query, matchers)).map_err(|error| bad_request(&error))
     })
     .await
     {
@@ -86,16 +84,12 @@ const MAX_BODY_BYTES: usize = 8 << 20;
 /// Creates a silence, or updates the one with the given ID, and responds once that is durable. An
 /// update that would change what the silence muted in the past expires it and creates a new one.
 /// `user` replaces the author in the body.
-pub(crate) async fn post<B>(
+pub(crate) async fn post(
     daemon: &Handle,
     limits: &BodyLimits,
-    request: Request<B>,
+    request: Request<impl IncomingBody>,
     user: Option<String>,
-) -> Response
-where
-    B: Body<Data = Bytes> + Unpin + Send,
-    B::Error: std::fmt::Display,
-{
+) -> Response {
     if let Some(rejection) = response::check_content_type(request.headers()) {
         return rejection;
     }
@@ -111,13 +105,10 @@ where
     if daemon.alertmanager_config().is_none() {
         return response::no_alertmanager_config();
     }
-    let mut silence =
-        match run_blocking_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) })
-            .await
-        {
-            Ok(silence) => silence,
-            Err(error) => return response::undecodable(&error),
-        };
+    let mut silence = match run_sized(body.as_ref().len(), || decode_silence(body.as_ref())) {
+        Ok(silence) => silence,
+        Err(error) => return response::undecodable(&error),
+    };
     if let Some(user) = user {
         silence.created_by = user;
     }
