@@ -10,7 +10,6 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -26,7 +25,6 @@ use super::metrics::Metrics;
 use super::post::{PostError, PostRequest, PostResponse, PostVerdict};
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
-use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
 use crate::model::{
     Accepted, AlertId, Destination, ForwardOutcome, Outcome, Suppression, Timestamp,
@@ -41,7 +39,7 @@ const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
 const STATUS_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The handle of the notifier manager, cheap to clone; [`Manager::run`] is its task.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Manager(Arc<Shared>);
 
 struct Shared {
@@ -58,12 +56,6 @@ struct Shared {
     stopping: watch::Sender<bool>,
     probe_interval: watch::Sender<Option<Duration>>,
     discovered: watch::Sender<Arc<Discovered>>,
-}
-
-impl fmt::Debug for Shared {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shared").field("options", &self.options).finish_non_exhaustive()
-    }
 }
 
 #[derive(Debug, Default)]
@@ -214,10 +206,7 @@ impl Manager {
                 state.targets.entry(hash).or_insert_with(|| groups.clone());
             }
         }
-        let hashes: Vec<ConfigHash> = state.sets.keys().copied().collect();
-        for hash in hashes {
-            self.sync(state, hash);
-        }
+        self.sync_sets(state);
     }
 
     /// Processes everything in the inbox.
@@ -280,28 +269,18 @@ impl Manager {
                     is_failing,
                 };
                 let store = Arc::clone(&self.0.store);
-                let (task, count) = match step {
-                    Step::Handshake => (
-                        state
-                            .tasks
-                            .spawn(self.clone().with_attempt_report(to.handshake_task(store))),
-                        0,
-                    ),
-                    Step::Probe => (
-                        state.tasks.spawn(self.clone().with_attempt_report(self.clone().probe(to))),
-                        0,
-                    ),
+                let count = if let Step::Post(ids) = &step { ids.len() } else { 0 };
+                let (tasks, this) = (&mut state.tasks, self.clone());
+                let task = match step {
+                    Step::Handshake => {
+                        tasks.spawn(this.with_attempt_report(to.handshake_task(store)))
+                    }
+                    Step::Probe => tasks.spawn(this.with_attempt_report(self.clone().probe(to))),
                     Step::FetchBacklog { has_restarted } => {
-                        (state.tasks.spawn(to.fetch_backlog(store, has_restarted, limit)), 0)
+                        tasks.spawn(to.fetch_backlog(store, has_restarted, limit))
                     }
                     Step::Post(ids) => {
-                        let count = ids.len();
-                        (
-                            state.tasks.spawn(
-                                self.clone().with_attempt_report(self.clone().send_one(to, ids)),
-                            ),
-                            count,
-                        )
+                        tasks.spawn(this.with_attempt_report(self.clone().send_one(to, ids)))
                     }
                 };
                 alertmanager.in_flight = Some(InFlight { task: task.id(), count });

@@ -126,15 +126,14 @@ impl PostVerdict {
     /// POST into a GET without the alerts, so those are failures. So is a 2xx from something
     /// that is not an Alertmanager.
     pub(super) fn of(response: &Result<PostResponse, String>, trust: Trust) -> Self {
+        let failed = |reason: &str| Self::Failed {
+            reason: reason.to_owned(),
+            is_server_error: false,
+            retry_after: None,
+        };
         let response = match response {
             Ok(response) => response,
-            Err(reason) => {
-                return Self::Failed {
-                    reason: reason.clone(),
-                    is_server_error: false,
-                    retry_after: None,
-                };
-            }
+            Err(reason) => return failed(reason),
         };
         let mut reason = format!("bad response status {}", response.status_text);
         // The body of a 404, like a proxy's error page, only repeats the status.
@@ -157,11 +156,7 @@ impl PostVerdict {
                      place? If you replaced the Alertmanager, stop tocsin and delete targets.json \
                      in --storage.path"
                 };
-                Self::Failed {
-                    reason: reason.to_owned(),
-                    is_server_error: false,
-                    retry_after: None,
-                }
+                failed(reason)
             }
             200..300 => Self::Delivered,
             508 if response.tocsin.is_some() => Self::Looped,

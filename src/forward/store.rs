@@ -1,6 +1,5 @@
 //! The manager's dependencies: the alert store and its options.
 
-use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,12 +80,6 @@ pub struct Options {
     pub clock: Clock,
     /// Seeds the backoff jitter.
     pub seed: u64,
-}
-
-impl fmt::Debug for Options {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Options").field("id", &self.id).finish_non_exhaustive()
-    }
 }
 
 /// A config whose clients are built, so applying it cannot fail.

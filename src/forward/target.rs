@@ -7,6 +7,7 @@ use super::config::SetConfig;
 use super::view::{Discovered, TargetRule};
 use crate::config::parse_url;
 use crate::model::{LabelSet, LabelSetBuilder, percent_encode, relabel_builder};
+use crate::net::clean_path;
 
 const ADDRESS: &str = "__address__";
 const SCHEME: &str = "__scheme__";
@@ -55,17 +56,7 @@ pub fn alertmanagers_from_group(
 /// Appends `api/v2/alerts` to `prefix`, and removes empty, `.` and `..` segments.
 #[must_use]
 pub fn post_path(prefix: &str) -> String {
-    let mut segments: Vec<&str> = Vec::new();
-    for segment in prefix.split('/').chain(["api", "v2", "alerts"]) {
-        match segment {
-            "" | "." => {}
-            ".." => {
-                segments.pop();
-            }
-            segment => segments.push(segment),
-        }
-    }
-    format!("/{}", segments.join("/"))
+    clean_path(&format!("{prefix}/api/v2/alerts"))
 }
 
 /// Formats a target's push URL as Prometheus does, because it also identifies the Alertmanager in

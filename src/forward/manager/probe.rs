@@ -7,7 +7,6 @@ use bytes::Bytes;
 
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
-use crate::forward::alertmanager::Batch;
 use crate::forward::post::PostVerdict;
 use crate::model::{Destination, Timestamp};
 
@@ -42,12 +41,7 @@ impl Manager {
                 PostVerdict::Delivered | PostVerdict::Looped => {}
             }
         }
-        TaskResult::Posted {
-            destination: to.destination,
-            batch: Batch::default(),
-            later: Vec::new(),
-            sent,
-        }
+        to.without_alerts(sent)
     }
 
     /// Runs `task`, and tells the store whether its request was accepted.

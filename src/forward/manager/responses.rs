@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use tracing::{error, warn};
 
 use super::Manager;
+use super::sets::log_own_address;
 use super::state::{SendResult, State, TaskResult};
 use crate::config::ConfigHash;
 use crate::forward::alertmanager::{Batch, LastResponse, RejectedAlert};
@@ -166,10 +167,6 @@ impl Manager {
 fn drop_self(state: &mut State, destination: &Destination) {
     let set = state.sets.get_mut(&ConfigHash::from_bytes(destination.set));
     if set.is_some_and(|set| set.drop_own(&Arc::clone(&destination.url)).is_some()) {
-        error!(
-            component = "notifier",
-            alertmanager = %destination.url,
-            "Not forwarding to ourselves. Give tocsin a config file of its own, not Prometheus's"
-        );
+        log_own_address(&destination.url);
     }
 }

@@ -19,7 +19,7 @@ use crate::model::Destination;
 const MAX_START_TIMES: usize = 1000;
 
 impl Manager {
-    pub(super) fn sync(&self, state: &mut State, hash: ConfigHash) {
+    fn sync(&self, state: &mut State, hash: ConfigHash) {
         let none: &[TargetGroup] = &[];
         let groups = state.targets.get(&hash.to_string()).map_or(none, Vec::as_slice);
         let Some(set) = state.sets.get_mut(&hash) else { return };
@@ -27,13 +27,7 @@ impl Manager {
         for err in &synced.errors {
             error!(component = "notifier", err, "Creating discovered Alertmanagers failed");
         }
-        for url in &synced.own {
-            error!(
-                component = "notifier",
-                alertmanager = %url,
-                "Not forwarding to ourselves. Give tocsin a config file of its own, not Prometheus's"
-            );
-        }
+        synced.own.iter().for_each(|url| log_own_address(url));
         let removed: Vec<Alertmanager> =
             synced.disappeared.iter().filter_map(|url| set.remove(url)).collect();
         if !synced.appeared.is_empty() {
@@ -90,6 +84,10 @@ impl Manager {
         for set in old.into_values() {
             set.into_active().for_each(|alertmanager| self.retire(state, alertmanager));
         }
+        self.sync_sets(state);
+    }
+
+    pub(super) fn sync_sets(&self, state: &mut State) {
         let hashes: Vec<ConfigHash> = state.sets.keys().copied().collect();
         for hash in hashes {
             self.sync(state, hash);
@@ -134,4 +132,12 @@ impl Manager {
             state.reported = active;
         }
     }
+}
+
+pub(super) fn log_own_address(url: &str) {
+    error!(
+        component = "notifier",
+        alertmanager = %url,
+        "Not forwarding to ourselves. Give tocsin a config file of its own, not Prometheus's"
+    );
 }

@@ -89,6 +89,11 @@ impl Recipient {
     /// A handshake without alerts: on first contact, and after an outage.
     pub(super) async fn handshake_task(self, store: Arc<dyn Store>) -> TaskResult {
         let sent = self.handshake(&*store).await;
+        self.without_alerts(sent)
+    }
+
+    /// The result of a request that carried no alerts.
+    pub(super) fn without_alerts(self, sent: SendResult) -> TaskResult {
         TaskResult::Posted {
             destination: self.destination,
             batch: Batch::default(),
