@@ -81,21 +81,8 @@ impl Daemon {
         external_url: &str,
         registry: &Registry,
     ) -> anyhow::Result<Self> {
-        let Components {
-            handle,
-            engine,
-            commands,
-            state_files,
-            merged,
-            heartbeat_states,
-            saving_heartbeats,
-            copies_silences,
-            confirm,
-            prometheus,
-            check,
-            discovery,
-            mut targets,
-        } = assemble(options, files, listeners, external_url, registry).await?;
+        let mut parts = assemble(options, files, listeners, external_url, registry).await?;
+        let handle = parts.handle;
 
         // The engine needs all of the above for its first decisions, and the cluster is joined with
         // the engine's state.
@@ -103,59 +90,58 @@ impl Daemon {
             Runner::new(Arc::new(NotifyMetrics::registered(registry, options.features.series)?));
         let position_task = start_engine(
             &handle,
-            engine,
-            state_files,
+            parts.engine,
+            parts.state_files,
             runner,
-            heartbeat_states,
+            parts.heartbeat_states,
             options.log_silences,
-            commands,
+            parts.commands,
         );
         let mut background = Vec::from_iter(position_task);
         if let Some(peer) = &handle.cluster {
             background
                 .push(peer.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
         }
-        if copies_silences {
+        // A fallback and a shadow copy the Alertmanagers' silences.
+        if options.local != DeliveryMode::Always {
             background.push(spawn(
                 Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention),
             ));
         }
-        background.extend(confirm.map(|task| spawn(task.run())));
-        let maintenance = Maintenance::new(&options.storage_path, &handle);
+        background.extend(parts.confirm.map(|task| spawn(task.run())));
+        let maintenance =
+            Maintenance { storage: options.storage_path.clone(), daemon: Arc::clone(&handle) };
         background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
-        background.push(spawn(mark_recovered(merged, handle.journal.clone())));
+        background.push(spawn(mark_recovered(parts.merged, handle.journal.clone())));
         background.push(spawn(release_freed_memory()));
         background.push(spawn(expire_journal(handle.journal.clone())));
-        let summary = discovery_log::Summary {
-            files: options.config_files.clone(),
-            storage: options.storage_path.clone(),
-        };
         background.push(spawn(discovery_log::watch(
-            summary,
+            options.config_files.clone(),
+            options.storage_path.clone(),
             handle.reloader.clone(),
             handle.engine.active(),
         )));
 
         // Forwarding starts last.
-        if let Some((task, delivery)) = prometheus {
+        if let Some((task, delivery)) = parts.prometheus {
             let (sender, listed) = mpsc::channel(1);
             if is_implied(&handle.prepared.borrow().config) {
-                targets = listed;
+                parts.targets = listed;
             }
             background.push(spawn(task.run(Arc::clone(&handle), delivery, sender)));
         }
         let discovering = CancellationToken::new();
-        tokio::spawn(discovery.run(discovering.clone()));
+        tokio::spawn(parts.discovery.run(discovering.clone()));
         let manager = handle.manager.clone();
-        let forwarding = tokio::spawn(async move { manager.run(targets).await });
+        let forwarding = tokio::spawn(async move { manager.run(parts.targets).await });
         let (engine, prepared) = (handle.engine.clone(), handle.prepared.clone());
         let tests = ReceiverTests::start(&options.storage_path, engine, prepared).await?;
-        background.push(spawn(check.run(Arc::clone(&handle))));
+        background.push(spawn(parts.check.run(Arc::clone(&handle))));
         Ok(Self {
             handle,
             maintenance,
             forwarding,
-            saving_heartbeats,
+            saving_heartbeats: parts.saving_heartbeats,
             tests,
             discovering,
             background,
@@ -227,7 +213,6 @@ struct Components {
     merged: Vec<SetAside>,
     heartbeat_states: watch::Sender<States>,
     saving_heartbeats: JoinHandle<()>,
-    copies_silences: bool,
     confirm: Option<ConfirmTask>,
     prometheus: Option<(PrometheusTask, Arc<DeliverySwitch>)>,
     check: CheckTask,
@@ -314,7 +299,6 @@ async fn assemble(
         merged,
         heartbeat_states,
         saving_heartbeats,
-        copies_silences: wiring.copies_silences,
         confirm,
         prometheus: prometheus.map(|task| (task, wiring.delivery_switch)),
         check,

@@ -22,6 +22,13 @@ pub(crate) struct ForwardStore {
     pub(crate) storage: PathBuf,
 }
 
+impl ForwardStore {
+    fn send(&self, event: Event) -> BoxFuture<()> {
+        let engine = self.engine.clone();
+        Box::pin(async move { engine.send_event(event).await })
+    }
+}
+
 impl Store for ForwardStore {
     fn known_targets(&self) -> BoxFuture<watch::Sender<KnownTargets>> {
         let storage = self.storage.clone();
@@ -71,26 +78,18 @@ impl Store for ForwardStore {
         outcomes: Vec<ForwardOutcome>,
         notifies: bool,
     ) -> BoxFuture<()> {
-        let engine = self.engine.clone();
-        Box::pin(async move {
-            engine.send_event(Event::Outcomes { destination, outcomes, notifies }).await
-        })
+        self.send(Event::Outcomes { destination, outcomes, notifies })
     }
 
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
-        let engine = self.engine.clone();
-        Box::pin(async move { engine.send_event(Event::Attempted { destination, accepted }).await })
+        self.send(Event::Attempted { destination, accepted })
     }
 
     fn outage(&self, url: Arc<str>, error: Option<String>) -> BoxFuture<()> {
-        let engine = self.engine.clone();
-        Box::pin(async move { engine.send_event(Event::Outage { url, error }).await })
+        self.send(Event::Outage { url, error })
     }
 
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
-        let engine = self.engine.clone();
-        Box::pin(
-            async move { engine.send_event(Event::Rejected { destination, id, reason }).await },
-        )
+        self.send(Event::Rejected { destination, id, reason })
     }
 }

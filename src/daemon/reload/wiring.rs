@@ -14,7 +14,6 @@ use super::intake_rules::{self, IntakeRules};
 use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
 use crate::daemon::actor::forward_store::ForwardStore;
 use crate::daemon::actor::mailbox::EngineHandle;
-use crate::daemon::options::DeliveryMode;
 use crate::daemon::prometheus::implied_config;
 use crate::daemon::upstream::Upstream;
 use crate::daemon::{Options, clock, confirm};
@@ -37,8 +36,6 @@ pub(crate) struct Wiring {
     pub(crate) delivery: watch::Receiver<Arc<PreparedDelivery>>,
     pub(crate) delivery_switch: Arc<DeliverySwitch>,
     pub(crate) upstream: Arc<Upstream>,
-    /// Whether to copy the Alertmanagers' silences, as a fallback and a shadow do.
-    pub(crate) copies_silences: bool,
     pub(crate) manager: forward::Manager,
     pub(crate) discovery: discovery::ManagerTask,
     pub(crate) discovery_failures: discovery::Failures,
@@ -78,7 +75,6 @@ impl Wiring {
             options.features.matcher_mode,
         );
         let status_text = subscribe_status(&mut coordinator);
-        let copies_silences = options.local != DeliveryMode::Always;
         let upstream =
             Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
         let (delivery, delivery_switch) =
@@ -103,7 +99,6 @@ impl Wiring {
             delivery,
             delivery_switch,
             upstream,
-            copies_silences,
             manager,
             discovery,
             discovery_failures: discovery_manager.failures(),
@@ -119,7 +114,7 @@ fn forward_options(
 ) -> forward::Options {
     forward::Options {
         queue_capacity: options.queue_capacity.max(1),
-        max_batch_size: if options.batch_size == 0 { 256 } else { options.batch_size },
+        max_batch_size: options.batch_size,
         drain_on_shutdown: options.drain,
         drain_timeout: options.drain_deadline,
         id,

@@ -16,15 +16,10 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long to wait for more Alertmanagers after the first one is found.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
 
-/// The settings that the summary names.
-pub(crate) struct Summary {
-    pub(crate) files: Vec<PathBuf>,
-    pub(crate) storage: PathBuf,
-}
-
 /// Never returns.
 pub(crate) async fn watch(
-    summary: Summary,
+    files: Vec<PathBuf>,
+    storage: PathBuf,
     reloader: Reloader,
     mut active: watch::Receiver<Vec<Destination>>,
 ) {
@@ -35,11 +30,11 @@ pub(crate) async fn watch(
             tokio::time::sleep(SETTLE_TIME).await;
         }
     }
-    let files: Vec<String> = summary.files.iter().map(|file| file.display().to_string()).collect();
+    let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
     let alertmanagers = forwards.then(|| active.borrow().len());
     tracing::info!(
         files = files.join(", "),
-        storage = %summary.storage.display(),
+        storage = %storage.display(),
         alertmanagers,
         "Running"
     );

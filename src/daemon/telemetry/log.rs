@@ -7,7 +7,7 @@ use std::{fmt, io, thread};
 
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
-use tracing::{Event, Level, Subscriber};
+use tracing::{Event, Subscriber};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::FmtContext;
 use tracing_subscriber::fmt::format::{FormatEvent, FormatFields, Writer};
@@ -74,9 +74,7 @@ impl FromStr for LogLevel {
 /// The thread that writes the log cannot be started.
 pub fn start(level: LogLevel, format: LogFormat) -> io::Result<()> {
     let filter = Targets::new().with_target("tocsin", level.0).with_default(LevelFilter::ERROR);
-    let layer = tracing_subscriber::fmt::layer()
-        .with_writer(|| QueueWriter)
-        .event_format(EventFormat { format });
+    let layer = tracing_subscriber::fmt::layer().with_writer(|| QueueWriter).event_format(format);
     if tracing_subscriber::registry().with(filter).with(layer).try_init().is_err() {
         return Ok(());
     }
@@ -92,11 +90,7 @@ pub fn start(level: LogLevel, format: LogFormat) -> io::Result<()> {
     Ok(())
 }
 
-struct EventFormat {
-    format: LogFormat,
-}
-
-impl<S, N> FormatEvent<S, N> for EventFormat
+impl<S, N> FormatEvent<S, N> for LogFormat
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -111,24 +105,15 @@ where
         event.record(&mut fields);
         let metadata = event.metadata();
         let file = metadata.file().and_then(|path| path.rsplit('/').next()).unwrap_or("unknown");
-        let mut line = LineWriter::new(self.format);
+        let mut line = LineWriter::new(*self);
         line.field("time", &clock::now().to_rfc3339_millis());
-        line.field("level", level_name(*metadata.level()));
+        line.field("level", metadata.level().as_str());
         line.field("source", &format!("{file}:{}", metadata.line().unwrap_or_default()));
         line.field("msg", &fields.message);
         for (name, value) in &fields.others {
             line.field(name, value);
         }
         writeln!(writer, "{}", printable(&line.finish()))
-    }
-}
-
-fn level_name(level: Level) -> &'static str {
-    match level {
-        Level::ERROR => "ERROR",
-        Level::WARN => "WARN",
-        Level::INFO => "INFO",
-        Level::DEBUG | Level::TRACE => "DEBUG",
     }
 }
 

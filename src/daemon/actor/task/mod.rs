@@ -228,10 +228,10 @@ impl EngineTask {
             let now = self.now();
             self.apply(now);
         }
+        let now = self.now();
         // Sending a reply fails only if the client has gone.
         match command {
             Command::Push { alerts, path, push, reply } => {
-                let now = self.now();
                 let result = if self.clock.is_stale() {
                     PushResult { position: None, rejected: 0, is_stale: true }
                 } else {
@@ -242,17 +242,14 @@ impl EngineTask {
                 };
                 let _gone = reply.send(result);
             }
-            Command::Event(event) => self.handle_now(event),
+            Command::Event(event) => self.handle_at(now, event),
             Command::SetSilence { silence, reply } => {
-                let now = self.now();
                 let _gone = reply.send(self.set_silence(now, silence));
             }
             Command::ExpireSilence { id, reply } => {
-                let now = self.now();
                 let _gone = reply.send(self.expire_silence(now, id));
             }
             Command::Backlog { destination, works_since, has_restarted, limit, reply } => {
-                let now = self.now();
                 let _gone = reply.send(self.deps.engine.backlog(
                     now,
                     &destination,
@@ -262,30 +259,27 @@ impl EngineTask {
                 ));
             }
             Command::Read(read) => {
-                let now = self.now();
                 read(&ReadState { engine: &self.deps.engine, now, counters: &self.counters });
             }
             Command::Confirmed { reports, overdue, reply } => {
-                self.confirmed(reports, overdue);
+                self.confirmed(now, reports, overdue);
                 let _gone = reply.send(());
             }
             Command::RetryRejected { wanted, reply } => {
-                let now = self.now();
                 let retried = self.deps.engine.retry_rejected(now, &wanted);
                 let _gone = reply.send(retried.len());
                 self.deps.manager.send(retried);
             }
-            Command::Receivers(update) => self.update_receivers(update),
+            Command::Receivers(update) => self.update_receivers(now, update),
             Command::Drain { reply } => {
-                self.handle_now(Event::Delivery(DeliveryEvent::Stopping));
+                self.handle_at(now, Event::Delivery(DeliveryEvent::Stopping));
                 self.drained = Some(reply);
             }
             Command::Stop { reply } => drop(reply),
         }
     }
 
-    fn confirmed(&mut self, reports: Vec<Report>, overdue: Option<OverdueChanges>) {
-        let now = self.now();
+    fn confirmed(&mut self, now: Timestamp, reports: Vec<Report>, overdue: Option<OverdueChanges>) {
         reports.into_iter().for_each(|report| self.deps.engine.note(now, report));
         let plan = self.deps.engine.delivery().plan();
         let is_fallback = plan.is_some_and(|plan| plan.options().fallback_after.is_some());
@@ -294,11 +288,6 @@ impl EngineTask {
         }
         // The history gets the reports before anyone can see their result.
         self.run_actions();
-    }
-
-    fn handle_now(&mut self, event: Event) {
-        let now = self.now();
-        self.handle_at(now, event);
     }
 
     fn handle_at(&mut self, now: Timestamp, event: Event) {

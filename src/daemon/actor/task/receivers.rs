@@ -8,8 +8,7 @@ use crate::history::HistoryEvent;
 use crate::model::{DeliveryOutcome, Timestamp};
 
 impl EngineTask {
-    pub(super) fn update_receivers(&mut self, update: ReceiverUpdate) {
-        let now = self.now();
+    pub(super) fn update_receivers(&mut self, now: Timestamp, update: ReceiverUpdate) {
         match update {
             ReceiverUpdate::Restored(all) => {
                 for (integration, succeeded_at, streak) in all {
