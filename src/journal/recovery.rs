@@ -128,17 +128,17 @@ fn open_directory(files: &Arc<dyn Files>, limit: Duration) -> Result<Directory, 
     let opened =
         with_disk_timeout(limit, move || Directory::open(&*shared)).map_err(Error::Thread)?;
     opened.unwrap_or_else(|| {
-        let reason = Some(format!("{} did not respond within {limit:?}", files.location()));
-        Ok(Directory {
-            lock: None,
-            entries: Vec::new(),
-            write_error: reason.clone(),
-            unread_reason: reason,
-        })
+        let reason = format!("{} did not respond within {limit:?}", files.location());
+        Ok(Directory::unread(None, Some(reason)))
     })
 }
 
 impl Directory {
+    /// A directory that was not read, and must not be written for the same reason.
+    fn unread(lock: Option<Lock>, reason: Option<String>) -> Self {
+        Self { lock, entries: Vec::new(), write_error: reason.clone(), unread_reason: reason }
+    }
+
     fn open(files: &dyn Files) -> Result<Self, Error> {
         // Detect a hung disk before taking the lock. The listing may be cached, so read from each
         // file too.
@@ -151,23 +151,13 @@ impl Directory {
             Err(err) => return Err(err),
         };
         if lock.is_none() {
-            return Ok(Self {
-                lock,
-                entries: Vec::new(),
-                unread_reason: write_error.clone(),
-                write_error,
-            });
+            return Ok(Self::unread(lock, write_error));
         }
         match files.list() {
             Ok(entries) => Ok(Self { lock, entries, write_error, unread_reason: None }),
             Err(err) => {
-                let reason = Some(format!("cannot list {}: {err}", files.location()));
-                Ok(Self {
-                    lock,
-                    entries: Vec::new(),
-                    write_error: reason.clone(),
-                    unread_reason: reason,
-                })
+                let reason = format!("cannot list {}: {err}", files.location());
+                Ok(Self::unread(lock, Some(reason)))
             }
         }
     }
