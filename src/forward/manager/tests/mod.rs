@@ -15,6 +15,7 @@ use prometheus::Registry;
 use serde_json::Value;
 
 use super::*;
+use crate::config::ConfigHash;
 use crate::discovery::TargetGroup;
 use crate::engine::{Engine, Event, StoreLimits};
 use crate::forward::chain::PeerInfo;
