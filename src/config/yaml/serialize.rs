@@ -103,7 +103,7 @@ impl Serializer for TreeSerializer {
     type Ok = OutputNode;
     type Error = PrintError;
     type SerializeSeq = List;
-    type SerializeTuple = List;
+    type SerializeTuple = Impossible<OutputNode, PrintError>;
     type SerializeTupleStruct = Impossible<OutputNode, PrintError>;
     type SerializeTupleVariant = Impossible<OutputNode, PrintError>;
     type SerializeMap = Pairs;
@@ -182,8 +182,13 @@ impl Serializer for TreeSerializer {
         if name == "Source" {
             return Ok(OutputNode::Source { is_file: variant == "file", value: Box::new(value) });
         }
+        // A source prints in an enum variant as in a struct field.
+        let value = match value {
+            OutputNode::Source { .. } => value,
+            _ => OutputNode::Always(Box::new(value)),
+        };
         let mut pairs = Vec::new();
-        add_field(&mut pairs, variant, OutputNode::Always(Box::new(value)).without_source());
+        add_field(&mut pairs, variant, value);
         Ok(OutputNode::Map(pairs))
     }
 
@@ -191,8 +196,8 @@ impl Serializer for TreeSerializer {
         Ok(List(Vec::with_capacity(length.unwrap_or(0))))
     }
 
-    fn serialize_tuple(self, length: usize) -> Result<List, PrintError> {
-        self.serialize_seq(Some(length))
+    fn serialize_tuple(self, _length: usize) -> Result<Self::SerializeTuple, PrintError> {
+        Err(unsupported_type("a tuple"))
     }
 
     fn serialize_tuple_struct(
@@ -236,56 +241,19 @@ fn unsupported_type(what: &str) -> PrintError {
     PrintError(format!("cannot serialize {what}"))
 }
 
-impl OutputNode {
-    /// Removes `Always` from a source, so that it prints in an enum variant as in a struct field.
-    fn without_source(self) -> Self {
-        match self {
-            Self::Always(value) if matches!(*value, Self::Source { .. }) => *value,
-            other => other,
-        }
-    }
-}
-
 struct List(Vec<OutputNode>);
-
-impl List {
-    fn push<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), PrintError> {
-        let value = match to_tree(value)? {
-            OutputNode::Always(value) => *value,
-            value => value,
-        };
-        self.0.push(value);
-        Ok(())
-    }
-
-    fn list(self) -> OutputNode {
-        OutputNode::List(self.0)
-    }
-}
 
 impl ser::SerializeSeq for List {
     type Ok = OutputNode;
     type Error = PrintError;
 
     fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), PrintError> {
-        self.push(value)
+        self.0.push(to_tree(value)?);
+        Ok(())
     }
 
     fn end(self) -> Result<OutputNode, PrintError> {
-        Ok(self.list())
-    }
-}
-
-impl ser::SerializeTuple for List {
-    type Ok = OutputNode;
-    type Error = PrintError;
-
-    fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), PrintError> {
-        self.push(value)
-    }
-
-    fn end(self) -> Result<OutputNode, PrintError> {
-        Ok(self.list())
+        Ok(OutputNode::List(self.0))
     }
 }
 
@@ -309,11 +277,7 @@ impl ser::SerializeMap for Pairs {
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), PrintError> {
-        let value = match to_tree(value)? {
-            OutputNode::Always(value) => *value,
-            value => value,
-        };
-        self.pairs.push((self.key.take().unwrap_or_default(), value));
+        self.pairs.push((self.key.take().unwrap_or_default(), to_tree(value)?));
         Ok(())
     }
 
