@@ -1,6 +1,6 @@
 //! Loads the configuration and reloads it atomically.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::alerting::AlertmanagerConfig;
@@ -46,8 +46,6 @@ type Prepare = Box<dyn FnMut(&Arc<Config>) -> Result<Commit, SubscriberError> + 
 /// changed, whereas Alertmanager's `config.Coordinator` stops halfway.
 pub struct Coordinator {
     paths: Vec<PathBuf>,
-    /// The kind of each file, fixed by the first successful load. Empty until then.
-    kinds: Vec<FileKind>,
     environment: Box<Environment>,
     matcher_mode: MatcherMode,
     expand_env: bool,
@@ -79,7 +77,6 @@ impl Coordinator {
     pub fn new(paths: Vec<PathBuf>, environment: Box<Environment>) -> Self {
         Self {
             paths,
-            kinds: Vec::new(),
             environment,
             matcher_mode: MatcherMode::default(),
             expand_env: false,
@@ -166,10 +163,15 @@ impl Coordinator {
     }
 
     fn try_reload(&mut self, on_parsed: impl FnOnce(&Config)) -> Result<u64, ConfigError> {
-        let loaded =
-            load(&self.paths, &self.kinds, &self.environment, self.matcher_mode, self.expand_env)?;
-        let prometheus = loaded.config.prometheus.or_else(|| self.default_prometheus.clone());
-        let config = Arc::new(Config { prometheus, ..loaded.config });
+        let (loaded, hash) = load(
+            &self.paths,
+            &self.current,
+            &self.environment,
+            self.matcher_mode,
+            self.expand_env,
+        )?;
+        let prometheus = loaded.prometheus.or_else(|| self.default_prometheus.clone());
+        let config = Arc::new(Config { prometheus, ..loaded });
         on_parsed(&config);
         let prepared = self.subscribers.iter_mut().map(|prepare| {
             prepare(&config).map_err(|rejection| match rejection.downcast::<ConfigError>() {
@@ -181,8 +183,7 @@ impl Coordinator {
         let commits = commits.map_err(|error| error.redacted(|text| config.redact(text)))?;
         commits.into_iter().for_each(|commit| commit());
         self.current = config;
-        self.kinds = loaded.kinds;
-        Ok(loaded.hash)
+        Ok(hash)
     }
 }
 
@@ -251,30 +252,23 @@ impl Config {
         mode: MatcherMode,
         expand_env: bool,
     ) -> Result<Self, ConfigError> {
-        load(paths, &[], environment, mode, expand_env).map(|loaded| loaded.config)
+        load(paths, &Self::default(), environment, mode, expand_env).map(|(config, _)| config)
     }
 }
 
-struct Loaded {
-    config: Config,
-    kinds: Vec<FileKind>,
-    hash: u64,
-}
-
-/// Reads all files and reports their errors together. `kinds` holds each file's kind from the first
-/// successful load, if there was one.
+/// Reads all files and reports their errors together. Each file must be of the same kind as in
+/// `previous`. Also returns the hash of their contents.
 fn load(
     paths: &[PathBuf],
-    kinds: &[FileKind],
+    previous: &Config,
     environment: &dyn Fn(&str) -> Option<String>,
     mode: MatcherMode,
     expand_env: bool,
-) -> Result<Loaded, ConfigError> {
+) -> Result<(Config, u64), ConfigError> {
     let lookup = expand_env.then_some(environment);
     let mut config = Config::default();
     let mut errors = Vec::new();
     let mut tocsin = None;
-    let mut seen: Vec<(FileKind, &Path)> = Vec::new();
     let mut digest = md5::Context::new();
     for (index, path) in paths.iter().enumerate() {
         let unreadable = |error| ConfigError::read(path, error);
@@ -282,22 +276,20 @@ fn load(
         let text = text_file::decode(&bytes).map_err(unreadable)?;
         digest.consume(&bytes);
         let parsed = FileKind::of(path, &text).and_then(|kind| {
-            if let Some(was) = kinds.get(index).filter(|was| **was != kind) {
+            if let Some((was, ..)) = previous.files.get(index).filter(|(was, ..)| *was != kind) {
                 return Err(ConfigError::KindChanged {
                     path: path.clone(),
                     was: was.name(),
                     is: kind.name(),
                 });
             }
-            if let Some((_, first)) = seen.iter().find(|(seen, _)| *seen == kind) {
-                let first = first.to_path_buf();
+            if let Some((_, first, _)) = config.files.iter().find(|(seen, ..)| *seen == kind) {
                 return Err(ConfigError::DuplicateKind {
                     kind: kind.name(),
-                    first,
+                    first: first.clone(),
                     second: path.clone(),
                 });
             }
-            seen.push((kind, path));
             config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&bytes))));
             let input = Input::new(&text, lookup);
             match kind {
@@ -332,7 +324,7 @@ fn load(
     }
     let digest = digest.finalize();
     let hash = digest.0.iter().take(6).rev().fold(0, |hash, byte| (hash << 8) | u64::from(*byte));
-    Ok(Loaded { config, kinds: seen.into_iter().map(|(kind, _)| kind).collect(), hash })
+    Ok((config, hash))
 }
 #[cfg(test)]
 mod tests {
