@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::model::{DeliveryOutcome, FailureReason};
+use crate::model::{DeliveryOutcome, FailureReason, quote};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
@@ -72,6 +72,11 @@ impl Failure {
     /// Marks the failure as one where the service may have received the message.
     pub(super) fn unconfirmed(self) -> Self {
         Self { unconfirmed: true, ..self }
+    }
+
+    /// Names the chat channel in the error.
+    pub(super) fn in_channel(self, channel: &str) -> Self {
+        self.prefixed(&format!("channel {}: ", quote(channel)))
     }
 
     /// Prepends `prefix` to the error message.

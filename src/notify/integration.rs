@@ -11,9 +11,9 @@ use super::context::NotifyContext;
 use super::data::data;
 use super::failure::{Cause, Failure};
 use super::field::{Field, TemplateError};
-use super::integrations::KINDS;
+use super::integrations;
 use super::metrics::Metrics;
-use super::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use super::notifier::{Build, BuildError, Delivered, DynNotifier, Notifier};
 use super::sample::Sample;
 use super::warning::{Warning, WarningKind};
 use crate::config::Position;
@@ -35,7 +35,7 @@ pub struct Integration {
     id: IntegrationId,
     config: IntegrationConfig,
     context: Arc<NotifyContext>,
-    notifier: Box<dyn Notifier>,
+    notifier: Box<dyn DynNotifier>,
     broken: Option<Arc<str>>,
     fields: Vec<Field>,
 }
@@ -49,12 +49,7 @@ impl Integration {
         context: &Arc<NotifyContext>,
     ) -> Result<Self, BuildError> {
         let mut build = Build { config, context, fields: Vec::new() };
-        let notifier = KINDS.iter().find_map(|kind| (kind.build)(&config.settings, &mut build));
-        let notifier = notifier.ok_or_else(|| BuildError::Unsupported {
-            position: config.position.clone(),
-            kind: config.kind,
-        })?;
-        let reason: Arc<str> = match notifier {
+        let reason: Arc<str> = match integrations::notifier(&mut build) {
             Ok(notifier) => return Ok(Self::assemble(receiver, build, notifier)),
             Err(
                 BuildError::Unusable(reason)
@@ -72,14 +67,14 @@ impl Integration {
         receiver: &str,
         config: &IntegrationConfig,
         context: &Arc<NotifyContext>,
-        make: impl FnOnce(&Settings, &mut Build<'_>) -> Box<dyn Notifier>,
+        make: impl FnOnce(&Settings, &mut Build<'_>) -> Box<dyn DynNotifier>,
     ) -> Self {
         let mut build = Build { config, context, fields: Vec::new() };
         let notifier = make(&config.settings, &mut build);
         Self::assemble(receiver, build, notifier)
     }
 
-    fn assemble(receiver: &str, build: Build<'_>, notifier: Box<dyn Notifier>) -> Self {
+    fn assemble(receiver: &str, build: Build<'_>, notifier: Box<dyn DynNotifier>) -> Self {
         let Build { config, context, fields } = build;
         Self {
             id: IntegrationId {
@@ -347,11 +342,8 @@ fn template_error(field: &Field, error: &crate::template::Error) -> TemplateErro
 struct BrokenNotifier(Arc<str>);
 
 impl Notifier for BrokenNotifier {
-    fn notify<'a>(
-        &'a self,
-        _attempt: &'a mut Attempt,
-    ) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async { Err(Failure::permanent(self.0.as_ref())) })
+    async fn notify(&self, _attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        Err(Failure::permanent(self.0.as_ref()))
     }
 }
 

@@ -2,8 +2,8 @@
 
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 
-use super::integrations::KINDS;
 use super::warning::WarningKind;
+use crate::config::alertmanager::KINDS;
 use crate::model::IntegrationId;
 
 /// The labels on notification metrics.

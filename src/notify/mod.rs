@@ -48,9 +48,11 @@ pub use context::NotifyContext;
 pub use data::{GroupRoute, key_hash, rendered_route_labels};
 pub use failure::Failure;
 pub use integration::{Integration, build_receiver_integrations};
-pub use integrations::{KINDS, check_email_addresses};
+pub use integrations::check_email_addresses;
 pub use metrics::{Metrics, SeriesLabels};
 pub use notifier::Delivered;
 pub use runner::{AttemptResult, Runner};
 pub use sample::Sample;
 pub use warning::WarningKind;
+
+pub use crate::config::alertmanager::KINDS;

@@ -20,7 +20,7 @@ use super::sample::Sample;
 use super::service::{Service, USER_AGENT};
 use super::warning::Warning;
 use crate::config::alertmanager::IntegrationConfig;
-use crate::config::{HttpClientConfig, Position, Secret, SecretUrl, ServiceUrl, Source, parse_url};
+use crate::config::{Secret, SecretUrl, ServiceUrl, Source, parse_url};
 use crate::model::{IntegrationId, ReceiverData};
 use crate::net::{ClientOptions, HttpClient, NetError, Response, status_text};
 use crate::template::TemplateSet;
@@ -31,11 +31,30 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// Renders and sends the messages of one integration.
 pub trait Notifier: fmt::Debug + Send + Sync {
     /// Makes one attempt. The future is dropped at `Attempt::deadline`.
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>>;
+    fn notify(
+        &self,
+        attempt: &mut Attempt,
+    ) -> impl Future<Output = Result<Delivered, Failure>> + Send;
 
     /// The maximum number of alerts in a message, or 0 for all. Templates do not see the rest.
     fn max_alerts(&self) -> usize {
         0
+    }
+}
+
+/// A [`Notifier`] as a trait object, which cannot have async methods.
+pub trait DynNotifier: fmt::Debug + Send + Sync {
+    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>>;
+    fn max_alerts(&self) -> usize;
+}
+
+impl<T: Notifier> DynNotifier for T {
+    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
+        Box::pin(Notifier::notify(self, attempt))
+    }
+
+    fn max_alerts(&self) -> usize {
+        Notifier::max_alerts(self)
     }
 }
 
@@ -86,13 +105,6 @@ pub enum BuildError {
     /// an integration that fails every attempt with this message.
     #[error("{0}")]
     Unusable(String),
-    /// The registry has no integration of this kind.
-    #[error("{position}: the {kind} integration is not supported")]
-    Unsupported {
-        /// The location in the config file.
-        position: Position,
-        kind: &'static str,
-    },
 }
 
 /// Helpers for constructing a [`Notifier`].
@@ -162,19 +174,11 @@ impl Build<'_> {
         policy: ResponsePolicy,
         timeout: Duration,
     ) -> Result<Service, NetError> {
-        let client = self.client(ClientOptions {
-            user_agent: USER_AGENT.to_owned(),
-            ..ClientOptions::default()
-        })?;
+        let options =
+            ClientOptions { user_agent: USER_AGENT.to_owned(), ..ClientOptions::default() };
+        let client =
+            HttpClient::new(&self.config.http_config.clone().unwrap_or_default(), options)?;
         Ok(Service { client, policy, name: self.config.kind, timeout })
-    }
-
-    /// Builds an HTTP client from the integration's `http_config`.
-    pub(super) fn client(&self, options: ClientOptions) -> Result<HttpClient, NetError> {
-        match &self.config.http_config {
-            Some(config) => HttpClient::new(config, options),
-            None => HttpClient::new(&HttpClientConfig::default(), options),
-        }
     }
 
     /// Returns true if `source` only calls a default template, and the config's template files do

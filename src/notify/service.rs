@@ -171,6 +171,15 @@ pub(super) fn append_path(base: &Url, path: &str) -> Url {
     url
 }
 
+/// Appends `segments` to the path of `base`, escaping each one.
+pub(super) fn join_path(base: &Url, segments: &[&str]) -> Url {
+    let mut url = base.clone();
+    if let Ok(mut path) = url.path_segments_mut() {
+        path.pop_if_empty().extend(segments);
+    }
+    url
+}
+
 /// Formats a method as Go's HTTP errors do: `Post`.
 fn title_case(method: &Method) -> String {
     let (first, rest) = method.as_str().split_at(1);

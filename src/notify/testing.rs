@@ -12,7 +12,7 @@ use super::context::NotifyContext;
 use super::failure::Failure;
 use super::integration::Integration;
 use super::metrics::{Metrics, SeriesLabels};
-use super::notifier::{Build, Delivered, Notifier};
+use super::notifier::{Build, Delivered, DynNotifier};
 use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::{Integration as Settings, ReceiverConfig};
 use crate::model::{
@@ -121,7 +121,7 @@ pub(crate) fn integration(yaml: &str) -> Integration {
 /// An integration whose notifier comes from `make`, for services with a hard-coded URL.
 pub(crate) fn integration_with(
     yaml: &str,
-    make: impl FnOnce(&Settings, &mut Build<'_>) -> Box<dyn Notifier>,
+    make: impl FnOnce(&Settings, &mut Build<'_>) -> Box<dyn DynNotifier>,
 ) -> Integration {
     Integration::with_notifier("team", &receiver(yaml).integrations[0], &context(), make)
 }

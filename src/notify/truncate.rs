@@ -22,8 +22,7 @@ pub(super) fn bytes(text: &str, limit: usize) -> String {
         return text.to_owned();
     }
     let Some(max_bytes) = limit.checked_sub(ELLIPSIS.len()) else { return ".".repeat(limit) };
-    let end = (0..=max_bytes).rev().find(|end| text.is_char_boundary(*end)).unwrap_or_default();
-    format!("{}{ELLIPSIS}", text.get(..end).unwrap_or_default())
+    format!("{}{ELLIPSIS}", &text[..text.floor_char_boundary(max_bytes)])
 }
 
 #[cfg(test)]

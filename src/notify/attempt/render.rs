@@ -196,7 +196,7 @@ impl Attempt {
         if is_required || !field.is_html {
             self.keep_mentions(&text);
         }
-        self.usage = self.usage.max(limit.usage(&text));
+        self.limit_text(&text, limit);
         text
     }
 

@@ -10,7 +10,7 @@ use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 
@@ -85,19 +85,17 @@ struct Embed {
 }
 
 impl Notifier for Discord {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let url = attempt.secret_url(&self.webhook_url).await?;
-            let mut url = service::parse(&Method::POST, url.expose())?;
-            // Without `wait`, Discord also returns 204 for a message that it does not save.
-            if !url.query_pairs().any(|(name, _)| name == "wait") {
-                url.query_pairs_mut().append_pair("wait", "true");
-            }
-            let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
-                service::json_request(Method::POST, url.as_str(), &self.message(attempt))
-            })?;
-            Ok(self.service.send(attempt, request).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let url = attempt.secret_url(&self.webhook_url).await?;
+        let mut url = service::parse(&Method::POST, url.expose())?;
+        // Without `wait`, Discord also returns 204 for a message that it does not save.
+        if !url.query_pairs().any(|(name, _)| name == "wait") {
+            url.query_pairs_mut().append_pair("wait", "true");
+        }
+        let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
+            service::json_request(Method::POST, url.as_str(), &self.message(attempt))
+        })?;
+        Ok(self.service.send(attempt, request).await?.into())
     }
 }
 

@@ -21,7 +21,7 @@ use crate::config::alertmanager::ExecConfig;
 use crate::model::{FailureReason, format_duration};
 use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::webhook_message;
 
 /// The webhook message version.
@@ -87,30 +87,28 @@ impl Exec {
 }
 
 impl Notifier for Exec {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let input = webhook_message::json(attempt, VERSION, &BTreeMap::new());
-            for value in self.environment.values() {
-                attempt.add_secret(value);
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let input = webhook_message::json(attempt, VERSION, &BTreeMap::new());
+        for value in self.environment.values() {
+            attempt.add_secret(value);
+        }
+        attempt.permit_sending()?;
+        // This waits until the program is loaded, and its disk may hang.
+        let child =
+            run_blocking(|| self.spawn()).map_err(|error| spawn_failure(&self.program, &error))?;
+        match tokio::time::timeout(self.timeout, run(child, input)).await {
+            Ok(Ok((status, stdout, stderr))) => self.check_exit(status, stdout, &stderr),
+            Ok(Err(error)) => Err(Failure::retryable(format!("{}: {error}", self.program))),
+            Err(_elapsed) => {
+                let limit = format_duration(self.timeout);
+                Err(Failure::retryable(format!(
+                    "{}: timed out after {limit} and was killed",
+                    self.program
+                ))
+                .with_reason(FailureReason::ContextDeadlineExceeded)
+                .unconfirmed())
             }
-            attempt.permit_sending()?;
-            // This waits until the program is loaded, and its disk may hang.
-            let child = run_blocking(|| self.spawn())
-                .map_err(|error| spawn_failure(&self.program, &error))?;
-            match tokio::time::timeout(self.timeout, run(child, input)).await {
-                Ok(Ok((status, stdout, stderr))) => self.check_exit(status, stdout, &stderr),
-                Ok(Err(error)) => Err(Failure::retryable(format!("{}: {error}", self.program))),
-                Err(_elapsed) => {
-                    let limit = format_duration(self.timeout);
-                    Err(Failure::retryable(format!(
-                        "{}: timed out after {limit} and was killed",
-                        self.program
-                    ))
-                    .with_reason(FailureReason::ContextDeadlineExceeded)
-                    .unconfirmed())
-                }
-            }
-        })
+        }
     }
 
     fn max_alerts(&self) -> usize {

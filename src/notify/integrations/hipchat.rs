@@ -10,9 +10,9 @@ use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
-use crate::notify::service::Service;
+use crate::notify::service::{Service, join_path};
 
 const MESSAGE_LIMIT: Limit = Limit::Chars(10_000);
 
@@ -51,15 +51,6 @@ impl HipChat {
             color: build.text("color", &config.color),
         })
     }
-
-    fn url(&self, room_id: &str, token: &str) -> Url {
-        let mut url = self.api_url.clone();
-        if let Ok(mut segments) = url.path_segments_mut() {
-            segments.pop_if_empty().extend(["v2", "room", room_id, "notification"]);
-        }
-        url.query_pairs_mut().append_pair("auth_token", token);
-        url
-    }
 }
 
 #[derive(Debug, Serialize)]
@@ -72,22 +63,21 @@ struct Body<'a> {
 }
 
 impl Notifier for HipChat {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let room_id = attempt.render_required(&self.room_id)?;
-            let token = attempt.secret(&self.auth_token).await?;
-            let body = attempt.fit(|attempt| {
-                Ok(Body {
-                    from: attempt.render_optional(&self.from),
-                    notify: self.notify,
-                    color: attempt.render(&self.color),
-                    message_format: &self.message_format,
-                    message: attempt.render_body(&self.message, MESSAGE_LIMIT),
-                })
-            })?;
-            let url = self.url(&room_id, token.expose());
-            Ok(self.service.post_json(attempt, url.as_str(), &body).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let room_id = attempt.render_required(&self.room_id)?;
+        let token = attempt.secret(&self.auth_token).await?;
+        let body = attempt.fit(|attempt| {
+            Ok(Body {
+                from: attempt.render_optional(&self.from),
+                notify: self.notify,
+                color: attempt.render(&self.color),
+                message_format: &self.message_format,
+                message: attempt.render_body(&self.message, MESSAGE_LIMIT),
+            })
+        })?;
+        let mut url = join_path(&self.api_url, &["v2", "room", &room_id, "notification"]);
+        url.query_pairs_mut().append_pair("auth_token", token.expose());
+        Ok(self.service.post_json(attempt, url.as_str(), &body).await?.into())
     }
 }
 

@@ -9,7 +9,7 @@ use crate::net::Response;
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 use crate::notify::webhook_message;
@@ -55,27 +55,24 @@ impl Incidentio {
 }
 
 impl Notifier for Incidentio {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let url = attempt.secret_url(&self.url).await?;
-            let authorization = match &self.token {
-                Some(token) => Some(bearer(&attempt.secret(token).await?)?),
-                None => None,
-            };
-            let mut request = attempt.fit_request(MAX_MESSAGE_BYTES, |attempt| {
-                let is_kept =
-                    !self.metadata.is_empty() && attempt.includes("metadata", Part::Routing);
-                let metadata = self.metadata.iter().filter(|_| is_kept);
-                let metadata =
-                    metadata.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
-                let json = webhook_message::json(attempt, VERSION, &metadata);
-                service::encoded_json_request(Method::POST, url.expose(), json)
-            })?;
-            if let Some(authorization) = authorization {
-                request.headers.insert(header::AUTHORIZATION, authorization);
-            }
-            Ok(self.service.send(attempt, request).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let url = attempt.secret_url(&self.url).await?;
+        let authorization = match &self.token {
+            Some(token) => Some(bearer(&attempt.secret(token).await?)?),
+            None => None,
+        };
+        let mut request = attempt.fit_request(MAX_MESSAGE_BYTES, |attempt| {
+            let is_kept = !self.metadata.is_empty() && attempt.includes("metadata", Part::Routing);
+            let metadata = self.metadata.iter().filter(|_| is_kept);
+            let metadata =
+                metadata.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
+            let json = webhook_message::json(attempt, VERSION, &metadata);
+            service::encoded_json_request(Method::POST, url.expose(), json)
+        })?;
+        if let Some(authorization) = authorization {
+            request.headers.insert(header::AUTHORIZATION, authorization);
+        }
+        Ok(self.service.send(attempt, request).await?.into())
     }
 
     fn max_alerts(&self) -> usize {

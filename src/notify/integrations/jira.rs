@@ -20,9 +20,9 @@ use crate::notify::failure::Failure;
 use crate::notify::field::Field;
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
-use crate::notify::service::{self, Service};
+use crate::notify::service::{self, Service, join_path};
 use crate::notify::structured::Structured;
 
 const SUMMARY_LIMIT: Limit = Limit::Utf16(255);
@@ -276,27 +276,25 @@ impl Jira {
 }
 
 impl Notifier for Jira {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let project = attempt.render_required(&self.project)?;
-            let found = self.search(attempt, &project).await;
-            let found = found.map_err(|failure| {
-                failure.prefixed("failed to look up existing issues: ").without_last_resort()
-            })?;
-            let Some(issue) = found else {
-                if !attempt.is_firing() {
-                    return Ok(Delivered::with_body("no open issue to resolve"));
-                }
-                return self.create(attempt, &project).await;
-            };
-            let body = attempt.fit(|attempt| self.issue(attempt, &project, false))?;
-            let url = self.url(&["issue", &issue.key]);
-            let updated = self.call(attempt, Method::PUT, &url, Some(&body)).await;
-            let failed = format!("failed to update the issue {}: ", issue.key);
-            updated.map_err(|failure| failure.prefixed(&failed))?;
-            self.transition(attempt, &issue).await.map_err(Failure::without_last_resort)?;
-            Ok(Delivered::with_body(format!("updated {}", issue.key)))
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let project = attempt.render_required(&self.project)?;
+        let found = self.search(attempt, &project).await;
+        let found = found.map_err(|failure| {
+            failure.prefixed("failed to look up existing issues: ").without_last_resort()
+        })?;
+        let Some(issue) = found else {
+            if !attempt.is_firing() {
+                return Ok(Delivered::with_body("no open issue to resolve"));
+            }
+            return self.create(attempt, &project).await;
+        };
+        let body = attempt.fit(|attempt| self.issue(attempt, &project, false))?;
+        let url = self.url(&["issue", &issue.key]);
+        let updated = self.call(attempt, Method::PUT, &url, Some(&body)).await;
+        let failed = format!("failed to update the issue {}: ", issue.key);
+        updated.map_err(|failure| failure.prefixed(&failed))?;
+        self.transition(attempt, &issue).await.map_err(Failure::without_last_resort)?;
+        Ok(Delivered::with_body(format!("updated {}", issue.key)))
     }
 }
 
@@ -328,14 +326,6 @@ fn search_url(api_url: &Url, api_type: &str) -> Url {
         return url;
     }
     join_path(api_url, &["search"])
-}
-
-fn join_path(api_url: &Url, path: &[&str]) -> Url {
-    let mut url = api_url.clone();
-    if let Ok(mut segments) = url.path_segments_mut() {
-        segments.pop_if_empty().extend(path);
-    }
-    url
 }
 
 #[derive(Debug, Serialize)]

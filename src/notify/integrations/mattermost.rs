@@ -3,13 +3,12 @@
 use serde::Serialize;
 
 use crate::config::alertmanager::{MattermostAttachment, MattermostConfig};
-use crate::model::quote;
 use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::Service;
 
@@ -209,22 +208,18 @@ impl Fields {
 }
 
 impl Notifier for Mattermost {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let url = attempt.secret_url(&self.webhook_url).await?;
-            if url.is_empty() {
-                return Err(Failure::permanent("webhook url missing"));
-            }
-            let body = attempt.fit(|attempt| self.body(attempt))?;
-            let request =
-                crate::notify::service::json_request(::http::Method::POST, url.expose(), &body)?;
-            let response = self.service.exchange(attempt, request).await?;
-            let checked = self.service.check(attempt, &response);
-            checked.map_err(|failure| {
-                failure.prefixed(&format!("channel {}: ", quote(&body.channel)))
-            })?;
-            Ok(response.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let url = attempt.secret_url(&self.webhook_url).await?;
+        if url.is_empty() {
+            return Err(Failure::permanent("webhook url missing"));
+        }
+        let body = attempt.fit(|attempt| self.body(attempt))?;
+        let request =
+            crate::notify::service::json_request(::http::Method::POST, url.expose(), &body)?;
+        let response = self.service.exchange(attempt, request).await?;
+        let checked = self.service.check(attempt, &response);
+        checked.map_err(|failure| failure.in_channel(&body.channel))?;
+        Ok(response.into())
     }
 }
 
@@ -258,15 +253,10 @@ struct Props {
 #[derive(Debug, Serialize)]
 struct Priority {
     priority: &'static str,
-    #[serde(skip_serializing_if = "is_false")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     requested_ack: bool,
-    #[serde(skip_serializing_if = "is_false")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     persistent_notifications: bool,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_false(value: &bool) -> bool {
-    !value
 }
 
 #[derive(Debug, Serialize)]

@@ -24,7 +24,7 @@ mod webhook;
 mod wechat;
 
 pub use email::check_email_addresses;
-pub use registry::KINDS;
+pub(super) use registry::notifier;
 
 #[cfg(test)]
 mod tests;

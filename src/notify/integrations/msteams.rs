@@ -10,7 +10,7 @@ use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{Service, json_request};
 
 const RED: &str = "8C1A1A";
@@ -51,27 +51,25 @@ struct Card {
 }
 
 impl Notifier for MsTeams {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let url = attempt.secret_url(&self.webhook_url).await?;
-            let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
-                let title = attempt.render_title(&self.title);
-                let summary = attempt.render_title(&self.summary);
-                // A card needs a summary or a text, and shows only the title and the text.
-                let shown = if summary.trim().is_empty() { "" } else { title.as_str() };
-                let text = attempt.render_body_beside(&self.text, Limit::None, &[shown]);
-                let card = Card {
-                    context: "http://schema.org/extensions",
-                    kind: "MessageCard",
-                    title,
-                    summary,
-                    text,
-                    theme_color: if attempt.is_firing() { RED } else { GREEN },
-                };
-                json_request(Method::POST, url.expose(), &card)
-            })?;
-            Ok(self.service.send(attempt, request).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let url = attempt.secret_url(&self.webhook_url).await?;
+        let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
+            let title = attempt.render_title(&self.title);
+            let summary = attempt.render_title(&self.summary);
+            // A card needs a summary or a text, and shows only the title and the text.
+            let shown = if summary.trim().is_empty() { "" } else { title.as_str() };
+            let text = attempt.render_body_beside(&self.text, Limit::None, &[shown]);
+            let card = Card {
+                context: "http://schema.org/extensions",
+                kind: "MessageCard",
+                title,
+                summary,
+                text,
+                theme_color: if attempt.is_firing() { RED } else { GREEN },
+            };
+            json_request(Method::POST, url.expose(), &card)
+        })?;
+        Ok(self.service.send(attempt, request).await?.into())
     }
 }
 

@@ -10,7 +10,7 @@ use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{Service, json_request};
 
 #[derive(Debug)]
@@ -108,17 +108,15 @@ impl Message {
 }
 
 impl Notifier for MsTeamsV2 {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let url = attempt.secret_url(&self.webhook_url).await?;
-            let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
-                let title = attempt.render_title(&self.title);
-                let text = attempt.render_body_beside(&self.text, Limit::None, &[&title]);
-                let color = if attempt.is_firing() { "Attention" } else { "Good" };
-                json_request(Method::POST, url.expose(), &Message::new(title, text, color))
-            })?;
-            Ok(self.service.send(attempt, request).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let url = attempt.secret_url(&self.webhook_url).await?;
+        let request = attempt.fit_request(MAX_REQUEST_BYTES, |attempt| {
+            let title = attempt.render_title(&self.title);
+            let text = attempt.render_body_beside(&self.text, Limit::None, &[&title]);
+            let color = if attempt.is_firing() { "Attention" } else { "Good" };
+            json_request(Method::POST, url.expose(), &Message::new(title, text, color))
+        })?;
+        Ok(self.service.send(attempt, request).await?.into())
     }
 }
 

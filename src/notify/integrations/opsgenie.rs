@@ -6,15 +6,16 @@ use ::http::{HeaderValue, Method, header};
 use serde::Serialize;
 use url::Url;
 
+use crate::config::Secret;
 use crate::config::alertmanager::OpsGenieConfig;
 use crate::net::Response;
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
-use crate::notify::service::{Service, append_path, json_request};
+use crate::notify::service::{Service, append_path, json_request, secret_header};
 use crate::notify::truncate;
 use crate::notify::warning::WarningKind;
 
@@ -153,38 +154,31 @@ impl OpsGenie {
 }
 
 impl Notifier for OpsGenie {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let key = attempt.secret(&self.api_key).await?;
-            let authorization = HeaderValue::from_str(&format!("GenieKey {}", key.expose().trim()));
-            let mut authorization = authorization.map_err(|_error| {
-                Failure::permanent(
-                    "api_key: contains a character that is invalid in an HTTP header",
-                )
-            })?;
-            authorization.set_sensitive(true);
-            let alias = attempt.key_hash();
-            if !attempt.is_firing() {
-                let close = Close { source: attempt.render(&self.source) };
-                let path = format!("v2/alerts/{alias}/close?identifierType=alias");
-                let response =
-                    self.call(attempt, &authorization, (Method::POST, &path), &close).await?;
-                return Ok(response.into());
-            }
-            let create = attempt.fit(|attempt| Ok(self.create(attempt)))?;
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let key = attempt.secret(&self.api_key).await?;
+        let credentials = Secret::new(&format!("GenieKey {}", key.expose().trim()));
+        let authorization = secret_header(&credentials, "api_key")?;
+        let alias = attempt.key_hash();
+        if !attempt.is_firing() {
+            let close = Close { source: attempt.render(&self.source) };
+            let path = format!("v2/alerts/{alias}/close?identifierType=alias");
             let response =
-                self.call(attempt, &authorization, (Method::POST, "v2/alerts"), &create).await?;
-            // The minimal message must not replace a full one.
-            if self.update_alerts && !attempt.is_last_resort() {
-                let path = format!("v2/alerts/{alias}/message?identifierType=alias");
-                let update = UpdateMessage { message: create.message };
-                self.call(attempt, &authorization, (Method::PUT, &path), &update).await?;
-                let path = format!("v2/alerts/{alias}/description?identifierType=alias");
-                let update = UpdateDescription { description: create.description };
-                self.call(attempt, &authorization, (Method::PUT, &path), &update).await?;
-            }
-            Ok(response.into())
-        })
+                self.call(attempt, &authorization, (Method::POST, &path), &close).await?;
+            return Ok(response.into());
+        }
+        let create = attempt.fit(|attempt| Ok(self.create(attempt)))?;
+        let response =
+            self.call(attempt, &authorization, (Method::POST, "v2/alerts"), &create).await?;
+        // The minimal message must not replace a full one.
+        if self.update_alerts && !attempt.is_last_resort() {
+            let path = format!("v2/alerts/{alias}/message?identifierType=alias");
+            let update = UpdateMessage { message: create.message };
+            self.call(attempt, &authorization, (Method::PUT, &path), &update).await?;
+            let path = format!("v2/alerts/{alias}/description?identifierType=alias");
+            let update = UpdateDescription { description: create.description };
+            self.call(attempt, &authorization, (Method::PUT, &path), &update).await?;
+        }
+        Ok(response.into())
     }
 }
 

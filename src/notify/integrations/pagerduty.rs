@@ -12,7 +12,7 @@ use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
@@ -197,32 +197,23 @@ impl Pagerduty {
 }
 
 impl Notifier for Pagerduty {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let (Key::Service(field) | Key::Routing(field)) = &self.key;
-            let key = attempt.secret(field).await?;
-            let is_v1 = matches!(self.key, Key::Service(_));
-            if key.is_empty() {
-                let kind = if is_v1 { "service" } else { "routing" };
-                return Err(Failure::permanent(format!("{kind} key cannot be empty")));
-            }
-            let request = attempt.fit_request(MAX_EVENT_BYTES, |attempt| {
-                if is_v1 {
-                    service::json_request(
-                        Method::POST,
-                        &self.url,
-                        &self.event_v1(attempt, key.expose()),
-                    )
-                } else {
-                    service::json_request(
-                        Method::POST,
-                        &self.url,
-                        &self.event_v2(attempt, key.expose()),
-                    )
-                }
-            })?;
-            Ok(self.service.send(attempt, request).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let (Key::Service(field) | Key::Routing(field)) = &self.key;
+        let key = attempt.secret(field).await?;
+        let is_v1 = matches!(self.key, Key::Service(_));
+        if key.is_empty() {
+            let kind = if is_v1 { "service" } else { "routing" };
+            return Err(Failure::permanent(format!("{kind} key cannot be empty")));
+        }
+        let request = attempt.fit_request(MAX_EVENT_BYTES, |attempt| {
+            let json = if is_v1 {
+                service::json_body(&self.event_v1(attempt, key.expose()))?
+            } else {
+                service::json_body(&self.event_v2(attempt, key.expose()))?
+            };
+            service::encoded_json_request(Method::POST, &self.url, json)
+        })?;
+        Ok(self.service.send(attempt, request).await?.into())
     }
 }
 

@@ -10,7 +10,7 @@ use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{Service, request};
 use crate::notify::warning::WarningKind;
@@ -130,20 +130,18 @@ impl Pushover {
 }
 
 impl Notifier for Pushover {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let token = attempt.secret(&self.token).await?;
-            let user = attempt.secret(&self.user_key).await?;
-            let mut parameters = attempt.fit(|attempt| Ok(self.parameters(attempt)))?;
-            parameters.insert("token", token.expose().to_owned());
-            parameters.insert("user", user.expose().to_owned());
-            let query =
-                parameters.iter().map(|(name, value)| format!("{name}={}", query_escape(value)));
-            let url = format!("{}?{}", self.url, query.collect::<Vec<_>>().join("&"));
-            let mut post = request(Method::POST, &url, Vec::new())?;
-            post.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-            Ok(self.service.send(attempt, post).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let token = attempt.secret(&self.token).await?;
+        let user = attempt.secret(&self.user_key).await?;
+        let mut parameters = attempt.fit(|attempt| Ok(self.parameters(attempt)))?;
+        parameters.insert("token", token.expose().to_owned());
+        parameters.insert("user", user.expose().to_owned());
+        let query =
+            parameters.iter().map(|(name, value)| format!("{name}={}", query_escape(value)));
+        let url = format!("{}?{}", self.url, query.collect::<Vec<_>>().join("&"));
+        let mut post = request(Method::POST, &url, Vec::new())?;
+        post.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+        Ok(self.service.send(attempt, post).await?.into())
     }
 }
 

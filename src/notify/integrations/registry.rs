@@ -1,4 +1,4 @@
-//! The table of all integration kinds.
+//! Builds the notifier for each kind of integration.
 
 use super::discord::Discord;
 use super::email::Email;
@@ -21,55 +21,31 @@ use super::webex::Webex;
 use super::webhook::Webhook;
 use super::wechat::Wechat;
 use crate::config::alertmanager::Integration as Settings;
-use crate::notify::notifier::{Build, BuildError, Notifier};
+use crate::notify::notifier::{Build, BuildError, DynNotifier};
 
-/// Builds a notifier, or returns `None` if the settings belong to another kind.
-type BuildNotifier = fn(&Settings, &mut Build<'_>) -> Option<Result<Box<dyn Notifier>, BuildError>>;
-
-/// A kind of integration.
-#[derive(Debug)]
-pub struct Kind {
-    /// The name in metrics, logs and the notification log.
-    pub name: &'static str,
-    pub(in crate::notify) build: BuildNotifier,
+pub(in crate::notify) fn notifier(
+    build: &mut Build<'_>,
+) -> Result<Box<dyn DynNotifier>, BuildError> {
+    Ok(match &build.config.settings {
+        Settings::Webhook(config) => Box::new(Webhook::new(config, build)?),
+        Settings::Email(config) => Box::new(Email::new(config, build)?),
+        Settings::Pagerduty(config) => Box::new(Pagerduty::new(config, build)?),
+        Settings::OpsGenie(config) => Box::new(OpsGenie::new(config, build)?),
+        Settings::Wechat(config) => Box::new(Wechat::new(config, build)?),
+        Settings::Slack(config) => Box::new(Slack::new(config, build)?),
+        Settings::VictorOps(config) => Box::new(VictorOps::new(config, build)?),
+        Settings::Pushover(config) => Box::new(Pushover::new(config, build)?),
+        Settings::Sns(config) => Box::new(Sns::new(config, build)?),
+        Settings::Telegram(config) => Box::new(Telegram::new(config, build)?),
+        Settings::Discord(config) => Box::new(Discord::new(config, build)?),
+        Settings::Webex(config) => Box::new(Webex::new(config, build)?),
+        Settings::MsTeams(config) => Box::new(MsTeams::new(config, build)?),
+        Settings::MsTeamsV2(config) => Box::new(MsTeamsV2::new(config, build)?),
+        Settings::Jira(config) => Box::new(Jira::new(config, build)?),
+        Settings::Incidentio(config) => Box::new(Incidentio::new(config, build)?),
+        Settings::Rocketchat(config) => Box::new(Rocketchat::new(config, build)?),
+        Settings::Mattermost(config) => Box::new(Mattermost::new(config, build)?),
+        Settings::HipChat(config) => Box::new(HipChat::new(config, build)?),
+        Settings::Exec(config) => Box::new(Exec::new(config, build)?),
+    })
 }
-
-/// A table row from the kind's name, its settings variant and its notifier type.
-macro_rules! kind {
-    ($name:literal, $settings:ident, $notifier:ty) => {
-        Kind {
-            name: $name,
-            build: |settings, build| match settings {
-                Settings::$settings(config) => Some(
-                    <$notifier>::new(config, build)
-                        .map(|notifier| Box::new(notifier) as Box<dyn Notifier>),
-                ),
-                _ => None,
-            },
-        }
-    };
-}
-
-/// All kinds, in the order that Alertmanager builds them. Kinds that Alertmanager lacks come last.
-pub const KINDS: &[Kind] = &[
-    kind!("webhook", Webhook, Webhook),
-    kind!("email", Email, Email),
-    kind!("pagerduty", Pagerduty, Pagerduty),
-    kind!("opsgenie", OpsGenie, OpsGenie),
-    kind!("wechat", Wechat, Wechat),
-    kind!("slack", Slack, Slack),
-    kind!("victorops", VictorOps, VictorOps),
-    kind!("pushover", Pushover, Pushover),
-    kind!("sns", Sns, Sns),
-    kind!("telegram", Telegram, Telegram),
-    kind!("discord", Discord, Discord),
-    kind!("webex", Webex, Webex),
-    kind!("msteams", MsTeams, MsTeams),
-    kind!("msteamsv2", MsTeamsV2, MsTeamsV2),
-    kind!("jira", Jira, Jira),
-    kind!("incidentio", Incidentio, Incidentio),
-    kind!("rocketchat", Rocketchat, Rocketchat),
-    kind!("mattermost", Mattermost, Mattermost),
-    kind!("hipchat", HipChat, HipChat),
-    kind!("exec", Exec, Exec),
-];

@@ -12,7 +12,7 @@ use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 
@@ -47,10 +47,8 @@ impl Rocketchat {
         config: &RocketchatConfig,
         build: &mut Build<'_>,
     ) -> Result<Self, BuildError> {
-        let mut url = build.url("api_url", &config.api_url)?;
-        if let Ok(mut segments) = url.path_segments_mut() {
-            segments.pop_if_empty().extend(["api", "v1", "chat.postMessage"]);
-        }
+        let url = build.url("api_url", &config.api_url)?;
+        let url = service::join_path(&url, &["api", "v1", "chat.postMessage"]);
         let fields = config.fields.iter().enumerate().map(|(index, field)| {
             let short = field.short.unwrap_or(config.short_fields);
             let title = build.text(&format!("fields[{index}].title"), &field.title);
@@ -126,25 +124,21 @@ impl Rocketchat {
 }
 
 impl Notifier for Rocketchat {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let channel = attempt.render_required(&self.channel)?;
-            let emoji = attempt.render_optional(&self.emoji);
-            let mut avatar = attempt.render_optional(&self.icon_url);
-            if !avatar.is_empty() && !attempt.includes("avatar", Part::Decoration) {
-                avatar.clear();
-            }
-            let text = attempt.render_call(&self.message_text);
-            let text = attempt.truncate(&self.message_text, text, MESSAGE_TEXT_LIMIT);
-            let attachments = [self.attachment(attempt, &text)];
-            let body = Body { channel, text, emoji, avatar, attachments };
-            let response = self.post(attempt, &body).await?;
-            let checked = self.service.check(attempt, &response);
-            checked.map_err(|failure| {
-                failure.prefixed(&format!("channel {}: ", quote(&body.channel)))
-            })?;
-            Ok(response.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let channel = attempt.render_required(&self.channel)?;
+        let emoji = attempt.render_optional(&self.emoji);
+        let mut avatar = attempt.render_optional(&self.icon_url);
+        if !avatar.is_empty() && !attempt.includes("avatar", Part::Decoration) {
+            avatar.clear();
+        }
+        let text = attempt.render_call(&self.message_text);
+        let text = attempt.truncate(&self.message_text, text, MESSAGE_TEXT_LIMIT);
+        let attachments = [self.attachment(attempt, &text)];
+        let body = Body { channel, text, emoji, avatar, attachments };
+        let response = self.post(attempt, &body).await?;
+        let checked = self.service.check(attempt, &response);
+        checked.map_err(|failure| failure.in_channel(&body.channel))?;
+        Ok(response.into())
     }
 }
 

@@ -9,14 +9,14 @@ use serde::Serialize;
 
 use self::reply::Reply;
 use crate::config::alertmanager::{SlackAction, SlackConfig};
-use crate::model::{ReceiverData, ReceiverValue, quote};
+use crate::model::{ReceiverData, ReceiverValue};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{Service, json_request};
 
 const UPDATE_URL: &str = "https://slack.com/api/chat.update";
@@ -168,17 +168,6 @@ impl Slack {
         self.service.exchange(attempt, json_request(Method::POST, url, message)?).await
     }
 
-    fn check(
-        &self,
-        attempt: &Attempt,
-        message: &Message<'_>,
-        response: &Response,
-    ) -> Result<(), Failure> {
-        let checked = self.service.check(attempt, response);
-        checked
-            .map_err(|failure| failure.prefixed(&format!("channel {}: ", quote(&message.channel))))
-    }
-
     /// Edits the group's first message, replies to it, or both. Returns `None` if a new message is
     /// needed instead.
     async fn follow_up(
@@ -202,7 +191,8 @@ impl Slack {
             if Reply::read(&response).is_ok_and(|reply| reply.needs_new_message()) {
                 return Ok(None);
             }
-            self.check(attempt, &message, &response)?;
+            let checked = self.service.check(attempt, &response);
+            checked.map_err(|failure| failure.in_channel(&message.channel))?;
             delivered = Some(response.into());
         }
         Ok(delivered)
@@ -228,23 +218,22 @@ fn receiver_data(response: &Response) -> Option<ReceiverData> {
 }
 
 impl Notifier for Slack {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let url = attempt.secret_url(&self.api_url).await?;
-            if let Some(token) = &self.token {
-                // The HTTP client sends the token. This only registers it for redaction.
-                attempt.secret(token).await?;
-            }
-            let message = self.message(attempt)?;
-            if let Some(delivered) = self.follow_up(attempt, url.expose(), &message).await? {
-                return Ok(delivered);
-            }
-            let response = self.exchange(attempt, url.expose(), &message).await?;
-            self.check(attempt, &message, &response)?;
-            let is_followed_up = self.update_message || self.post_updates_to_thread;
-            let receiver_data = if is_followed_up { receiver_data(&response) } else { None };
-            Ok(Delivered { receiver_data, ..response.into() })
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let url = attempt.secret_url(&self.api_url).await?;
+        if let Some(token) = &self.token {
+            // The HTTP client sends the token. This only registers it for redaction.
+            attempt.secret(token).await?;
+        }
+        let message = self.message(attempt)?;
+        if let Some(delivered) = self.follow_up(attempt, url.expose(), &message).await? {
+            return Ok(delivered);
+        }
+        let response = self.exchange(attempt, url.expose(), &message).await?;
+        let checked = self.service.check(attempt, &response);
+        checked.map_err(|failure| failure.in_channel(&message.channel))?;
+        let is_followed_up = self.update_message || self.post_updates_to_thread;
+        let receiver_data = if is_followed_up { receiver_data(&response) } else { None };
+        Ok(Delivered { receiver_data, ..response.into() })
     }
 }
 

@@ -12,7 +12,7 @@ use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::Field;
 use crate::notify::limit::Limit;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service, USER_AGENT};
 
@@ -160,15 +160,13 @@ impl Sns {
 }
 
 impl Notifier for Sns {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let url = self.url(attempt)?;
-            let body = attempt.fit(|attempt| self.call(attempt))?;
-            let mut request = service::request(Method::POST, &url, body)?;
-            let form = HeaderValue::from_static("application/x-www-form-urlencoded");
-            request.headers.insert(header::CONTENT_TYPE, form);
-            Ok(self.service.send(attempt, request).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let url = self.url(attempt)?;
+        let body = attempt.fit(|attempt| self.call(attempt))?;
+        let mut request = service::request(Method::POST, &url, body)?;
+        let form = HeaderValue::from_static("application/x-www-form-urlencoded");
+        request.headers.insert(header::CONTENT_TYPE, form);
+        Ok(self.service.send(attempt, request).await?.into())
     }
 }
 

@@ -16,7 +16,7 @@ use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::{ResponsePolicy, body_text, status_failure};
 use crate::notify::service::{Service, append_path, json_request};
 use crate::notify::warning::WarningKind;
@@ -122,41 +122,35 @@ impl Telegram {
 }
 
 impl Notifier for Telegram {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let token = attempt.secret(&self.bot_token).await?;
-            // `api_url` may or may not end with a slash.
-            let slash = if self.api_url.path().ends_with('/') { "" } else { "/" };
-            let url =
-                append_path(&self.api_url, &format!("{slash}bot{}/sendMessage", token.expose()));
-            let configured_id = self.chat_id().await?;
-            let mut moved_to = None;
-            let mut parse_mode =
-                if attempt.is_last_resort() { "" } else { self.parse_mode.as_str() };
-            // Each of the two repairs is made at most once.
-            loop {
-                let chat_id = moved_to.unwrap_or(configured_id);
-                let response = self.exchange(attempt, &url, chat_id, parse_mode).await?;
-                let Reply { description, parameters, .. } =
-                    serde_json::from_slice(&response.body).unwrap_or_default();
-                let warning = if let (None, Some(id)) = (moved_to, parameters.migrate_to_chat_id) {
-                    moved_to = Some(id);
-                    format!(
-                        "the chat became a supergroup; sent to {id}, which should replace chat_id"
-                    )
-                } else if !parse_mode.is_empty() && description.contains("can't parse entities") {
-                    parse_mode = "";
-                    format!(
-                        "message is invalid {}; sent it as plain text: {description}",
-                        self.parse_mode
-                    )
-                } else {
-                    self.service.check(attempt, &response)?;
-                    return Ok(response.into());
-                };
-                attempt.warn(WarningKind::Repaired, warning);
-            }
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let token = attempt.secret(&self.bot_token).await?;
+        // `api_url` may or may not end with a slash.
+        let slash = if self.api_url.path().ends_with('/') { "" } else { "/" };
+        let url = append_path(&self.api_url, &format!("{slash}bot{}/sendMessage", token.expose()));
+        let configured_id = self.chat_id().await?;
+        let mut moved_to = None;
+        let mut parse_mode = if attempt.is_last_resort() { "" } else { self.parse_mode.as_str() };
+        // Each of the two repairs is made at most once.
+        loop {
+            let chat_id = moved_to.unwrap_or(configured_id);
+            let response = self.exchange(attempt, &url, chat_id, parse_mode).await?;
+            let Reply { description, parameters, .. } =
+                serde_json::from_slice(&response.body).unwrap_or_default();
+            let warning = if let (None, Some(id)) = (moved_to, parameters.migrate_to_chat_id) {
+                moved_to = Some(id);
+                format!("the chat became a supergroup; sent to {id}, which should replace chat_id")
+            } else if !parse_mode.is_empty() && description.contains("can't parse entities") {
+                parse_mode = "";
+                format!(
+                    "message is invalid {}; sent it as plain text: {description}",
+                    self.parse_mode
+                )
+            } else {
+                self.service.check(attempt, &response)?;
+                return Ok(response.into());
+            };
+            attempt.warn(WarningKind::Repaired, warning);
+        }
     }
 }
 

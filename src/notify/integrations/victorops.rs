@@ -10,7 +10,7 @@ use crate::notify::attempt::Attempt;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{Service, append_path};
 
@@ -74,16 +74,14 @@ impl VictorOps {
 }
 
 impl Notifier for VictorOps {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let key = attempt.secret(&self.api_key).await?;
-            let routing_key = attempt.render_required(&self.routing_key)?;
-            let url = append_path(&self.api_url, &format!("{}/{routing_key}", key.expose()));
-            // The path may contain the key in percent-encoded form.
-            attempt.add_secret(&Secret::new(url.path()));
-            let message = attempt.fit(|attempt| Ok(self.message(attempt)))?;
-            Ok(self.service.post_json(attempt, url.as_str(), &message).await?.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let key = attempt.secret(&self.api_key).await?;
+        let routing_key = attempt.render_required(&self.routing_key)?;
+        let url = append_path(&self.api_url, &format!("{}/{routing_key}", key.expose()));
+        // The path may contain the key in percent-encoded form.
+        attempt.add_secret(&Secret::new(url.path()));
+        let message = attempt.fit(|attempt| Ok(self.message(attempt)))?;
+        Ok(self.service.post_json(attempt, url.as_str(), &message).await?.into())
     }
 }
 

@@ -8,7 +8,7 @@ use crate::notify::failure::Failure;
 use crate::notify::field::Field;
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::Service;
 
@@ -41,15 +41,13 @@ struct Body {
 }
 
 impl Notifier for Webex {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let room_id = attempt.render_required(&self.room_id)?;
-            let markdown =
-                attempt.fit(|attempt| Ok(attempt.render_body(&self.message, MESSAGE_LIMIT)))?;
-            let response =
-                self.service.post_json(attempt, &self.api_url, &Body { markdown, room_id }).await?;
-            Ok(response.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let room_id = attempt.render_required(&self.room_id)?;
+        let markdown =
+            attempt.fit(|attempt| Ok(attempt.render_body(&self.message, MESSAGE_LIMIT)))?;
+        let response =
+            self.service.post_json(attempt, &self.api_url, &Body { markdown, room_id }).await?;
+        Ok(response.into())
     }
 }
 

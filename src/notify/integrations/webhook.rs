@@ -21,7 +21,7 @@ use crate::net::Request;
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField, is_template};
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier, invalid_url};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier, invalid_url};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
@@ -296,29 +296,26 @@ fn secrets(
 }
 
 impl Notifier for Webhook {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let request = self.request(attempt).await?;
-            match self.service.send(attempt, request).await {
-                Ok(response) => {
-                    if response.has_html_body() {
-                        let warning = "counted as delivered, but the response is a web page";
-                        attempt.warn(WarningKind::UnreadableResponse, warning.to_owned());
-                    }
-                    Ok(response.into())
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let request = self.request(attempt).await?;
+        match self.service.send(attempt, request).await {
+            Ok(response) => {
+                if response.has_html_body() {
+                    let warning = "counted as delivered, but the response is a web page";
+                    attempt.warn(WarningKind::UnreadableResponse, warning.to_owned());
                 }
-                Err(failure) if self.body.is_preset() => Err(failure),
-                Err(mut failure) => {
-                    if failure.error.starts_with("unexpected status code 413") {
-                        // In front, because a long error is truncated.
-                        let hint =
-                            "message too large; set max_alerts, or raise the server's limit: ";
-                        failure = failure.prefixed(hint);
-                    }
-                    Err(failure.without_last_resort())
-                }
+                Ok(response.into())
             }
-        })
+            Err(failure) if self.body.is_preset() => Err(failure),
+            Err(mut failure) => {
+                if failure.error.starts_with("unexpected status code 413") {
+                    // In front, because a long error is truncated.
+                    let hint = "message too large; set max_alerts, or raise the server's limit: ";
+                    failure = failure.prefixed(hint);
+                }
+                Err(failure.without_last_resort())
+            }
+        }
     }
 
     fn max_alerts(&self) -> usize {

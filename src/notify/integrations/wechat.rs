@@ -17,7 +17,7 @@ use crate::notify::failure::{Cause, Failure};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 
@@ -133,43 +133,40 @@ impl Wechat {
     }
 
     fn url(&self, path: &str, parameters: &[(&str, &str)]) -> Url {
-        let mut url = self.api_url.clone();
-        url.set_path(&format!("{}{path}", url.path()));
+        let mut url = service::append_path(&self.api_url, path);
         url.query_pairs_mut().extend_pairs(parameters);
         url
     }
 }
 
 impl Notifier for Wechat {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let token = self.token(attempt).await?;
-            let mut body = Body {
-                text: Content::default(),
-                touser: attempt.render_required(&self.to_user)?,
-                toparty: attempt.render_required(&self.to_party)?,
-                totag: attempt.render_required(&self.to_tag)?,
-                agentid: attempt.render_required(&self.agent_id)?,
-                safe: "0",
-                msgtype: &self.message_type,
-                markdown: Content::default(),
-            };
-            let (slot, limit) = if self.message_type == "markdown" {
-                (&mut body.markdown, MARKDOWN_LIMIT)
-            } else {
-                (&mut body.text, TEXT_LIMIT)
-            };
-            slot.content = attempt.fit(|attempt| Ok(attempt.render_body(&self.message, limit)))?;
-            let url = self.url("message/send", &[("access_token", token.expose())]);
-            let request = service::json_request(Method::POST, url.as_str(), &body)?;
-            let response = self.service.exchange(attempt, request).await?;
-            let reply: SendResponse = serde_json::from_slice(&response.body).unwrap_or_default();
-            if INVALID_TOKEN_CODES.contains(&reply.errcode) {
-                self.cache_token(None);
-            }
-            self.check(attempt, &response)?;
-            Ok(response.into())
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let token = self.token(attempt).await?;
+        let mut body = Body {
+            text: Content::default(),
+            touser: attempt.render_required(&self.to_user)?,
+            toparty: attempt.render_required(&self.to_party)?,
+            totag: attempt.render_required(&self.to_tag)?,
+            agentid: attempt.render_required(&self.agent_id)?,
+            safe: "0",
+            msgtype: &self.message_type,
+            markdown: Content::default(),
+        };
+        let (slot, limit) = if self.message_type == "markdown" {
+            (&mut body.markdown, MARKDOWN_LIMIT)
+        } else {
+            (&mut body.text, TEXT_LIMIT)
+        };
+        slot.content = attempt.fit(|attempt| Ok(attempt.render_body(&self.message, limit)))?;
+        let url = self.url("message/send", &[("access_token", token.expose())]);
+        let request = service::json_request(Method::POST, url.as_str(), &body)?;
+        let response = self.service.exchange(attempt, request).await?;
+        let reply: SendResponse = serde_json::from_slice(&response.body).unwrap_or_default();
+        if INVALID_TOKEN_CODES.contains(&reply.errcode) {
+            self.cache_token(None);
+        }
+        self.check(attempt, &response)?;
+        Ok(response.into())
     }
 }
 

@@ -60,9 +60,9 @@ impl IntegrationContext<'_> {
 }
 
 /// A kind of integration.
-pub(super) struct IntegrationKind {
+pub struct IntegrationKind {
     /// The name in metrics and in the notification log.
-    pub(super) name: &'static str,
+    pub name: &'static str,
     /// The key of a receiver that lists integrations of this kind.
     pub(super) key: &'static str,
     /// The default for `send_resolved`.
@@ -87,7 +87,7 @@ macro_rules! kinds {
             )*
         }
 
-        pub(super) const KINDS: &[IntegrationKind] = &[$(IntegrationKind {
+        pub const KINDS: &[IntegrationKind] = &[$(IntegrationKind {
             name: $name,
             key: concat!($name, "_configs"),
             send_resolved: $send_resolved,

@@ -27,7 +27,7 @@ use crate::notify::data::hex;
 use crate::notify::failure::Failure;
 use crate::notify::field::{Field, SecretField};
 use crate::notify::limit::Limit;
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
+use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::plain;
 use crate::notify::service::USER_AGENT;
 use crate::notify::warning::WarningKind;
@@ -310,45 +310,41 @@ fn failure(error: &SmtpError) -> Failure {
 }
 
 impl Notifier for Email {
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async move {
-            let from = attempt.render_required(&self.from)?;
-            let from = match &addresses("from", &from)?[..] {
-                [one] => one.clone(),
-                several => {
-                    let error =
-                        format!("must be exactly one 'from' address (got: {})", several.len());
-                    return Err(Failure::permanent(error));
-                }
-            };
-            let mut to = addresses("to", &attempt.render_required(&self.to)?)?;
-            let is_partly_sent = self.progress.skip_finished(attempt, &mut to);
-            let credentials = self.credentials(attempt).await?;
-            let message = self.message(attempt, &from);
-            let envelope = Envelope { from: &from, to: &to, message: message.as_bytes() };
-            attempt.permit_sending()?;
-            let sent =
-                deliver(&self.server, credentials.as_ref(), envelope, timeouts(attempt)).await;
-            let sent = match sent {
-                // The others have the email, so this ends like a rejection in the first attempt.
-                Err(SmtpError::NoRecipients(rejected))
-                    if is_partly_sent && !rejected.iter().any(RejectedRecipient::is_deferred) =>
-                {
-                    Ok(Accepted { reply: String::new(), rejected })
-                }
-                sent => sent,
-            };
-            let token = credentials.and_then(|credentials| credentials.token);
-            let accepted = sent.map_err(|error| match (&self.tokens, token) {
-                // The cached token may be revoked, so a new one gets one more attempt.
-                (Some(tokens), Some(token)) if error.is_auth_rejected() => {
-                    tokens.forget_access_token(&token);
-                    let retry = attempt.notification().attempt == 1 || !error.is_permanent();
-                    Failure { retry, ..failure(&error) }
-                }
-                _ => failure(&error),
-            })?;
-            self.conclude(attempt, to, accepted)
-        })
+    async fn notify(&self, attempt: &mut Attempt) -> Result<Delivered, Failure> {
+        let from = attempt.render_required(&self.from)?;
+        let from = match &addresses("from", &from)?[..] {
+            [one] => one.clone(),
+            several => {
+                let error = format!("must be exactly one 'from' address (got: {})", several.len());
+                return Err(Failure::permanent(error));
+            }
+        };
+        let mut to = addresses("to", &attempt.render_required(&self.to)?)?;
+        let is_partly_sent = self.progress.skip_finished(attempt, &mut to);
+        let credentials = self.credentials(attempt).await?;
+        let message = self.message(attempt, &from);
+        let envelope = Envelope { from: &from, to: &to, message: message.as_bytes() };
+        attempt.permit_sending()?;
+        let sent = deliver(&self.server, credentials.as_ref(), envelope, timeouts(attempt)).await;
+        let sent = match sent {
+            // The others have the email, so this ends like a rejection in the first attempt.
+            Err(SmtpError::NoRecipients(rejected))
+                if is_partly_sent && !rejected.iter().any(RejectedRecipient::is_deferred) =>
+            {
+                Ok(Accepted { reply: String::new(), rejected })
+            }
+            sent => sent,
+        };
+        let token = credentials.and_then(|credentials| credentials.token);
+        let accepted = sent.map_err(|error| match (&self.tokens, token) {
+            // The cached token may be revoked, so a new one gets one more attempt.
+            (Some(tokens), Some(token)) if error.is_auth_rejected() => {
+                tokens.forget_access_token(&token);
+                let retry = attempt.notification().attempt == 1 || !error.is_permanent();
+                Failure { retry, ..failure(&error) }
+            }
+            _ => failure(&error),
+        })?;
+        self.conclude(attempt, to, accepted)
     }
 }
