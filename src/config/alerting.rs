@@ -78,13 +78,9 @@ impl AlertingConfig {
             "empty or null alert relabeling rule",
             names,
         );
-        let entries = fields.items("alertmanagers").into_iter().filter_map(|entry| {
-            if entry.is_null() {
-                entry.error("empty or null alertmanager entry");
-                return None;
-            }
-            entry.fields(|fields| AlertmanagerConfig::decode(fields, names))
-        });
+        let entries = fields
+            .non_null_items("alertmanagers", "empty or null alertmanager entry")
+            .filter_map(|entry| entry.fields(|fields| AlertmanagerConfig::decode(fields, names)));
         Self { alert_relabel_configs, alertmanagers: entries.collect() }
     }
 }
@@ -132,7 +128,7 @@ impl AlertmanagerConfig {
 
 /// Accepts only `api_version: v2`.
 fn check_api_version(fields: &mut Fields<'_>) {
-    let Some(version) = fields.value_of("api_version").filter(|version| !version.is_null()) else {
+    let Some(version) = fields.non_null("api_version") else {
         return;
     };
     match version.scalar().map_or("", |scalar| scalar.text.as_str()) {

@@ -36,10 +36,8 @@ impl ClusterTls {
     }
 
     fn decode(fields: &mut Fields<'_>) -> Option<Self> {
-        let server = fields.value_of("tls_server_config");
-        let found = server.as_ref().is_some_and(|server| !server.is_null());
-        let server = server.filter(|_| found).and_then(|server| server.fields(decode_server)?);
-        if !found {
+        let server = fields.block("tls_server_config", decode_server);
+        if fields.non_null("tls_server_config").is_none() {
             fields.value().error("missing 'tls_server_config' entry in the TLS configuration");
         }
         if fields.value_of("tls_client_config").is_some_and(|client| client.is_null()) {

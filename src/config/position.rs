@@ -1,14 +1,13 @@
 //! Source positions of config values.
 
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::path::Path;
 use std::sync::Arc;
 
 /// The file, line and column of a value, for errors that are found after parsing, such as a missing
 /// certificate. Displays as `file:line:column`.
 ///
-/// All positions compare and hash as equal, so that configurations compare by content alone.
+/// All positions compare as equal, so that configurations compare by content alone.
 #[derive(Clone)]
 pub struct Position {
     file: Arc<Path>,
@@ -56,10 +55,6 @@ impl PartialEq for Position {
 }
 
 impl Eq for Position {}
-
-impl Hash for Position {
-    fn hash<H: Hasher>(&self, _state: &mut H) {}
-}
 
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -75,9 +75,7 @@ impl PrometheusConfig {
         for (key, value) in global.entries() {
             match (key, nearest(key, known)) {
                 ("metric_name_validation_scheme", _) => {
-                    let scheme =
-                        if value.is_null() { None } else { NameValidation::decode(&value) };
-                    self.name_validation = scheme.unwrap_or_default();
+                    self.name_validation = NameValidation::decode(&value).unwrap_or_default();
                 }
                 ("external_labels", _) | (_, None) => {}
                 (_, Some(near)) => {
@@ -132,16 +130,8 @@ fn expand_variable(name: &str, environment: &dyn Fn(&str) -> Option<String>) -> 
 impl Decode for NameValidation {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let text = String::decode(value)?;
-        match text.as_str() {
-            "" | "utf8" => Some(Self::Utf8),
-            "legacy" => Some(Self::Legacy),
-            _ => {
-                value.error_with_help(
-                    format!("unrecognized ValidationScheme: {text:?}"),
-                    "expected one of: utf8, legacy",
-                );
-                None
-            }
-        }
+        let name = if text.is_empty() { "utf8" } else { &text };
+        let schemes = [("utf8", Self::Utf8), ("legacy", Self::Legacy)];
+        value.choose(name, &schemes, format!("unrecognized ValidationScheme: {text:?}"))
     }
 }

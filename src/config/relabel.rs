@@ -50,12 +50,8 @@ impl RelabelConfigs {
         names: NameValidation,
     ) -> Self {
         let mut configs = Self { names, ..Self::default() };
-        for item in fields.items(key) {
-            if item.is_null() {
-                item.error(null_rule);
-            } else if let Some((config, rule)) =
-                item.fields(|fields| decode(fields, names)).flatten()
-            {
+        for item in fields.non_null_items(key, null_rule) {
+            if let Some((config, rule)) = item.fields(|fields| decode(fields, names)).flatten() {
                 configs.written.push(config);
                 configs.rules.push(rule);
                 configs.positions.push(item.position());
@@ -67,7 +63,7 @@ impl RelabelConfigs {
 
 fn decode(fields: &mut Fields<'_>, names: NameValidation) -> Option<(RelabelConfig, RelabelRule)> {
     let defaults = RelabelConfig::default();
-    let source_labels = fields.value_of("source_labels").filter(|value| !value.is_null());
+    let source_labels = fields.non_null("source_labels");
     let action = fields.value_of("action");
     let config = RelabelConfig {
         source_labels: source_labels.map(|value| decode_label_names(&value)),

@@ -56,9 +56,7 @@ impl Url {
     pub fn parsed(&self) -> &url::Url {
         &self.parsed
     }
-}
 
-impl Url {
     /// Formats the URL for messages. Redacts the password and the query, which may contain tokens.
     #[must_use]
     pub fn without_query(&self) -> String {
@@ -80,12 +78,9 @@ impl ServiceUrl {
     /// Applies the same validation as Alertmanager.
     pub fn new(text: &str) -> Result<Self, UrlError> {
         let Some((scheme, rest)) = text.split_once("://") else {
-            let has_scheme =
-                url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
-            return Err(if has_scheme {
-                UrlError::Host
-            } else {
-                UrlError::without_authority(text)
+            return Err(match url::Url::parse(text)?.scheme() {
+                "http" | "https" => UrlError::Host,
+                other => UrlError::Scheme(other.to_owned()),
             });
         };
         if !scheme.eq_ignore_ascii_case("http") && !scheme.eq_ignore_ascii_case("https") {
@@ -150,17 +145,9 @@ pub enum UrlError {
     Host,
 }
 
-impl UrlError {
-    fn without_authority(text: &str) -> Self {
-        match url::Url::parse(text) {
-            Ok(url) => Self::Scheme(url.scheme().to_owned()),
-            Err(error) => Self::Syntax(error),
-        }
-    }
-}
-
 /// A URL that is itself a secret, such as a chat webhook.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
 pub struct SecretUrl(Secret);
 
 impl SecretUrl {
@@ -188,12 +175,6 @@ impl From<&ServiceUrl> for SecretUrl {
 impl fmt::Debug for SecretUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(&self.0, f)
-    }
-}
-
-impl Serialize for SecretUrl {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.serialize(serializer)
     }
 }
 

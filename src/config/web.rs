@@ -118,9 +118,8 @@ impl WebConfig {
             let burst = fields.get_or_default("burst");
             (!interval.is_zero()).then_some(RateLimit { interval, burst })
         });
-        let users =
-            fields.value_of("basic_auth_users").map(|value| value.entries()).unwrap_or_default();
-        let users = users
+        let users = fields
+            .entries("basic_auth_users")
             .into_iter()
             .filter_map(|(name, hash)| Some((name.to_owned(), decode_hash(&hash)?)));
         Self { tls, http2, headers, rate_limit, users: users.collect() }
@@ -138,7 +137,7 @@ const HEADERS: [(&str, &[&str]); 5] = [
 
 fn decode_headers(value: &Value<'_>) -> BTreeMap<String, String> {
     let headers = value.entries().into_iter().filter_map(|(name, value)| {
-        let text = if value.is_null() { String::new() } else { String::decode(&value)? };
+        let text = String::decode(&value)?;
         match HEADERS.iter().find(|(known, _)| *known == name) {
             None => {
                 let known = HEADERS.map(|(known, _)| known).join(", ");
@@ -196,7 +195,7 @@ impl ServerTls {
                 "TLS 1.0 and 1.1 are not supported: use TLS12 or TLS13",
             );
         }
-        let sans = fields.value_of("client_allowed_sans").filter(|value| !value.is_null());
+        let sans = fields.non_null("client_allowed_sans");
         let cipher_suites = numbers(fields, "cipher_suites", "cipher", &CIPHER_SUITES);
         let curve_preferences = numbers(fields, "curve_preferences", "curve", &CURVES);
         let prefer_server_cipher_suites = fields.get_or("prefer_server_cipher_suites", true);

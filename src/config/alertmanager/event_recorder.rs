@@ -72,8 +72,7 @@ settings! {
 
 impl EventRecorderConfig {
     pub(super) fn decode_supported(fields: &mut Fields<'_>) -> Option<Self> {
-        if let Some(outputs) = fields.value_of("kafka_outputs").filter(|outputs| !outputs.is_null())
-        {
+        if let Some(outputs) = fields.non_null("kafka_outputs") {
             outputs.warn(
                 WarningCode::NoEffect,
                 "ignored, because tocsin has no Kafka client; use webhook_outputs or file_outputs \

@@ -178,9 +178,8 @@ impl AlertmanagerFile {
     }
 
     pub(in crate::config) fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<Self> {
-        let global = fields.value_of("global").filter(|value| !value.is_null());
         // A missing block has the same defaults as an empty one.
-        let global = match &global {
+        let global = match fields.non_null("global") {
             Some(value) => value.fields(GlobalConfig::decode_checked),
             None => fields.empty_block(GlobalConfig::decode_checked),
         };
@@ -195,16 +194,13 @@ impl AlertmanagerFile {
             time_interval::decode_all(fields, "time_intervals", "missing name in time interval");
         check_unique(fields, &mute_time_intervals, &time_intervals);
 
-        let receiver_names: HashSet<&str> =
-            receivers.iter().map(|receiver| receiver.name.as_str()).collect();
         let intervals = mute_time_intervals.iter().chain(&time_intervals);
-        let interval_names: HashSet<&str> = intervals.map(|interval| &*interval.name).collect();
         let names = DefinedNames {
-            receivers: &|name| receiver_names.contains(name),
-            time_intervals: &|name| interval_names.contains(name),
+            receivers: receivers.iter().map(|receiver| receiver.name.as_str()).collect(),
+            time_intervals: intervals.map(|interval| &*interval.name).collect(),
         };
         fields.reject(&["routes"], "field routes not found", "it belongs under `route`");
-        let route = fields.value_of("route").filter(|value| !value.is_null());
+        let route = fields.non_null("route");
         if route.is_none() {
             fields.value().error_with_help(
                 "no route provided in config",
@@ -271,7 +267,7 @@ fn check_unique(
 
 /// Validates `tracing` like Alertmanager does, so that existing files load. tocsin sends no traces.
 fn check_tracing(fields: &mut Fields<'_>) {
-    let Some(value) = fields.value_of("tracing").filter(|value| !value.is_null()) else { return };
+    let Some(value) = fields.non_null("tracing") else { return };
     let checked = value.fields(|fields| {
         match fields.text("client_type").as_deref() {
             None | Some("http" | "grpc") => {}

@@ -20,7 +20,7 @@ settings! {
         resolve_timeout: Duration = Duration::from_secs(300),
         /// The default HTTP client settings for integrations.
         http_config: HttpClientConfig => |key| {
-            let value = key.fields.value_of(key.name).filter(|value| !value.is_null());
+            let value = key.fields.non_null(key.name);
             let written = value.and_then(|value| value.resolving_paths(true).fields(HttpClientConfig::decode));
             let position = key.fields.position();
             Some(written.unwrap_or_else(|| HttpClientConfig { position, ..Default::default() }))

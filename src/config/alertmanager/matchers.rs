@@ -31,10 +31,9 @@ impl ConfiguredMatchers {
     ) -> Self {
         let mut matchers = Self::default();
         let mut all = Vec::new();
-        for (name, value) in fields.value_of(equal).map(|value| value.entries()).unwrap_or_default()
-        {
+        for (name, value) in fields.entries(equal) {
             check_name(name, &value);
-            let text = if value.is_null() { String::null() } else { String::decode(&value) };
+            let text = String::decode(&value);
             let matcher = text.as_ref().map(|text| Matcher::new(MatchType::Equal, name, text));
             if let (Some(text), Some(Ok(matcher))) = (text, matcher) {
                 report(&value, MatcherMistake::of(&(&matcher).into()));
@@ -42,8 +41,7 @@ impl ConfiguredMatchers {
                 all.push(matcher);
             }
         }
-        for (name, value) in fields.value_of(regex).map(|value| value.entries()).unwrap_or_default()
-        {
+        for (name, value) in fields.entries(regex) {
             check_name(name, &value);
             if let Some((text, matcher)) = decode_regex(name, &value) {
                 let written = SilenceMatcher { value: text.as_str().into(), ..(&matcher).into() };
@@ -94,11 +92,11 @@ fn check_name(name: &str, value: &Value<'_>) {
 
 /// Decodes a `match_re` value.
 fn decode_regex(name: &str, value: &Value<'_>) -> Option<(String, Matcher)> {
-    let text = if value.is_null() { String::new() } else { String::decode(value)? };
     if value.is_null() {
         value.error(format!("invalid regexp value for {name:?}"));
         return None;
     }
+    let text = String::decode(value)?;
     compile_regex(name, &text, value).map(|matcher| (text, matcher))
 }
 
@@ -119,7 +117,7 @@ pub(super) fn compile_regex(name: &str, text: &str, value: &Value<'_>) -> Option
 
 /// Decodes an element of `matchers`, which may contain several matchers.
 fn decode_list(item: &Value<'_>, mode: MatcherMode) -> Option<Matchers> {
-    let text = if item.is_null() { String::new() } else { String::decode(item)? };
+    let text = String::decode(item)?;
     let parsed = match item.budget() {
         Some(mut budget) => mode.parse_list_within(&text, &mut budget),
         None => mode.parse_list(&text),

@@ -82,14 +82,13 @@ fn decode_route(fields: &mut Fields<'_>) -> RouteOutline {
 
 fn decode_all_matchers(fields: &mut Fields<'_>) -> Matchers {
     let mut all = decode_matchers(fields, "matchers", MatcherMode::default()).as_slice().to_vec();
-    let mut entries = |key| fields.value_of(key).map(|map| map.entries()).unwrap_or_default();
-    for (name, value) in entries("match") {
+    for (name, value) in fields.entries("match") {
         all.extend(
             String::decode(&value)
                 .and_then(|text| Matcher::new(MatchType::Equal, name, &text).ok()),
         );
     }
-    for (name, value) in entries("match_re") {
+    for (name, value) in fields.entries("match_re") {
         all.extend(String::decode(&value).and_then(|text| compile_regex(name, &text, &value)));
     }
     all.sort();

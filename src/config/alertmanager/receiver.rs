@@ -121,8 +121,7 @@ impl IntegrationConfig {
             return None;
         }
         item.fields(|fields| {
-            let local = if kind.has_http { fields.value_of("http_config") } else { None };
-            let local = local.filter(|value| !value.is_null());
+            let local = if kind.has_http { fields.non_null("http_config") } else { None };
             let http = local
                 .as_ref()
                 .and_then(|value| value.resolving_paths(true).fields(HttpClientConfig::decode));

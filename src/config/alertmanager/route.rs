@@ -1,6 +1,6 @@
 //! `route`: the routing tree.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
@@ -77,16 +77,12 @@ impl Intervals {
 }
 
 /// A value with its file position, for errors that are found after decoding.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
 pub struct Located<T> {
     pub value: T,
+    #[serde(skip)]
     pub position: Position,
-}
-
-impl<T: Serialize> Serialize for Located<T> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.value.serialize(serializer)
-    }
 }
 
 fn serialize_group_by<S: Serializer>(
@@ -100,10 +96,10 @@ fn serialize_group_by<S: Serializer>(
     labels.serialize(serializer)
 }
 
-/// Lookups for the receiver and interval names that routes may refer to.
+/// The receiver and interval names that routes may refer to.
 pub(super) struct DefinedNames<'n> {
-    pub(super) receivers: &'n dyn Fn(&str) -> bool,
-    pub(super) time_intervals: &'n dyn Fn(&str) -> bool,
+    pub(super) receivers: HashSet<&'n str>,
+    pub(super) time_intervals: HashSet<&'n str>,
 }
 
 impl RouteConfig {
@@ -142,9 +138,8 @@ impl RouteConfig {
 
     fn decode(fields: &mut Fields<'_>, names: &DefinedNames<'_>, mode: MatcherMode) -> Self {
         let receiver = fields.value_of("receiver").and_then(|value| {
-            let name = if value.is_null() { None } else { String::decode(&value) }
-                .filter(|name| !name.is_empty())?;
-            if !(names.receivers)(&name) {
+            let name = String::decode(&value).filter(|name| !name.is_empty())?;
+            if !names.receivers.contains(name.as_str()) {
                 value.error(format!("undefined receiver {name:?} used in route"));
             }
             Some(Located { value: name, position: value.position() })
@@ -192,7 +187,7 @@ fn interval_names(
 ) -> Vec<Located<String>> {
     let used = fields.items(key).into_iter().filter_map(|item| {
         let name = String::decode(&item)?;
-        if !(names.time_intervals)(&name) {
+        if !names.time_intervals.contains(name.as_str()) {
             item.error(format!("undefined time interval {name:?} used in route"));
         }
         Some(Located { value: name, position: item.position() })
@@ -209,19 +204,18 @@ fn not_zero(fields: &mut Fields<'_>, key: &'static str) -> Option<Duration> {
 }
 
 fn decode_labels(fields: &mut Fields<'_>, mode: MatcherMode) -> BTreeMap<String, String> {
-    let labels = fields.value_of("labels").map(|value| value.entries()).unwrap_or_default();
-    let labels = labels.into_iter().filter_map(|(name, value)| {
+    let labels = fields.entries("labels").into_iter().filter_map(|(name, value)| {
         if !mode.is_label_name(name) {
             value.key_error(format!("invalid label name {name:?} in route labels"));
         }
-        let text = if value.is_null() { String::null() } else { String::decode(&value) };
+        let text = String::decode(&value);
         text.map(|text| (name.to_owned(), text))
     });
     labels.collect()
 }
 
 pub(super) fn group_by(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<GroupBy> {
-    let value = fields.value_of("group_by").filter(|value| !value.is_null())?;
+    let value = fields.non_null("group_by")?;
     let mut labels: Vec<SmolStr> = Vec::new();
     let mut all = false;
     for item in value.items() {

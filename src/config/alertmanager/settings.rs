@@ -123,8 +123,7 @@ impl<'k, 'f> Key<'k, 'f> {
     pub(super) fn source<T: Decode>(&mut self) -> Option<Source<T>> {
         let value: Option<T> = self.fields.get_if_set(self.name);
         let path = self.fields.get_if_set(self.file);
-        let (name, file) = (self.name, self.file);
-        self.fields.at_most_one(&[name, file], &format!("set either {name} or {file}, not both"));
+        self.fields.not_both(self.name, self.file);
         value.map(Source::Inline).or_else(|| path.map(Source::File))
     }
 

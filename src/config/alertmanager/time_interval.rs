@@ -57,7 +57,7 @@ fn decode(item: &Value<'_>) -> Option<TimeInterval> {
         days_of_month: ranges(fields, "days_of_month", |item| decode_range(item, days_of_month)),
         months: ranges(fields, "months", decode_months),
         years: ranges(fields, "years", |item| decode_range(item, years)),
-        location: fields.value_of("location").and_then(|value| decode_location(&value)),
+        location: fields.non_null("location").and_then(|value| decode_location(&value)),
     })
 }
 
@@ -107,7 +107,7 @@ fn ranges<T>(
     key: &'static str,
     decode: impl Fn(&Value<'_>) -> Option<T>,
 ) -> Option<Vec<T>> {
-    let value = fields.value_of(key).filter(|value| !value.is_null())?;
+    let value = fields.non_null(key)?;
     let items = value.items();
     if items.is_empty() {
         let message = "an empty list matches no time at all; add a range, or remove the key";
@@ -244,9 +244,6 @@ fn format_minute(minute: u16) -> String {
 }
 
 fn decode_location(value: &Value<'_>) -> Option<String> {
-    if value.is_null() {
-        return None;
-    }
     let name = String::decode(value)?;
     // Go treats an empty zone name as UTC.
     if !matches!(name.as_str(), "" | "Local" | "UTC") && TimeZone::get(&name).is_err() {

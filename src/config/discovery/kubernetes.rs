@@ -234,20 +234,13 @@ impl Decode for KubernetesRole {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let text = String::decode(value)?;
         let all = [
-            Self::Node,
             Self::Pod,
             Self::Service,
             Self::Endpoints,
             Self::EndpointSlice,
+            Self::Node,
             Self::Ingress,
         ];
-        let role = all.into_iter().find(|role| role.name() == text);
-        if role.is_none() {
-            value.error_with_help(
-                format!("{text:?} is not a role"),
-                "expected one of: pod, service, endpoints, endpointslice, node, ingress",
-            );
-        }
-        role
+        value.choose(&text, &all.map(|role| (role.name(), role)), format!("{text:?} is not a role"))
     }
 }

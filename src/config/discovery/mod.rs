@@ -44,7 +44,6 @@ pub struct StaticConfig {
     /// `targets`: addresses, which become each target's `__address__`.
     pub targets: Vec<String>,
     /// `labels` of all targets of the group.
-    #[serde(serialize_with = "serialize_labels")]
     pub labels: LabelSet,
     #[serde(skip)]
     pub position: Position,
@@ -187,24 +186,15 @@ fn section<T>(
     key: &'static str,
     decode: impl Fn(&mut Fields<'_>) -> Option<T>,
 ) -> Vec<T> {
-    let elements = fields.items(key).into_iter().filter_map(|item| {
-        if item.is_null() {
-            item.error(format!("empty or null section in {key}"));
-            return None;
-        }
-        item.fields(&decode)?
-    });
-    elements.collect()
+    let message = format!("empty or null section in {key}");
+    fields.non_null_items(key, &message).filter_map(|item| item.fields(&decode)?).collect()
 }
 
 impl StaticConfig {
     fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         Some(Self {
             targets: fields.get_or_default("targets"),
-            labels: fields
-                .value_of("labels")
-                .map(|labels| decode_labels(&labels))
-                .unwrap_or_default(),
+            labels: decode_labels(fields),
             position: fields.position(),
         })
     }
@@ -232,8 +222,8 @@ impl StaticConfig {
 }
 
 /// Decodes a label mapping. Any non-empty name is valid.
-fn decode_labels(value: &Value<'_>) -> LabelSet {
-    let entries = value.entries().into_iter().filter_map(|(name, value)| {
+fn decode_labels(fields: &mut Fields<'_>) -> LabelSet {
+    let entries = fields.entries("labels").into_iter().filter_map(|(name, value)| {
         if name.is_empty() {
             value.key_error("\"\" is not a valid label name");
         }
@@ -314,26 +304,14 @@ impl DnsSdConfig {
 impl Decode for DnsRecordType {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let text = String::decode(value)?;
-        let record_type = match text.to_ascii_uppercase().as_str() {
-            "SRV" => Self::Srv,
-            "A" => Self::A,
-            "AAAA" => Self::Aaaa,
-            "MX" => Self::Mx,
-            "NS" => Self::Ns,
-            _ => {
-                let message = format!("invalid DNS-SD records type {text}");
-                value.error_with_help(message, "expected one of: SRV, A, AAAA, MX, NS");
-                return None;
-            }
-        };
-        Some(record_type)
+        let types = [
+            ("SRV", Self::Srv),
+            ("A", Self::A),
+            ("AAAA", Self::Aaaa),
+            ("MX", Self::Mx),
+            ("NS", Self::Ns),
+        ];
+        let unknown = format!("invalid DNS-SD records type {text}");
+        value.choose(&text.to_ascii_uppercase(), &types, unknown)
     }
-}
-
-/// Serializes labels as a map, sorted by name.
-fn serialize_labels<S: serde::Serializer>(
-    labels: &LabelSet,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    serializer.collect_map(labels)
 }

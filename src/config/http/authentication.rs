@@ -49,12 +49,7 @@ impl Authentication {
         let basic_auth = fields.block("basic_auth", BasicAuth::decode);
         let authorization = fields.block("authorization", Authorization::decode);
         let oauth2 = fields.block("oauth2", OAuth2::decode);
-        let bearer = Source::decode_pair(
-            fields,
-            "bearer_token",
-            "bearer_token_file",
-            "set either bearer_token or bearer_token_file, not both",
-        );
+        let bearer = Source::decode_pair(fields, "bearer_token", "bearer_token_file");
         let bearer_keys = ["bearer_token", "bearer_token_file"];
         if bearer.is_some() && (basic_auth.is_some() || oauth2.is_some()) {
             let message = "set only one of basic_auth, oauth2 and bearer_token(_file)";
@@ -83,20 +78,8 @@ impl Authentication {
 
 impl BasicAuth {
     fn decode(fields: &mut Fields<'_>) -> Self {
-        let username = Source::decode(
-            fields,
-            "username",
-            "username_file",
-            "username_ref",
-            "set either username or username_file, not both",
-        );
-        let password = Source::decode(
-            fields,
-            "password",
-            "password_file",
-            "password_ref",
-            "set either password or password_file, not both",
-        );
+        let username = Source::decode(fields, "username", "username_file", "username_ref");
+        let password = Source::decode(fields, "password", "password_file", "password_ref");
         Self {
             username: username.unwrap_or_default(),
             password: password.unwrap_or_default(),
@@ -110,13 +93,8 @@ const BEARER: &str = "Bearer";
 impl Authorization {
     fn decode(fields: &mut Fields<'_>) -> Self {
         let scheme: String = fields.get_or_default("type");
-        let credentials = Source::decode(
-            fields,
-            "credentials",
-            "credentials_file",
-            "credentials_ref",
-            "set either credentials or credentials_file, not both",
-        );
+        let credentials =
+            Source::decode(fields, "credentials", "credentials_file", "credentials_ref");
         let scheme = match scheme.trim() {
             "" => BEARER,
             trimmed if trimmed.eq_ignore_ascii_case("basic") => {

@@ -82,9 +82,8 @@ impl<'a> Values<'a> {
 impl HttpHeader {
     /// Reads the mapping `http_headers`.
     pub(super) fn decode_all(fields: &mut Fields<'_>) -> Vec<Self> {
-        let entries =
-            fields.value_of("http_headers").map(|value| value.entries()).unwrap_or_default();
-        let headers = entries
+        let headers = fields
+            .entries("http_headers")
             .into_iter()
             .filter_map(|(name, value)| Some((name, Self::decode(name, &value)?)));
         headers.collect::<BTreeMap<_, _>>().into_values().collect()

@@ -137,10 +137,7 @@ impl Grant {
         let secret_file: PathBuf = fields.get_or_default("client_secret_file");
         match fields.text("grant_type").as_deref() {
             Some(JWT_BEARER) => {
-                fields.at_most_one(
-                    &["client_certificate_key", "client_certificate_key_file"],
-                    "set either client_certificate_key or client_certificate_key_file, not both",
-                );
+                fields.not_both("client_certificate_key", "client_certificate_key_file");
                 return Self::JwtBearer(jwt);
             }
             // Prometheus treats any other grant type as client credentials. tocsin reports the
@@ -151,10 +148,7 @@ impl Grant {
                 &format!("unknown grant type: use client_credentials or {JWT_BEARER}"),
             ),
         }
-        fields.at_most_one(
-            &["client_secret", "client_secret_file"],
-            "set either client_secret or client_secret_file, not both",
-        );
+        fields.not_both("client_secret", "client_secret_file");
         let file = !secret_file.as_os_str().is_empty();
         let client_secret = if file { Source::File(secret_file) } else { Source::Inline(secret) };
         Self::ClientCredentials { client_secret }
@@ -171,7 +165,7 @@ impl JwtBearer {
         );
         let key: Secret = fields.get_or_default("client_certificate_key");
         // Prometheus does not resolve this particular path against the file's directory.
-        let file = fields.value_of("client_certificate_key_file").filter(|file| !file.is_null());
+        let file = fields.non_null("client_certificate_key_file");
         let file = file.and_then(|file| PathBuf::decode(&file.resolving_paths(false)));
         let file = file.filter(|file| !file.as_os_str().is_empty());
         let algorithm = match fields.text("signature_algorithm").as_deref() {

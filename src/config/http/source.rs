@@ -30,24 +30,22 @@ impl<T: Decode + Default + PartialEq> Source<T> {
         inline: &'static str,
         file: &'static str,
         reference: &'static str,
-        message: &str,
     ) -> Option<Self> {
         let help = format!("use {inline} or {file}");
         fields.reject(&[reference], "cannot use secret ref without manager", &help);
-        Self::decode_pair(fields, inline, file, message)
+        Self::decode_pair(fields, inline, file)
     }
 
     /// Decodes the key `inline` or `file`. Returns `None` if both are missing, and reports
-    /// `message` if both are set.
+    /// an error if both are set.
     pub(crate) fn decode_pair(
         fields: &mut Fields<'_>,
         inline: &'static str,
         file: &'static str,
-        message: &str,
     ) -> Option<Self> {
         let value: T = fields.get_or_default(inline);
         let path: PathBuf = fields.get_or_default(file);
-        fields.at_most_one(&[inline, file], message);
+        fields.not_both(inline, file);
         if !path.as_os_str().is_empty() {
             return Some(Self::File(path));
         }

@@ -67,22 +67,9 @@ impl TlsConfig {
     }
 
     fn decode(fields: &mut Fields<'_>) -> Self {
-        let ca =
-            Source::decode(fields, "ca", "ca_file", "ca_ref", "set either ca or ca_file, not both");
-        let cert = Source::decode(
-            fields,
-            "cert",
-            "cert_file",
-            "cert_ref",
-            "set either cert or cert_file, not both",
-        );
-        let key = Source::decode(
-            fields,
-            "key",
-            "key_file",
-            "key_ref",
-            "set either key or key_file, not both",
-        );
+        let ca = Source::decode(fields, "ca", "ca_file", "ca_ref");
+        let cert = Source::decode(fields, "cert", "cert_file", "cert_ref");
+        let key = Source::decode(fields, "key", "key_file", "key_ref");
         let certificate = match (cert, key) {
             (Some(cert), Some(key)) => Some(ClientCertificate { cert, key }),
             (None, None) => None,
@@ -131,17 +118,12 @@ impl TlsConfig {
 impl Decode for TlsVersion {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let text = String::decode(value)?;
-        let version = match text.as_str() {
-            "TLS10" => Self::Tls10,
-            "TLS11" => Self::Tls11,
-            "TLS12" => Self::Tls12,
-            "TLS13" => Self::Tls13,
-            _ => {
-                let message = format!("unknown TLS version: {text}");
-                value.error_with_help(message, "expected one of: TLS10, TLS11, TLS12, TLS13");
-                return None;
-            }
-        };
-        Some(version)
+        let versions = [
+            ("TLS10", Self::Tls10),
+            ("TLS11", Self::Tls11),
+            ("TLS12", Self::Tls12),
+            ("TLS13", Self::Tls13),
+        ];
+        value.choose(&text, &versions, format!("unknown TLS version: {text}"))
     }
 }

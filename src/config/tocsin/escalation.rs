@@ -119,7 +119,7 @@ fn decode_timers(
 ) -> (Option<Duration>, Option<Duration>) {
     if when == Some(EscalateWhen::Acknowledged) {
         for key in ["after", "repeat_interval"] {
-            if let Some(value) = fields.value_of(key).filter(|value| !value.is_null()) {
+            if let Some(value) = fields.non_null(key) {
                 let message = format!("{key} does not apply to `when: acknowledged`");
                 value.error_with_help(message, "remove it: such a rule notifies once, at once");
             }
@@ -148,7 +148,7 @@ fn interval_name(value: &Value<'_>, alertmanager: &AlertmanagerFile) -> Option<S
 }
 
 fn required<'a>(fields: &mut Fields<'a>, key: &'static str, example: &str) -> Option<Value<'a>> {
-    let value = fields.value_of(key).filter(|value| !value.is_null());
+    let value = fields.non_null(key);
     if value.is_none() {
         let help = format!("add `{key}: {example}`, for example");
         fields.value().error_with_help(format!("{key} is missing"), help);

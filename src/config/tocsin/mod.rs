@@ -111,8 +111,7 @@ fn decode_labels(
     mode: MatcherMode,
     (reserved, reason): (&str, &str),
 ) -> LabelSet {
-    let entries = fields.value_of("labels").map(|value| value.entries()).unwrap_or_default();
-    let labels = entries.into_iter().filter_map(|(name, value)| {
+    let labels = fields.entries("labels").into_iter().filter_map(|(name, value)| {
         if !mode.is_label_name(name) {
             value.key_error(format!("invalid label name {name:?}"));
         } else if name == reserved {

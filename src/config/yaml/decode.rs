@@ -206,16 +206,7 @@ impl Decode for serde_json::Value {
     fn decode(value: &Value<'_>) -> Option<Self> {
         use super::NodeKind;
         Some(match &value.node.kind {
-            NodeKind::Scalar(scalar) => {
-                let integer = scalar.as_integer().and_then(serde_json::Number::from_i128);
-                let number =
-                    integer.or_else(|| scalar.as_float().and_then(serde_json::Number::from_f64));
-                match scalar.as_bool() {
-                    _ if scalar.is_null() => Self::Null,
-                    Some(boolean) => Self::Bool(boolean),
-                    None => number.map_or_else(|| Self::String(scalar.text.clone()), Self::Number),
-                }
-            }
+            NodeKind::Scalar(scalar) => scalar.to_json(),
             NodeKind::Sequence(_) => {
                 Self::Array(value.items().iter().filter_map(Self::decode).collect())
             }

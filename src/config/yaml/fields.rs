@@ -54,6 +54,11 @@ impl<'a> Fields<'a> {
         self.entries.iter().find(|(name, _)| *name == key).map(|(_, value)| value.clone())
     }
 
+    /// Returns the raw value, unless the key is missing or null.
+    pub fn non_null(&mut self, key: &'static str) -> Option<Value<'a>> {
+        self.value_of(key).filter(|value| !value.is_null())
+    }
+
     /// Decodes the value. Returns `None` if the key is missing, invalid, or null for a type without
     /// a zero value.
     pub fn get<T: Decode>(&mut self, key: &'static str) -> Option<T> {
@@ -87,13 +92,32 @@ impl<'a> Fields<'a> {
         self.value_of(key).map(|value| value.items()).unwrap_or_default()
     }
 
+    /// Returns the entries of a mapping. Empty if the key is missing or null.
+    pub fn entries(&mut self, key: &'static str) -> Vec<(&'a str, Value<'a>)> {
+        self.value_of(key).map(|value| value.entries()).unwrap_or_default()
+    }
+
+    /// Like [`Self::items`], but reports `message` at each null element and skips it.
+    pub fn non_null_items(
+        &mut self,
+        key: &'static str,
+        message: &str,
+    ) -> impl Iterator<Item = Value<'a>> {
+        self.items(key).into_iter().filter(move |item| {
+            if item.is_null() {
+                item.error(message);
+            }
+            !item.is_null()
+        })
+    }
+
     /// Decodes a nested mapping. Returns `None` if it is missing, null or invalid.
     pub fn block<T, O: Into<Option<T>>>(
         &mut self,
         key: &'static str,
         decode: impl FnOnce(&mut Self) -> O,
     ) -> Option<T> {
-        self.value_of(key).filter(|value| !value.is_null())?.fields(decode)?.into()
+        self.non_null(key)?.fields(decode)?.into()
     }
 
     /// Runs `decode` on an empty mapping at this mapping's position.
@@ -107,14 +131,8 @@ impl<'a> Fields<'a> {
         key: &'static str,
         decode: impl Fn(&mut Self) -> O,
     ) -> Vec<T> {
-        let blocks = self.items(key).into_iter().filter_map(|item| {
-            if item.is_null() {
-                item.error("empty or null element");
-                return None;
-            }
-            item.fields(&decode)?.into()
-        });
-        blocks.collect()
+        let items = self.non_null_items(key, "empty or null element");
+        items.filter_map(|item| item.fields(&decode)?.into()).collect()
     }
 
     /// Decodes like a Go pointer field: `default` if the key is missing, `None` if it is null.
@@ -136,12 +154,15 @@ impl<'a> Fields<'a> {
     }
 
     /// Reports an error at the second key if more than one of `keys` is present.
-    pub fn at_most_one(&self, keys: &[&'static str], message: &str) -> bool {
-        let present = self.present(keys);
-        if let [_, second, ..] = present.as_slice() {
+    pub fn at_most_one(&self, keys: &[&'static str], message: &str) {
+        if let [_, second, ..] = self.present(keys).as_slice() {
             second.key_error(message);
         }
-        present.len() <= 1
+    }
+
+    /// Reports an error if a value is set both inline and as a file.
+    pub fn not_both(&self, inline: &'static str, file: &'static str) {
+        self.at_most_one(&[inline, file], &format!("set either {inline} or {file}, not both"));
     }
 
     /// Reports an error at each of `keys` that is present.
@@ -176,13 +197,9 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Removes and returns all entries that have not been requested, for mappings that allow any
-    /// key.
-    pub fn rest(&mut self) -> Vec<(&'a str, Value<'a>)> {
-        let requested = std::mem::take(&mut self.requested);
-        let rest = self.entries.extract_if(.., |(name, _)| !requested.contains(name)).collect();
-        self.requested = requested;
-        rest
+    /// Accepts all keys that have not been requested, for mappings that allow any key.
+    pub fn rest(&mut self) {
+        self.entries.retain(|(name, _)| self.requested.contains(name));
     }
 
     pub(super) fn finish(self) {

@@ -1,5 +1,7 @@
 //! Scalar types under the YAML 1.1 rules of go-yaml v2.
 
+use serde_json::{Number, Value};
+
 /// A scalar whose type has not been resolved yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scalar {
@@ -59,6 +61,20 @@ impl Scalar {
             _ => radix(magnitude, 10).or_else(|| whole_float(magnitude)),
         }?;
         Some(if negative { -parsed } else { parsed })
+    }
+
+    /// Converts to the JSON type that the text resolves to.
+    pub(super) fn to_json(&self) -> Value {
+        if self.is_null() {
+            return Value::Null;
+        }
+        if let Some(boolean) = self.as_bool() {
+            return Value::Bool(boolean);
+        }
+        let integer = self.as_integer().and_then(Number::from_i128);
+        // JSON has no infinity or NaN, so they stay strings.
+        let number = integer.or_else(|| self.as_float().and_then(Number::from_f64));
+        number.map_or_else(|| Value::String(self.text.clone()), Value::Number)
     }
 
     /// Parses a float, an integer, `.inf` or `.nan`.

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use granit_parser::Event;
-use serde_json::{Map, Number, Value};
+use serde_json::{Map, Value};
 
 use super::node::{Builder, Location, Node, NodeKind, SyntaxError, events, scan_error};
-use super::scalar::Scalar;
 
 /// Parses `text` as YAML 1.1, or returns it as a string if that fails. The whole text must be
 /// valid. Alertmanager parses only a prefix, which turns `[FIRING:1] HighCPU` into the list
@@ -26,7 +25,7 @@ fn is_quoted(text: &str) -> bool {
 
 fn value(node: &Node) -> Value {
     match &node.kind {
-        NodeKind::Scalar(scalar) => scalar_value(scalar),
+        NodeKind::Scalar(scalar) => scalar.to_json(),
         NodeKind::Sequence(items) => items.iter().map(|item| value(item)).collect(),
         NodeKind::Mapping(_) => Value::Object(object_of(node)),
     }
@@ -45,24 +44,11 @@ fn object_of(node: &Node) -> Map<String, Value> {
                 }
                 _ => object.extend(object_of(entry)),
             }
-        } else if let Value::String(key) = scalar_value(key) {
+        } else if let Value::String(key) = key.to_json() {
             object.insert(key, value(entry));
         }
     }
     object
-}
-
-fn scalar_value(scalar: &Scalar) -> Value {
-    if scalar.is_null() {
-        return Value::Null;
-    }
-    if let Some(boolean) = scalar.as_bool() {
-        return Value::Bool(boolean);
-    }
-    let integer = scalar.as_integer().and_then(Number::from_i128);
-    // JSON has no infinity or NaN, so they stay strings.
-    let number = integer.or_else(|| scalar.as_float().and_then(Number::from_f64));
-    number.map_or_else(|| Value::String(scalar.text.clone()), Value::Number)
 }
 
 /// Parses exactly one document. Anchors are rejected, because they can expand a short input to

@@ -363,6 +363,16 @@ impl<'a> Value<'a> {
         Some(decoded)
     }
 
+    /// Returns the option called `name`, or reports `unknown` and lists the options.
+    pub fn choose<T: Copy>(&self, name: &str, options: &[(&str, T)], unknown: String) -> Option<T> {
+        let found = options.iter().find(|(known, _)| *known == name);
+        if found.is_none() {
+            let names: Vec<_> = options.iter().map(|(name, _)| *name).collect();
+            self.error_with_help(unknown, format!("expected one of: {}", names.join(", ")));
+        }
+        found.map(|(_, option)| *option)
+    }
+
     /// Reports a type mismatch.
     pub(super) fn expected(&self, what: &str) {
         self.error(format!("must be {what}, not {}", self.describe()));

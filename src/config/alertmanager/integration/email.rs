@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::IntegrationContext;
+use super::webhook::is_token;
 use crate::config::alertmanager::HostPort;
 use crate::config::alertmanager::settings::template;
 use crate::config::http::{OAuth2, Source, TlsConfig};
 use crate::config::secret::Secret;
-use crate::config::yaml::Fields;
+use crate::config::yaml::{Decode, Fields};
 
 settings! {
     /// Settings for email.
@@ -70,7 +71,7 @@ settings! {
         require_tls: bool => |key| key.pointer(None).or(Some(context.global.smtp_require_tls)),
         /// Relative paths here are not resolved against the file's directory.
         tls_config: TlsConfig => |key| {
-            let is_written = key.fields.value_of(key.name).is_some_and(|value| !value.is_null());
+            let is_written = key.fields.non_null(key.name).is_some();
             let own = TlsConfig::decode_at(key.fields, key.name);
             Some(if is_written { own } else { context.global.smtp_tls_config.clone() })
         },
@@ -114,15 +115,10 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
     let not_found = |key: &str| format!("field {key} not found");
     fields.reject(&["subject"], &not_found("subject"), "write `headers: {Subject: …}`");
     fields.reject(&["body"], &not_found("body"), "write `text: …` or `html: …`");
-    let entries = fields.value_of("headers").map(|value| value.entries()).unwrap_or_default();
     let mut headers = BTreeMap::new();
-    for (name, value) in entries {
+    for (name, value) in fields.entries("headers") {
         let name = canonical_header_name(name);
-        let text = if value.is_null() {
-            Some(String::new())
-        } else {
-            crate::config::yaml::Decode::decode(&value)
-        };
+        let text = String::decode(&value);
         if headers.insert(name.clone(), text.unwrap_or_default()).is_some() {
             value.key_error(format!("duplicate header {name:?} in email config"));
         }
@@ -133,8 +129,7 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
 /// Turns `x-foo` into `X-Foo`, like Go's `textproto.CanonicalMIMEHeaderKey`. An invalid header name
 /// is returned unchanged.
 fn canonical_header_name(name: &str) -> String {
-    let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
-    if !name.bytes().all(is_token) {
+    if !is_token(name) {
         return name.to_owned();
     }
     let mut upper = true;

@@ -31,7 +31,7 @@ settings! {
         #[serde(serialize_with = "always")]
         monitoring_tool: String = template("victorops.default.monitoring_tool"),
         custom_fields: BTreeMap<String, String> => |key| {
-            let fields = key.fields.value_of(key.name).map(|value| value.entries()).unwrap_or_default();
+            let fields = key.fields.entries(key.name);
             for (name, value) in fields.iter().filter(|(name, _)| RESERVED.contains(name)) {
                 value.key_error(format!(
                     "the custom field {name} has a reserved name: rename it"

@@ -130,15 +130,8 @@ impl WebhookPreset {
 impl Decode for WebhookPreset {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let name = String::decode(value)?;
-        let preset = Self::ALL.into_iter().find(|preset| preset.name() == name);
-        if preset.is_none() {
-            let known = Self::ALL.map(Self::name).join(", ");
-            value.error_with_help(
-                format!("unknown preset {name:?}"),
-                format!("expected one of: {known}"),
-            );
-        }
-        preset
+        let presets = Self::ALL.map(|preset| (preset.name(), preset));
+        value.choose(&name, &presets, format!("unknown preset {name:?}"))
     }
 }
 
@@ -218,8 +211,7 @@ impl WebhookRequest {
 }
 
 fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, Secret> {
-    for (name, value) in fields.value_of("headers").map(|value| value.entries()).unwrap_or_default()
-    {
+    for (name, value) in fields.entries("headers") {
         let reserved =
             RESERVED_HEADERS.iter().find(|(reserved, _)| name.eq_ignore_ascii_case(reserved));
         match reserved {
@@ -236,7 +228,7 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, Secret> {
 }
 
 /// Returns true for a valid method or header name (`token` in RFC 9110).
-fn is_token(text: &str) -> bool {
+pub(super) fn is_token(text: &str) -> bool {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
     !text.is_empty() && text.bytes().all(is_token)
 }
