@@ -118,24 +118,11 @@ const GO_UNITS: [(&str, u64); 8] = [
 #[must_use]
 pub fn parse_go_duration(text: &str) -> Option<Duration> {
     let negative = text.starts_with('-');
-    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let rest = text.strip_prefix(['-', '+']).unwrap_or(text);
     if rest == "0" {
         return Some(Duration::ZERO);
     }
-    if rest.is_empty() {
-        return None;
-    }
-    let mut total: u64 = 0;
-    while !rest.is_empty() {
-        let digits =
-            rest.find(|character: char| !character.is_ascii_digit() && character != '.')?;
-        let (number, after) = rest.split_at(digits);
-        let letters = after.find(|character: char| character.is_ascii_digit() || character == '.');
-        let (unit, after) = after.split_at(letters.unwrap_or(after.len()));
-        rest = after;
-        let (_, nanos) = GO_UNITS.iter().find(|(name, _)| *name == unit)?;
-        total = total.checked_add(scaled(number, *nanos)?)?;
-    }
+    let total = sum_nanos(rest, |unit| Some(GO_UNITS.iter().find(|(name, _)| *name == unit)?.1))?;
     let total = if negative { 0 } else { total };
     (total <= i64::MAX as u64).then(|| Duration::from_nanos(total))
 }
@@ -168,6 +155,21 @@ fn decimal(value: u64, digits: usize) -> String {
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
+/// Adds up one or more pairs of a number and a unit. `nanos_of` returns the length of a unit.
+fn sum_nanos(mut rest: &str, nanos_of: impl Fn(&str) -> Option<u64>) -> Option<u64> {
+    let is_number = |character: char| character.is_ascii_digit() || character == '.';
+    let mut total: u64 = 0;
+    loop {
+        let (number, after) = rest.split_at(rest.find(|character| !is_number(character))?);
+        let (unit, after) = after.split_at(after.find(is_number).unwrap_or(after.len()));
+        total = total.checked_add(scaled(number, nanos_of(unit)?)?)?;
+        rest = after;
+        if rest.is_empty() {
+            return Some(total);
+        }
+    }
+}
+
 /// Converts a decimal number of `unit`s to nanoseconds, rounding down.
 fn scaled(number: &str, unit: u64) -> Option<u64> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
@@ -193,12 +195,7 @@ pub fn parse_flag_duration(text: &str) -> Result<Duration, DurationError> {
 
 /// A lone `M` is not accepted, because it could mean minutes or months.
 fn parse_spelled(text: &str) -> Option<Duration> {
-    let is_number = |character: char| character.is_ascii_digit() || character == '.';
-    let mut rest = text.trim();
-    let mut total: u64 = 0;
-    loop {
-        let (number, after) = rest.split_at(rest.find(|character| !is_number(character))?);
-        let (unit, after) = after.split_at(after.find(is_number).unwrap_or(after.len()));
+    let total = sum_nanos(text.trim(), |unit| {
         let seconds = match unit.trim().to_ascii_lowercase().as_str() {
             "s" | "sec" | "secs" | "second" | "seconds" => 1,
             "m" if unit.contains('M') => return None,
@@ -208,12 +205,9 @@ fn parse_spelled(text: &str) -> Option<Duration> {
             "w" | "wk" | "week" | "weeks" => 7 * 86_400,
             _ => return None,
         };
-        total = total.checked_add(scaled(number, seconds * 1_000_000_000)?)?;
-        rest = after;
-        if rest.is_empty() {
-            return (total <= i64::MAX as u64).then(|| Duration::from_nanos(total));
-        }
-    }
+        Some(seconds * 1_000_000_000)
+    })?;
+    (total <= i64::MAX as u64).then(|| Duration::from_nanos(total))
 }
 
 /// Like [`parse_flag_duration`], but rejects zero.

@@ -5,7 +5,7 @@
 //! bits first, where bit 6 marks a continuation. Comparing, cloning and scanning do not allocate,
 //! and equal sets are equal strings.
 
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
@@ -152,23 +152,9 @@ impl LabelSet {
     #[must_use]
     pub fn compare(&self, other: &Self) -> Ordering {
         self.len().cmp(&other.len()).then_with(|| {
-            let mut left = self.iter();
-            let mut right = other.iter();
-            loop {
-                match (left.next(), right.next()) {
-                    (Some((left_name, left_value)), Some((right_name, right_value))) => {
-                        // The smaller name is the one that the other side lacks.
-                        let order =
-                            right_name.cmp(left_name).then_with(|| left_value.cmp(right_value));
-                        if order != Ordering::Equal {
-                            return order;
-                        }
-                    }
-                    (None, None) => return Ordering::Equal,
-                    (None, Some(_)) => return Ordering::Less,
-                    (Some(_), None) => return Ordering::Greater,
-                }
-            }
+            // The set with the smaller name has a label that the other lacks, so it comes last.
+            let key = |(name, value)| (Reverse(name), value);
+            self.iter().map(key).cmp(other.iter().map(key))
         })
     }
 }

@@ -214,21 +214,12 @@ impl<'a> Parser<'a> {
     }
 
     fn close(&mut self, braced: bool) -> Result<(), String> {
-        let before = self.lexer;
-        match (braced, self.lexer.scan()) {
-            (true, Ok(Some(token))) if token.kind == Kind::CloseBrace => {}
-            (true, found) => {
-                let error = match found {
-                    Ok(Some(token)) => token.unexpected(),
-                    Ok(None) => "end of input".to_owned(),
-                    Err(error) => error,
-                };
-                return Err(format!("0:{}: {error}: {NO_CLOSE_BRACE}", before.column));
-            }
-            (false, Ok(Some(token))) if token.kind == Kind::CloseBrace => {
-                return Err(format!("0:{}: }}: expected opening brace", self.lexer.column));
-            }
-            (false, _) => self.lexer = before,
+        let mut ahead = self.lexer;
+        if braced {
+            self.expect(NO_CLOSE_BRACE, |kind| kind == Kind::CloseBrace)
+                .map_err(|error| format!("0:{}: {error}", ahead.column))?;
+        } else if let Ok(Some(Token { kind: Kind::CloseBrace, .. })) = ahead.scan() {
+            return Err(format!("0:{}: }}: expected opening brace", ahead.column));
         }
         Ok(())
     }

@@ -1,5 +1,7 @@
 //! Applies relabeling rules.
 
+use std::borrow::Cow;
+
 use smol_str::SmolStr;
 
 use super::config::{NameValidation, RelabelAction, RelabelConfig, RelabelError};
@@ -71,101 +73,64 @@ impl RelabelConfig {
             Some(regex) => regex.clone(),
             None => Regex::relabel(DEFAULT_REGEX)?,
         };
-        Ok(RelabelRule::new(self, action, regex, names))
+        Ok(RelabelRule {
+            source_labels: self.source_labels.clone().unwrap_or_default(),
+            separator: self.separator.clone(),
+            modulus: self.modulus,
+            target_label: self.target_label.clone(),
+            target: Replacement::new(&self.target_label, &regex),
+            replacement: Replacement::new(&self.replacement, &regex),
+            regex,
+            action,
+            names,
+        })
     }
 }
 
 impl RelabelRule {
-    fn new(
-        config: &RelabelConfig,
-        action: RelabelAction,
-        regex: Regex,
-        names: NameValidation,
-    ) -> Self {
-        Self {
-            source_labels: config.source_labels.clone().unwrap_or_default(),
-            separator: config.separator.clone(),
-            modulus: config.modulus,
-            target_label: config.target_label.clone(),
-            target: Replacement::new(&config.target_label, &regex),
-            replacement: Replacement::new(&config.replacement, &regex),
-            regex,
-            action,
-            names,
-        }
-    }
-
     /// Returns false if the rule drops the set.
     fn apply(&self, labels: &mut LabelSetBuilder) -> bool {
         let target = self.target_label.as_str();
+        let value = self.source_value(labels);
         match self.action {
-            RelabelAction::Drop => !self.with_value(labels, |value, _| self.regex.is_match(value)),
-            RelabelAction::Keep => self.with_value(labels, |value, _| self.regex.is_match(value)),
-            RelabelAction::DropEqual => self.with_value(labels, |value, labels| {
-                labels.get(target).unwrap_or_default() != value
-            }),
-            RelabelAction::KeepEqual => self.with_value(labels, |value, labels| {
-                labels.get(target).unwrap_or_default() == value
-            }),
+            RelabelAction::Drop => return !self.regex.is_match(&value),
+            RelabelAction::Keep => return self.regex.is_match(&value),
+            RelabelAction::DropEqual => return labels.get(target).unwrap_or_default() != value,
+            RelabelAction::KeepEqual => return labels.get(target).unwrap_or_default() == value,
             RelabelAction::Replace => {
-                if let Some((name, value)) =
-                    self.with_value(labels, |value, _| self.replaced(value))
-                {
+                if let Some((name, value)) = self.replaced(&value) {
                     labels.set(&name, &value);
                 }
-                true
             }
             RelabelAction::Lowercase => {
-                let lower =
-                    self.with_value(labels, |value, _| map_characters(value, lower_character));
+                let lower: String = value.chars().map(lower_character).collect();
                 labels.set(target, &lower);
-                true
             }
             RelabelAction::Uppercase => {
-                let upper =
-                    self.with_value(labels, |value, _| map_characters(value, upper_character));
+                let upper: String = value.chars().map(upper_character).collect();
                 labels.set(target, &upper);
-                true
             }
             RelabelAction::HashMod => {
-                let hash = self.with_value(labels, |value, _| hash(value) % self.modulus.max(1));
+                let hash = hash(&value) % self.modulus.max(1);
                 labels.set(target, &hash.to_string());
-                true
             }
-            RelabelAction::LabelMap => {
-                self.map_labels(labels);
-                true
-            }
+            RelabelAction::LabelMap => self.map_labels(labels),
             RelabelAction::LabelDrop => {
                 self.remove_labels(labels, |name| self.regex.is_match(name));
-                true
             }
             RelabelAction::LabelKeep => {
                 self.remove_labels(labels, |name| !self.regex.is_match(name));
-                true
             }
         }
+        true
     }
 
-    /// Calls `visit` with the joined values of the source labels.
-    fn with_value<R>(
-        &self,
-        labels: &LabelSetBuilder,
-        visit: impl FnOnce(&str, &LabelSetBuilder) -> R,
-    ) -> R {
+    /// Joins the values of `source_labels`. A single value is not copied.
+    fn source_value<'a>(&self, labels: &'a LabelSetBuilder) -> Cow<'a, str> {
+        let value = |name: &SmolStr| labels.get(name).unwrap_or_default();
         match self.source_labels.as_slice() {
-            [] => visit("", labels),
-            [single] => visit(labels.get(single).unwrap_or_default(), labels),
-            several => {
-                let mut joined = String::with_capacity(128);
-                for (index, name) in several.iter().enumerate() {
-                    if index > 0 {
-                        joined.push_str(&self.separator);
-                    }
-                    joined.push_str(labels.get(name).unwrap_or_default());
-                }
-                visit(&joined, labels)
-            }
+            [single] => value(single).into(),
+            names => names.iter().map(value).collect::<Vec<_>>().join(&self.separator).into(),
         }
     }
 
@@ -221,10 +186,6 @@ impl RelabelRule {
 fn hash(value: &str) -> u64 {
     let sum = md5::compute(value);
     sum.0[8..].iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
-}
-
-fn map_characters(text: &str, map: impl Fn(char) -> char) -> String {
-    text.chars().map(map).collect()
 }
 
 /// Unicode's simple case mapping, as in Go: `İ` becomes `i`, not two characters.
