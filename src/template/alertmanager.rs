@@ -30,7 +30,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 /// The string argument at `index`.
-fn text(args: &[Value], index: usize) -> &Text {
+pub(super) fn text(args: &[Value], index: usize) -> &Text {
     static EMPTY: Text = Text::new();
     args.get(index).and_then(Value::as_string).unwrap_or(&EMPTY)
 }

@@ -94,7 +94,7 @@ impl Signature {
 pub(super) type Body = fn(&mut Machine<'_>, &[Value]) -> Result<Value, String>;
 
 /// How a call is evaluated.
-#[derive(Clone, Copy)]
+#[derive(Debug, Clone, Copy)]
 pub(super) enum Action {
     /// Stops at the first argument with this truth value: false for `and`, true for `or`.
     ShortCircuit(bool),
@@ -103,59 +103,44 @@ pub(super) enum Action {
     Plain(Body),
 }
 
-struct Spec {
-    name: &'static str,
-    signature: Signature,
-    action: Action,
+/// An entry of the function table.
+#[derive(Debug)]
+pub(super) struct Function {
+    pub(super) name: &'static str,
+    pub(super) signature: Signature,
+    pub(super) action: Action,
 }
-
-/// A reference to an entry of the function table.
-#[derive(Clone, Copy)]
-pub(super) struct Function(&'static Spec);
 
 impl Function {
-    pub(super) fn lookup(name: &str) -> Option<Self> {
-        FUNCTIONS.iter().find(|spec| spec.name == name).map(Self)
-    }
-
-    pub(super) fn name(self) -> &'static str {
-        self.0.name
-    }
-
-    pub(super) fn signature(self) -> Signature {
-        self.0.signature
-    }
-
-    pub(super) fn action(self) -> Action {
-        self.0.action
+    pub(super) fn lookup(name: &str) -> Option<&'static Self> {
+        FUNCTIONS.iter().find(|function| function.name == name)
     }
 }
 
-impl std::fmt::Debug for Function {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
-    }
+const fn plain(name: &'static str, fixed: &'static [Param], body: Body) -> Function {
+    Function { name, signature: Signature { fixed, variadic: None }, action: Action::Plain(body) }
 }
 
-const fn spec(name: &'static str, fixed: &'static [Param], body: Body) -> Spec {
-    Spec { name, signature: Signature { fixed, variadic: None }, action: Action::Plain(body) }
-}
-
-const fn variadic(name: &'static str, fixed: &'static [Param], rest: Param, body: Body) -> Spec {
+const fn variadic(
+    name: &'static str,
+    fixed: &'static [Param],
+    rest: Param,
+    body: Body,
+) -> Function {
     let signature = Signature { fixed, variadic: Some(rest) };
-    Spec { name, signature, action: Action::Plain(body) }
+    Function { name, signature, action: Action::Plain(body) }
 }
 
-const fn special(name: &'static str, action: Action) -> Spec {
+const fn special(name: &'static str, action: Action) -> Function {
     let signature = Signature { fixed: &[Param::Value], variadic: Some(Param::Value) };
-    Spec { name, signature, action }
+    Function { name, signature, action }
 }
 
 const S: Param = Param::String;
 const V: Param = Param::Value;
 const ANY: Param = Param::Any;
 
-static FUNCTIONS: [Spec; 45] = [
+static FUNCTIONS: [Function; 45] = [
     special("and", Action::ShortCircuit(false)),
     special("or", Action::ShortCircuit(true)),
     special("call", Action::Call),
@@ -164,40 +149,40 @@ static FUNCTIONS: [Spec; 45] = [
     variadic("urlquery", &[], ANY, escape::url_query),
     variadic("index", &[V], V, builtin::index),
     variadic("slice", &[V], V, builtin::slice),
-    spec("len", &[V], builtin::len),
-    spec("not", &[V], builtin::not),
+    plain("len", &[V], builtin::len),
+    plain("not", &[V], builtin::not),
     variadic("print", &[], ANY, builtin::print),
     variadic("printf", &[S], ANY, builtin::printf),
     variadic("println", &[], ANY, builtin::println),
     variadic("eq", &[V], V, compare::eq),
-    spec("ne", &[V, V], compare::ne),
-    spec("lt", &[V, V], compare::lt),
-    spec("le", &[V, V], compare::le),
-    spec("gt", &[V, V], compare::gt),
-    spec("ge", &[V, V], compare::ge),
-    spec("toUpper", &[S], am::to_upper),
-    spec("toLower", &[S], am::to_lower),
-    spec("title", &[S], am::title),
-    spec("trimSpace", &[S], am::trim_space),
-    spec("join", &[S, Param::AnyList], am::join),
-    spec("match", &[S, S], am::matches),
-    spec("safeHtml", &[S], am::safe_html),
-    spec("safeUrl", &[S], am::safe_url),
-    spec("urlUnescape", &[S], am::url_unescape),
-    spec("reReplaceAll", &[S, S, S], am::re_replace_all),
+    plain("ne", &[V, V], compare::ne),
+    plain("lt", &[V, V], compare::lt),
+    plain("le", &[V, V], compare::le),
+    plain("gt", &[V, V], compare::gt),
+    plain("ge", &[V, V], compare::ge),
+    plain("toUpper", &[S], am::to_upper),
+    plain("toLower", &[S], am::to_lower),
+    plain("title", &[S], am::title),
+    plain("trimSpace", &[S], am::trim_space),
+    plain("join", &[S, Param::AnyList], am::join),
+    plain("match", &[S, S], am::matches),
+    plain("safeHtml", &[S], am::safe_html),
+    plain("safeUrl", &[S], am::safe_url),
+    plain("urlUnescape", &[S], am::url_unescape),
+    plain("reReplaceAll", &[S, S, S], am::re_replace_all),
     variadic("stringSlice", &[], S, am::string_slice),
-    spec("routeLabels", &[S], am::route_labels),
-    spec("date", &[S, Param::Time], am::date),
-    spec("tz", &[S, Param::Time], am::tz),
-    spec("now", &[], am::now),
-    spec("since", &[Param::Time], am::since),
-    spec("addDuration", &[ANY, ANY], am::add_duration),
-    spec("humanizeDuration", &[ANY], am::humanize_duration),
-    spec("toDate", &[S, S], am::to_date),
-    spec("mustToDate", &[S, S], am::must_to_date),
-    spec("toJson", &[ANY], am::to_json),
-    spec("base64encode", &[S], am::base64_encode),
-    spec("base64decode", &[S], am::base64_decode),
+    plain("routeLabels", &[S], am::route_labels),
+    plain("date", &[S, Param::Time], am::date),
+    plain("tz", &[S, Param::Time], am::tz),
+    plain("now", &[], am::now),
+    plain("since", &[Param::Time], am::since),
+    plain("addDuration", &[ANY, ANY], am::add_duration),
+    plain("humanizeDuration", &[ANY], am::humanize_duration),
+    plain("toDate", &[S, S], am::to_date),
+    plain("mustToDate", &[S, S], am::must_to_date),
+    plain("toJson", &[ANY], am::to_json),
+    plain("base64encode", &[S], am::base64_encode),
+    plain("base64decode", &[S], am::base64_decode),
     variadic("list", &[], ANY, am::list),
     variadic("append", &[Param::List], ANY, am::append),
     variadic("dict", &[], ANY, am::dict),

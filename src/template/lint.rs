@@ -249,7 +249,7 @@ impl<'p> Linter<'p> {
     }
 
     fn call(&mut self, visit: &mut Visit<'p>, call: &Call, dot: Type) -> Type {
-        let name = call.function.name();
+        let name = call.function.name;
         let mut args = Vec::new();
         for arg in &call.args {
             // `or . "default"` and the like make the data optional.

@@ -109,12 +109,8 @@ static KV: [Method; 5] = [
         machine.spend(pairs.len() * 4)?;
         Ok(Value::Pairs(pairs))
     }),
-    method("Names", &[], |machine, value, _| {
-        strings(machine, &ordered_pairs(value), |pair| &pair.name)
-    }),
-    method("Values", &[], |machine, value, _| {
-        strings(machine, &ordered_pairs(value), |pair| &pair.value)
-    }),
+    method("Names", &[], |machine, value, _| strings(machine, value, |pair| &pair.name)),
+    method("Values", &[], |machine, value, _| strings(machine, value, |pair| &pair.value)),
     method("Remove", &[Param::Strings], |machine, value, args| {
         let View::Kv(kv) = value else { return Ok(Value::Nil) };
         let names: &[Text] = match args.first() {
@@ -128,8 +124,8 @@ static KV: [Method; 5] = [
 ];
 
 static PAIRS: [Method; 3] = [
-    method("Names", &[], |machine, value, _| strings(machine, pairs(value), |pair| &pair.name)),
-    method("Values", &[], |machine, value, _| strings(machine, pairs(value), |pair| &pair.value)),
+    method("Names", &[], |machine, value, _| strings(machine, value, |pair| &pair.name)),
+    method("Values", &[], |machine, value, _| strings(machine, value, |pair| &pair.value)),
     method("String", &[], to_string),
 ];
 
@@ -171,23 +167,18 @@ fn to_string(machine: &mut Machine<'_>, value: View<'_>, _args: &[Value]) -> Res
 fn ordered_pairs(value: View<'_>) -> Items<Pair> {
     match value {
         View::Kv(kv) => kv.sorted_pairs(),
+        View::Value(Value::Pairs(pairs)) => pairs.clone(),
         _ => Vec::new().into(),
-    }
-}
-
-fn pairs(value: View<'_>) -> &[Pair] {
-    match value {
-        View::Value(Value::Pairs(pairs)) => pairs,
-        _ => &[],
     }
 }
 
 /// The names or the values of the pairs.
 fn strings(
     machine: &mut Machine<'_>,
-    pairs: &[Pair],
+    value: View<'_>,
     side: fn(&Pair) -> &Text,
 ) -> Result<Value, String> {
+    let pairs = ordered_pairs(value);
     machine.spend(pairs.len() * 4)?;
     Ok(Value::Strings { named: true, items: pairs.iter().map(side).cloned().collect() })
 }

@@ -125,11 +125,7 @@ pub(super) fn decode_rune(bytes: &[u8]) -> Option<(char, usize)> {
         return Some((char::from(first), 1));
     }
     let head = bytes.get(..bytes.len().min(4)).unwrap_or(bytes);
-    let valid = match std::str::from_utf8(head) {
-        Ok(valid) => valid,
-        Err(error) => std::str::from_utf8(head.get(..error.valid_up_to()).unwrap_or_default())
-            .unwrap_or_default(),
-    };
+    let valid = head.utf8_chunks().next()?.valid();
     Some(valid.chars().next().map_or((char::REPLACEMENT_CHARACTER, 1), |c| (c, c.len_utf8())))
 }
 

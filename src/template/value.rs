@@ -28,9 +28,7 @@ impl<T> Items<T> {
         let (start, end) = if fits { (start, end) } else { (0, 0) };
         Self { all: Arc::clone(&self.all), start: self.start + start, end: self.start + end }
     }
-}
 
-impl<T> Items<T> {
     /// Whether both are the same slice of the same allocation.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.all, &other.all) && (self.start, self.end) == (other.start, other.end)

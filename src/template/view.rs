@@ -60,17 +60,6 @@ impl<'v> View<'v> {
             Self::Alerts(items) => !items.is_empty(),
         }
     }
-
-    /// The name of the Go type. `None` for nil.
-    pub(super) fn type_name(self) -> Option<&'static str> {
-        match self {
-            Self::Value(value) => value.type_name(),
-            Self::Text(_) => Some("string"),
-            Self::Kv(_) => Some("template.KV"),
-            Self::Time(_) => Some("time.Time"),
-            Self::Alerts(_) => Some("template.Alerts"),
-        }
-    }
 }
 
 impl Value {

@@ -171,9 +171,9 @@ impl Frame<'_, '_> {
         call: &Call,
         args: Arguments<'v>,
     ) -> Evaluated<Operand<'v>> {
-        let (name, signature) = (call.function.name(), call.function.signature());
+        let (name, signature) = (call.function.name, call.function.signature);
         check_count(name, signature, args.len()).map_err(|error| self.error(expr.site, error))?;
-        let body = match call.function.action() {
+        let body = match call.function.action {
             Action::ShortCircuit(decisive) => return self.short_circuit(decisive, args),
             Action::Call => None,
             Action::Plain(body) => Some(body),
@@ -292,7 +292,7 @@ fn call_error(name: &str, error: &str) -> String {
 }
 
 fn member_error(member: Option<Member<'_>>, receiver: View<'_>, name: &str) -> String {
-    let Some(type_name) = receiver.type_name() else {
+    let Some(type_name) = receiver.to_value().type_name() else {
         return format!("nil pointer evaluating interface {{}}.{name}");
     };
     match member {

@@ -268,7 +268,7 @@ fn escape(value: &Expr, context: &Context) -> Result<NodeKind, String> {
     let (count, mut drops_last) = (stages.len(), false);
     for (index, stage) in stages.iter_mut().enumerate() {
         let ExprKind::Call(Call { function, args, .. }) = &mut stage.kind else { continue };
-        let name @ ("html" | "urlquery") = function.name() else { continue };
+        let name @ ("html" | "urlquery") = function.name else { continue };
         if index + 1 < count || (name == "html" && escaper.is_unquoted_text()) {
             return Err(format!(
                 "{name} is not safe here; remove it, as values are escaped anyway"

@@ -2,8 +2,9 @@
 
 use super::{Machine, Method, Param, View, method, to_string, unusable};
 use crate::template::{
+    alertmanager::text,
     text::Text,
-    time::{Civil, Time, Zone, round_duration, saturating_abs, truncate_duration},
+    time::{Civil, Time, Zone, round_duration, truncate_duration},
     value::{IntType, Value},
 };
 
@@ -22,7 +23,7 @@ pub(super) static TIME: [Method; 43] = [
     }),
     method("AppendFormat", &[Param::Bytes, Param::String], |machine, value, args| {
         let mut out = bytes(args.first()).to_vec();
-        time(value).append_format(&mut out, &text(args.get(1)));
+        time(value).append_format(&mut out, text(args, 1));
         Ok(Value::Bytes(machine.charge_text(out)?))
     }),
     method("AppendText", &[Param::Bytes], |machine, value, args| {
@@ -46,7 +47,7 @@ pub(super) static TIME: [Method; 43] = [
     ),
     method("Day", &[], |_, value, _| int(civil(value).day)),
     method("Format", &[Param::String], |machine, value, args| {
-        machine.make_text(time(value).format(&text(args.first())))
+        machine.make_text(time(value).format(text(args, 0)))
     }),
     method("GoString", &[], |machine, value, _| machine.make_text(time(value).go_string())),
     method("Hour", &[], |_, value, _| int(civil(value).hour)),
@@ -106,7 +107,7 @@ pub(super) static TIME: [Method; 43] = [
 ];
 
 pub(super) static DURATION: [Method; 10] = [
-    method("Abs", &[], |_, value, _| duration_value(saturating_abs(nanos(value)))),
+    method("Abs", &[], |_, value, _| duration_value(nanos(value).saturating_abs())),
     method("Hours", &[], |_, value, _| units(value, 3_600_000_000_000)),
     method("Minutes", &[], |_, value, _| units(value, 60_000_000_000)),
     method("Seconds", &[], |_, value, _| units(value, 1_000_000_000)),
@@ -123,10 +124,7 @@ pub(super) static DURATION: [Method; 10] = [
 ];
 
 fn add_date(_: &mut Machine<'_>, value: View<'_>, args: &[Value]) -> Result<Value, String> {
-    let part = |index: usize| match args.get(index) {
-        Some(Value::Int(_, int)) => *int,
-        _ => 0,
-    };
+    let part = |index: usize| args.get(index).and_then(Value::as_integer).unwrap_or(0);
     let (time, civil) = (time(value), civil(value));
     let civil = Civil {
         year: civil.year.saturating_add(part(0)),
@@ -174,10 +172,7 @@ fn civil(value: View<'_>) -> Civil {
 }
 
 fn duration(value: Option<&Value>) -> i64 {
-    match value {
-        Some(Value::Int(_, nanos)) => *nanos,
-        _ => 0,
-    }
+    value.and_then(Value::as_integer).unwrap_or(0)
 }
 
 fn nanos(value: View<'_>) -> i64 {
@@ -185,10 +180,6 @@ fn nanos(value: View<'_>) -> i64 {
         View::Value(value) => duration(Some(value)),
         _ => 0,
     }
-}
-
-fn text(value: Option<&Value>) -> Text {
-    value.and_then(Value::as_string).cloned().unwrap_or_default()
 }
 
 fn bytes(value: Option<&Value>) -> Text {

@@ -118,7 +118,7 @@ pub(in crate::template) struct Path {
 
 #[derive(Debug, Clone)]
 pub(in crate::template) struct Call {
-    pub(in crate::template) function: Function,
+    pub(in crate::template) function: &'static Function,
     pub(in crate::template) args: Vec<Expr>,
     /// The offset after the last argument.
     pub(in crate::template) end: usize,

@@ -64,7 +64,7 @@ impl Time {
         let offset = i64::from(zone.offset_at(wall));
         let guess = wall - offset;
         let actual = i64::from(zone.offset_at(guess));
-        Self::new(wall - if actual == offset { offset } else { actual }, local.nanos, zone)
+        Self::new(wall - actual, local.nanos, zone)
     }
 
     /// The local date and time.

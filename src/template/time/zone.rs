@@ -59,17 +59,10 @@ impl Zone {
             _ => {}
         }
         let rules = TimeZone::get(name).ok();
-        match rules.filter(|rules| rules.iana_name() == Some(name)) {
-            Some(rules) => {
-                let rules = LazyLock::new(Box::new(move || rules) as _);
-                Ok(Self::Named(Arc::new(NamedZone {
-                    name: name.to_owned(),
-                    rules,
-                    is_local: false,
-                })))
-            }
-            None => Err(format!("unknown time zone {name}")),
-        }
+        let rules = rules.filter(|rules| rules.iana_name() == Some(name));
+        let rules = rules.ok_or_else(|| format!("unknown time zone {name}"))?;
+        let rules = LazyLock::new(Box::new(move || rules) as _);
+        Ok(Self::Named(Arc::new(NamedZone { name: name.to_owned(), rules, is_local: false })))
     }
 
     /// Seconds east of UTC at an instant.
