@@ -5,9 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use http::StatusCode;
 use serde::Deserialize;
-use serde_json::Value;
 
 use super::connection::Connection;
 use super::selector::selector;
@@ -79,7 +77,7 @@ impl Ack {
         let muted = self.count_muted(&filter)?;
         let query = [("filter", filter), ("state", "firing,acknowledged".to_owned())];
         let Selected { alerts, covered: upstream, to_acknowledge: cover } =
-            serde_json::from_value(self.get("/api/v1/acknowledgements", &query)?)
+            serde_json::from_value(self.connection.get_ok("/api/v1/acknowledgements", &query)?)
                 .context("the server is older than this command: use the server's own binary")?;
         let ids = cover.matcher_sets.into_iter().map(|matchers| self.create(matchers, ends_at));
         let ids = ids.collect::<anyhow::Result<Vec<String>>>()?;
@@ -129,7 +127,7 @@ impl Ack {
     /// Counts the matching alerts that are silenced, inhibited or muted. Fails if this tocsin does
     /// not send the notifications.
     fn count_muted(&self, filter: &str) -> anyhow::Result<usize> {
-        let firing = self.get("/api/v1/groups", &[("filter", filter.to_owned())])?;
+        let firing = self.connection.get_ok("/api/v1/groups", &[("filter", filter.to_owned())])?;
         if firing["notifies"] == "shadow" {
             bail!(
                 "this tocsin sends no notifications (--delivery.local=shadow): acknowledge the \
@@ -141,14 +139,6 @@ impl Ack {
         }
         let counts = ["silenced", "inhibited", "muted"].map(|state| &firing["counts"][state]);
         Ok(counts.into_iter().flat_map(usize::deserialize).sum())
-    }
-
-    fn get(&self, path: &str, query: &[(&str, String)]) -> anyhow::Result<Value> {
-        let (status, body) = self.connection.get(path, query)?;
-        if status != StatusCode::OK {
-            bail!("{} returned {status}: {}", self.connection.display_url(), body["error"]);
-        }
-        Ok(body)
     }
 
     /// Creates one acknowledgement, and returns its ID.
@@ -172,7 +162,7 @@ impl Ack {
     }
 }
 
-fn count(alerts: usize) -> String {
+pub(super) fn count(alerts: usize) -> String {
     format!("{alerts} {}", if alerts == 1 { "alert" } else { "alerts" })
 }
 

@@ -55,6 +55,15 @@ impl Connection {
         self.send(Method::GET, path, query, None)
     }
 
+    /// Like [`Self::get`], but any status other than 200 is an error.
+    pub(super) fn get_ok(&self, path: &str, query: &[(&str, String)]) -> anyhow::Result<Value> {
+        let (status, body) = self.get(path, query)?;
+        if status != StatusCode::OK {
+            bail!("{} returned {status}: {}", self.display_url(), body["error"]);
+        }
+        Ok(body)
+    }
+
     /// Sends a POST request with a JSON body.
     pub(super) fn post(
         &self,

@@ -14,8 +14,9 @@ use tokio::task::JoinSet;
 use super::amtool::pairs;
 use crate::config::Config;
 use crate::config::alertmanager::ReceiverConfig;
+use crate::daemon::clock::now;
 use crate::daemon::{load_templates, matcher_mode};
-use crate::model::{LabelSet, MatcherMode, Timestamp, printable};
+use crate::model::{LabelSet, MatcherMode, printable};
 use crate::notify::{
     Delivered, Failure, Integration, Metrics, NotifyContext, Sample, SeriesLabels, WarningKind,
     build_receiver_integrations,
@@ -210,14 +211,6 @@ impl TestReport {
         }
         self.output.push('\n');
     }
-}
-
-fn now() -> Timestamp {
-    let now = jiff::Timestamp::now();
-    Timestamp::from_unix(
-        now.as_second(),
-        u32::try_from(now.subsec_nanosecond()).unwrap_or_default(),
-    )
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
-use http::StatusCode;
 use serde::Deserialize;
 
 use super::connection::Connection;
@@ -42,10 +41,7 @@ struct Acknowledgement {
 impl Unack {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let filter = [("filter", selector(&self.matchers)?.to_string())];
-        let (status, body) = self.connection.get("/api/v1/acknowledgements", &filter)?;
-        if status != StatusCode::OK {
-            bail!("{} returned {status}: {}", self.connection.display_url(), body["error"]);
-        }
+        let body = self.connection.get_ok("/api/v1/acknowledgements", &filter)?;
         let selected: Selected = serde_json::from_value(body)?;
         let wanted = self.matchers.join(" ");
         if selected.count == 0 {
@@ -57,14 +53,13 @@ impl Unack {
         for Acknowledgement { id, by, alerts, others } in selected.acknowledgements {
             self.connection.delete(&format!("/api/v2/silence/{id}"))?;
             let by = if by.is_empty() { by } else { format!(" by {by}") };
-            let covered = alerts + others;
-            let noun = if covered == 1 { "alert" } else { "alerts" };
+            let covered = super::ack::count(alerts + others);
             let others = if others == 0 {
                 String::new()
             } else {
                 format!(", {others} not matching {wanted}")
             };
-            let text = format!("Removed the acknowledgement{by} ({covered} {noun}{others}).");
+            let text = format!("Removed the acknowledgement{by} ({covered}{others}).");
             println!("{}", printable(&text));
         }
         println!("The next flush notifies again.");

@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 
+use crate::model::write_json;
+
 /// A text table. Every cell, including the last, is padded to its column's width plus two spaces.
 #[derive(Debug)]
 pub(in crate::cli) struct Table(Vec<Vec<String>>);
@@ -40,11 +42,9 @@ impl Table {
 
 /// Serializes a value as one line of JSON, with Go's HTML escapes.
 pub(in crate::cli) fn json_line(value: &impl Serialize) -> anyhow::Result<String> {
-    // These characters can only occur inside strings, so replacing them everywhere is safe.
-    let escapes = [('<', "\\u003c"), ('>', "\\u003e"), ('&', "\\u0026")];
-    let escapes = escapes.into_iter().chain([('\u{2028}', "\\u2028"), ('\u{2029}', "\\u2029")]);
-    let json = serde_json::to_string(value)?;
-    Ok(escapes.fold(json, |json, (character, escape)| json.replace(character, escape)))
+    let mut json = Vec::new();
+    write_json(value, &mut json)?;
+    Ok(String::from_utf8(json)?)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::cli::amtool::{Amtool, Output, Table, json_line};
 use crate::client::{ApiMatcher, GettableSilence};
-use crate::model::{ACKNOWLEDGEMENT, MatchType, Matcher, quote};
+use crate::model::{ACKNOWLEDGEMENT, Matcher, SilenceMatcher, quote};
 
 /// Formats silences as `--output` requests.
 pub(super) fn render(
@@ -60,12 +60,7 @@ fn texts(matchers: &[ApiMatcher]) -> Vec<String> {
 }
 
 fn text(matcher: &ApiMatcher) -> String {
-    let kind = match (matcher.is_equal.unwrap_or(true), matcher.is_regex) {
-        (true, false) => MatchType::Equal,
-        (false, false) => MatchType::NotEqual,
-        (true, true) => MatchType::Regex,
-        (false, true) => MatchType::NotRegex,
-    };
+    let kind = SilenceMatcher::from(matcher.clone()).kind;
     match Matcher::new(kind, &matcher.name, &matcher.value) {
         Ok(matcher) => matcher.to_string(),
         // A peer may have sent an invalid regex.

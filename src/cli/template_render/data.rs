@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::config::text_file;
 use crate::template::{Alert, Data, Kv, Text, Time, Zone};
@@ -60,12 +60,6 @@ struct Node<'v> {
     value: &'v Value,
 }
 
-/// The fields of an object.
-struct Fields<'v> {
-    path: String,
-    map: Option<&'v Map<String, Value>>,
-}
-
 impl<'v> Node<'v> {
     fn type_error<T>(&self, wanted: &str) -> anyhow::Result<T> {
         let got = match self.value {
@@ -80,13 +74,11 @@ impl<'v> Node<'v> {
         bail!("{prefix}expected {wanted}, found {got}")
     }
 
-    fn object(&self) -> anyhow::Result<Fields<'v>> {
-        let map = match self.value {
-            Value::Object(map) => Some(map),
-            Value::Null => None,
-            _ => return self.type_error("an object"),
-        };
-        Ok(Fields { path: self.path.clone(), map })
+    fn object(&self) -> anyhow::Result<&Self> {
+        match self.value {
+            Value::Object(_) | Value::Null => Ok(self),
+            _ => self.type_error("an object"),
+        }
     }
 
     fn list(&self) -> anyhow::Result<Vec<Self>> {
@@ -95,24 +87,22 @@ impl<'v> Node<'v> {
         Ok(items.iter().enumerate().map(item).collect())
     }
 
-    fn text(&self) -> anyhow::Result<&'v str> {
+    fn as_str(&self) -> anyhow::Result<&'v str> {
         match self.value {
             Value::String(text) => Ok(text),
             Value::Null => Ok(""),
             _ => self.type_error("a string"),
         }
     }
-}
 
-impl<'v> Fields<'v> {
-    fn child(&self, name: &str, value: &'v Value) -> Node<'v> {
+    fn child(&self, name: &str, value: &'v Value) -> Self {
         let dot = if self.path.is_empty() { "" } else { "." };
         Node { path: format!("{}{dot}{name}", self.path), value }
     }
 
     /// Returns the field unless it is missing or `null`.
-    fn get(&self, name: &str) -> Option<Node<'v>> {
-        let map = self.map?;
+    fn get(&self, name: &str) -> Option<Self> {
+        let map = self.value.as_object()?;
         let same =
             || map.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value);
         let value = map.get(name).or_else(same)?;
@@ -120,19 +110,19 @@ impl<'v> Fields<'v> {
     }
 
     fn text(&self, name: &str) -> anyhow::Result<Text> {
-        self.get(name).map_or(Ok(Text::new()), |node| node.text().map(Text::from))
+        self.get(name).map_or(Ok(Text::new()), |node| node.as_str().map(Text::from))
     }
 
     fn kv(&self, name: &str) -> anyhow::Result<Kv> {
         let Some(node) = self.get(name) else { return Ok(Kv::default()) };
         let fields = node.object()?;
-        let pairs = fields.map.into_iter().flatten();
-        pairs.map(|(key, value)| Ok((key.as_str(), fields.child(key, value).text()?))).collect()
+        let pairs = fields.value.as_object().into_iter().flatten();
+        pairs.map(|(key, value)| Ok((key.as_str(), fields.child(key, value).as_str()?))).collect()
     }
 
     fn time(&self, name: &str, local: &Zone) -> anyhow::Result<Time> {
         let Some(node) = self.get(name) else { return Ok(Time::ZERO) };
-        let text = node.text()?;
+        let text = node.as_str()?;
         let Some(time) = Time::parse_rfc3339(text) else {
             bail!("{}: {text:?} is not a time in the form 2006-01-02T15:04:05Z07:00", node.path);
         };

@@ -29,7 +29,7 @@ const MAX_MUTE_WAIT: Duration = Duration::from_hours(366 * 24);
 /// Run unit tests for an alertmanager.yml: routing, inhibition and notification timing.
 ///
 /// Exits 1 if a test fails.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(super) struct Test {
     /// Test files.
     #[arg(value_name = "FILE", required = true)]
@@ -54,14 +54,7 @@ pub(super) struct Test {
 impl Test {
     /// Runs a single file, for `config routes test --test-file`.
     pub(super) fn of(file: PathBuf, config: Option<PathBuf>, expand_env: bool) -> Self {
-        Self {
-            files: vec![file],
-            config,
-            expand_env,
-            run: String::new(),
-            junit: None,
-            fail_under: None,
-        }
+        Self { files: vec![file], config, expand_env, ..Self::default() }
     }
 
     /// Runs the tests and prints their results.
