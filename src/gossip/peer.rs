@@ -4,6 +4,7 @@
 //! handle is dropped.
 
 use std::collections::{BTreeMap, HashSet};
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -48,6 +49,16 @@ pub struct PeerOptions {
     pub seed: u64,
     /// Latency histograms.
     pub metrics: Option<Metrics>,
+}
+
+impl fmt::Debug for PeerOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PeerOptions")
+            .field("cluster", &self.cluster)
+            .field("listen", &self.listen)
+            .field("advertise", &self.advertise)
+            .finish_non_exhaustive()
+    }
 }
 
 impl PeerOptions {
