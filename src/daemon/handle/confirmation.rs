@@ -5,15 +5,9 @@ use std::sync::Arc;
 use super::Handle;
 use crate::daemon::confirm::{DeliveryStatus, Summary};
 use crate::engine::Plan;
-use crate::model::{Confirmation, LabelSet, Unreceived};
+use crate::model::Unreceived;
 
 impl Handle {
-    /// What the Alertmanagers' logs show about a firing alert. `None` without `--delivery.confirm`.
-    #[must_use]
-    pub fn confirmations(&self, labels: &LabelSet) -> Option<Vec<Confirmation>> {
-        Some(self.confirmation()?.states.of(labels).to_vec())
-    }
-
     /// The Alertmanagers' notifications of alerts that this tocsin has not received.
     pub(crate) fn unreceived(&self) -> Vec<Unreceived> {
         self.confirmation().map(|summary| summary.unreceived.clone()).unwrap_or_default()
