@@ -300,6 +300,10 @@ pub struct UpstreamRecord {
     pub firing: bool,
     /// How many of its firing alerts the previous entry did not list, if that is known.
     pub new_alerts: Option<u32>,
+    /// How many alerts it lists, firing or resolved.
+    pub alerts: u32,
+    /// If it lists resolved alerts, whether the receiver was sent those.
+    pub sent_resolves: Option<bool>,
 }
 
 /// Describes a delivery that needed retries or came `late` after its flush, as in `7 attempts, took

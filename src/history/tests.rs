@@ -124,6 +124,7 @@ fn upstream_integration(kind: &str) -> IntegrationId {
 
 fn by_alertmanager(at: Timestamp, kind: &str, names: &[&str]) -> HistoryEvent {
     let notification = UpstreamNotification {
+        sends_resolved: true,
         url: "http://am".into(),
         at,
         group_key: "{}:{}".into(),

@@ -147,6 +147,8 @@ pub struct UpstreamNotification {
     pub firing: Vec<Arc<Alert>>,
     /// Those that it lists as resolved.
     pub resolved: Vec<Arc<Alert>>,
+    /// False with `send_resolved: false`. The entry lists the resolves all the same.
+    pub sends_resolved: bool,
 }
 
 /// A group's last notification by an Alertmanager that had alerts which tocsin has not received.

@@ -150,7 +150,9 @@ impl Index<'_> {
             }
         }
         let LogKey { group_key, integration } = key;
+        let tracked = self.firings[first?].at(&integration);
         let notification = UpstreamNotification {
+            sends_resolved: tracked.is_none_or(|tracked| tracked.expected.sends_resolved),
             url,
             at,
             group_key,

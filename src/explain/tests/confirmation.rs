@@ -61,6 +61,7 @@ fn set(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, state: State) 
 
 fn notify(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, second: u64) {
     tocsin.note(Report::NotifiedByAlertmanager(Box::new(UpstreamNotification {
+        sends_resolved: true,
         url: destination("am").url,
         at: at(second),
         group_key: "{}:{}".into(),
@@ -196,8 +197,15 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     let mut evidence = tocsin.evidence("Disk");
     for (resolved_to, text) in [("chat", text), ("oncall", "so it had probably notified oncall")] {
         let (url, integration) = (destination("am").url, integration(resolved_to));
-        let resolve =
-            UpstreamRecord { at: at(20), url, integration, firing: false, new_alerts: None };
+        let resolve = UpstreamRecord {
+            at: at(20),
+            url,
+            integration,
+            firing: false,
+            new_alerts: None,
+            alerts: 1,
+            sent_resolves: Some(true),
+        };
         evidence.past.upstream.notifications.push(resolve);
         assert_verdict(&rendered(&evidence), "forwarded", 3, text);
     }
@@ -369,6 +377,48 @@ fn timers_are_blamed_only_if_the_alert_did_not_outlast_them() {
         tocsin.resolve("Disk", 0);
         assert_verdict(&explain_under(&tocsin, "{receiver: pager}"), "forwarded", 3, text);
     }
+}
+
+/// Logs a notification of `[firing, resolved]` alerts to `pager`.
+fn log(tocsin: &mut Instance, second: u64, alerts: [&[&Arc<Alert>]; 2], sends_resolved: bool) {
+    tocsin.run_until(at(second));
+    let [firing, resolved] = alerts.map(|alerts| alerts.iter().copied().cloned().collect());
+    tocsin.note(Report::NotifiedByAlertmanager(Box::new(UpstreamNotification {
+        url: destination("am").url,
+        at: at(second),
+        group_key: "{}:{}".into(),
+        group_labels: LabelSet::default(),
+        integration: integration("pager"),
+        firing,
+        resolved,
+        sends_resolved,
+    })));
+}
+
+#[test]
+fn a_logged_resolve_was_sent_only_with_send_resolved() {
+    for is_sent in [true, false] {
+        let (mut tocsin, disk) = sidecar();
+        log(&mut tocsin, 30, [&[&disk], &[]], is_sent);
+        tocsin.resolve("Disk", 0);
+        log(&mut tocsin, 330, [&[], &[&disk]], is_sent);
+        let lines = timeline(&tocsin.explain("Disk")).join("\n");
+        assert_eq!(lines.contains("notified pager of the resolve"), is_sent, "{lines}");
+    }
+}
+
+#[test]
+fn other_alerts_of_the_group_explain_a_late_page_and_a_repeat() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let load = forward(&mut tocsin, "Load");
+    log(&mut tocsin, 30, [&[&load], &[]], true);
+    tocsin.run_until(at(90));
+    let disk = forward(&mut tocsin, "Disk");
+    log(&mut tocsin, 330, [&[&load, &disk], &[]], true);
+    log(&mut tocsin, 630, [&[&disk], &[&load]], true);
+    let response = explain_under(&tocsin, "{receiver: pager}");
+    assert_verdict(&response, "notified", 0, "waited 4m for group_interval (5m).");
+    assert_verdict(&response, "notified", 0, "12:10:30 UTC: other alerts of its group resolved.");
 }
 
 #[test]

@@ -140,6 +140,7 @@ fn log(tocsin: &mut Instance, second: u64, firing: &[&Arc<Alert>], resolved: &[&
     tocsin.run_until(at(second + 10));
     for index in 0..2 {
         tocsin.note(Report::NotifiedByAlertmanager(Box::new(UpstreamNotification {
+            sends_resolved: true,
             url: destination("am").url,
             at: at(second + u64::from(index)),
             group_key: "{}:{}".into(),

@@ -39,7 +39,7 @@ impl Sentences<'_> {
             .iter()
             .map(|(at, names)| format!("Alertmanager notified {} {at}.", list(names)));
         let (notified, others) = (limited(notified.collect()), self.states(false));
-        [self.states(true), [notified, others, self.muted_before()].concat()]
+        [self.states(true), [notified, others, Vec::from_iter(self.why_late())].concat()]
     }
 
     /// Words the states in which a pager has missed the alert, or else the other ones.
@@ -75,19 +75,29 @@ impl Sentences<'_> {
         )
     }
 
-    /// Names the mute that delayed the Alertmanagers' first notification.
-    fn muted_before(&self) -> Vec<String> {
-        let delayed = self.evidence.confirmations.notified.first().and_then(|(id, first)| {
-            let states = self.evidence.past.upstream.states.iter();
-            let mut states = states.filter(|(at, one)| {
-                at < first && receiver_of(&one.subject).is_none_or(|name| *name == *id.receiver)
-            });
-            states.find_map(|(_, one)| match &one.state {
-                State::Muted(mute) => Some(muted(self.evidence, mute)),
-                _ => None,
-            })
-        });
-        Vec::from_iter(delayed.map(|mute| format!("Before that, the alert was {mute}.")))
+    /// Names the mute or the timer that delayed the Alertmanagers' first notification.
+    fn why_late(&self) -> Option<String> {
+        let Evidence { confirmations, past, began, .. } = self.evidence;
+        let (id, first) = confirmations.notified.first()?;
+        for (_, one) in past.upstream.states.iter().filter(|(at, _)| at < first) {
+            if let State::Muted(mute) = &one.state
+                && receiver_of(&one.subject).is_none_or(|name| *name == *id.receiver)
+            {
+                return Some(format!("Before that, the alert was {}.", muted(self.evidence, mute)));
+            }
+        }
+        let route = confirmations.routes().find(|route| route.receiver == id.receiver)?;
+        let record = past.upstream.notifications.iter().rfind(|it| it.integration == *id)?;
+        let (waited, interval) = (first.since(*began), route.group_interval);
+        let has_joined = record.new_alerts? < record.alerts;
+        (has_joined && route.group_wait < waited && waited.as_secs() <= interval.as_secs()).then(
+            || {
+                let (waited, interval) = (seconds(waited), format_duration(interval));
+                format!(
+                    "The alert joined a group, and waited {waited} for group_interval ({interval})."
+                )
+            },
+        )
     }
 
     /// Says whether the route's timers explain why a firing of this length was not notified.
@@ -127,8 +137,8 @@ impl Sentences<'_> {
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
         match (state, self.evidence.ended()) {
             (State::Waiting { .. }, Some(_)) if resolve == Some(Resolve::Sent) => format!(
-                "Alertmanager sent the resolve, so it had probably notified {to} before. tocsin did \
-                 not read its log in between."
+                "Alertmanager logged the resolve, so it had probably notified {to} before. tocsin \
+                 did not read its log in between."
             ),
             (State::Waiting { .. }, Some(end)) => {
                 let lasted = end.since(self.evidence.began);
@@ -233,6 +243,7 @@ pub(super) fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str
     let mut outages = evidence.alertmanagers.outages.iter();
     Some(match record.new_alerts.filter(|_| record.firing)? {
         1.. => "alerts joined its group",
+        0 if record.sent_resolves == Some(true) => "other alerts of its group resolved",
         0 if gap >= route?.repeat_interval => "repeat_interval elapsed",
         0 if gap < route?.group_interval / 2 => "a duplicate, as when two Alertmanagers both send",
         0 if outages.any(|outage| (previous.at..record.at).contains(&outage.since)) => {
@@ -252,7 +263,8 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
         let detail = format!("{}: in the log of {}{why}", id.short_name(), host(url));
         event(at, "notified", &text, &detail)
     };
-    let sent = upstream.notifications.iter().enumerate();
+    let logged = upstream.notifications.iter().enumerate();
+    let sent = logged.filter(|(_, one)| one.firing || one.sent_resolves != Some(false));
     let sent = sent.filter(|(_, one)| is_wanted(&one.integration.receiver)).map(|(index, one)| {
         let what = if one.firing { "" } else { " of the resolve" };
         (notified(one.at, &one.integration, &one.url, what, why_sent(evidence, index)), &one.url)

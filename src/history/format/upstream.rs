@@ -2,7 +2,8 @@
 //!
 //! `file` holds the Alertmanager's push URL. A state uses `unconfirmed_at` for the acceptance,
 //! `failed_at` for the deadline, `answered_at` for the confirming log entry, `cause` for what mutes
-//! the alert, and `reason` for why it is unknown.
+//! the alert, and `reason` for why it is unknown. A notification with resolved alerts uses `cause`
+//! for whether they were sent.
 
 use std::sync::Arc;
 
@@ -17,6 +18,11 @@ use crate::model::{
 
 /// The column `integration` of [`Subject::Pager`]. A real integration has an index.
 const PAGER: &str = "pager";
+
+/// The column `cause` of a notification with resolved alerts.
+pub(crate) const fn resolves(are_sent: bool) -> &'static str {
+    if are_sent { "send_resolved: true" } else { "send_resolved: false" }
+}
 
 /// The outcome under which `state` is stored.
 pub(crate) fn outcome(state: &State) -> Stored {
@@ -68,7 +74,10 @@ pub(crate) fn notification(
         return Ok(None);
     };
     let (at, url) = (timestamp(row.get("at")?), row.get::<_, String>("file")?.into());
-    Ok(Some(UpstreamRecord { at, url, integration, firing, new_alerts: row.get("new_count")? }))
+    let (new_alerts, alerts) = (row.get("new_count")?, row.get("alerts")?);
+    let cause: String = row.get("cause")?;
+    let sent_resolves = [true, false].into_iter().find(|sent| cause == resolves(*sent));
+    Ok(Some(UpstreamRecord { at, url, integration, firing, new_alerts, alerts, sent_resolves }))
 }
 
 /// The values of the columns `receiver` and `integration`.

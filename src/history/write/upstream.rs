@@ -80,10 +80,15 @@ impl RowWriter<'_> {
         } else {
             NotificationOutcome::UpstreamResolved
         };
-        let reason = "sent by Alertmanager".to_owned();
+        let reason = match entry.sends_resolved || !entry.firing.is_empty() {
+            true => "sent by Alertmanager",
+            false => "not sent, because of send_resolved: false",
+        };
+        let cause = entry.resolved.first().map_or("", |_| upstream::resolves(entry.sends_resolved));
         let row = NotificationRow {
             outcome,
-            reason,
+            reason: reason.to_owned(),
+            cause: cause.to_owned(),
             // They are also empty if no known route has the group.
             group_labels: Some(&entry.group_labels)
                 .filter(|labels| !labels.is_empty() || entry.group_key.ends_with(":{}")),
