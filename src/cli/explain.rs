@@ -182,7 +182,7 @@ fn tally(response: &Value, verbose: bool) -> Option<String> {
 
 fn timeline(response: &Value) -> Vec<String> {
     let events = list(&response["events"]).rev().map(|event| {
-        let line = format!("{:<32} {}", text(&event["text"]), text(&event["detail"]));
+        let line = format!("{:<31}  {}", text(&event["text"]), text(&event["detail"]));
         format!("  {}  {}", format_local(text(&event["at"])), with_position(&line, event))
     });
     events.chain([format!("  (times in {})", zone())]).collect()

@@ -142,7 +142,12 @@ fn each_current_state_has_its_verdict() {
         ),
         (State::Muted(UpstreamMute::Time("nights".into())), "muted", 1, "is muted by nights"),
         (State::NoIntegrations, "nobody", 1, "to the receiver oncall, which has no integrations."),
-        (State::Unknown("clustering is off".into()), "unknown", 3, "anyone: clustering is off."),
+        (
+            State::Unknown("clustering is off".into()),
+            "unknown",
+            3,
+            "anyone. The cause: clustering is off.",
+        ),
         (
             State::Overdue { accepted_at: Timestamp::ZERO, deadline: at(450) },
             "overdue",
@@ -231,6 +236,14 @@ fn fallback() -> (Instance, Arc<Alert>) {
     tocsin.reload_with("route: {receiver: pager}", options);
     let alert = tocsin.fire("Disk").alert;
     (tocsin, alert)
+}
+
+#[test]
+fn an_unreadable_log_explains_a_quiet_fallback() {
+    let (mut tocsin, _) = fallback();
+    forward(&mut tocsin, "Disk");
+    let response = explain_with(&tocsin, vec![of("", State::Unknown("clustering is off".into()))]);
+    assert_verdict(&response, "unknown", 3, "anyone, so the fallback does not page.");
 }
 
 #[test]

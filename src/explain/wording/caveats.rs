@@ -6,7 +6,7 @@ use super::sentences::{Sentences, failure, muted_now, name, not_accepted};
 use super::text::{capitalize, host, list, seconds, sentence, subject};
 use crate::explain::evidence::Mute;
 use crate::explain::verdict::{Cause, Caveat, MuteEffect, UnsentResolve};
-use crate::history::NotificationRecord;
+use crate::history::{Gap, NotificationRecord};
 use crate::model::{format_duration, truncate_for_display};
 
 impl Sentences<'_> {
@@ -129,6 +129,16 @@ impl Sentences<'_> {
                 "The resolve to {names} is waiting for group_interval ({}).",
                 format_duration(*interval)
             ),
+            UnsentResolve::NotRecorded
+                if self
+                    .evidence
+                    .missing
+                    .gaps
+                    .iter()
+                    .any(|gap| matches!(gap, Gap::Downtime(..))) =>
+            {
+                format!("No resolve to {names} is recorded yet. A restart can delay it by 15m.")
+            }
             UnsentResolve::NotRecorded => format!("No resolve to {names} is recorded yet."),
         }
     }

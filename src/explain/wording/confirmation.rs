@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::sentences::Sentences;
 use super::text::{Event, Zone, capitalize, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, Mode, receiver_of};
+use crate::explain::verdict::Cause;
 use crate::history::AlertHistory;
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
@@ -181,7 +182,12 @@ impl Sentences<'_> {
             }
             (State::Unknown(reason), _) => {
                 let to = if to.is_empty() { "anyone" } else { to };
-                sentence(&format!("It is unknown whether Alertmanager notified {to}: {reason}"))
+                let is_idle = self.evidence.config.routing.mode == Mode::Fallback
+                    && self.verdict.local.is_none()
+                    && matches!(self.verdict.cause, Cause::Upstream(_));
+                let so = if is_idle { ", so the fallback does not page" } else { "" };
+                let cause = sentence(&format!("The cause: {reason}"));
+                format!("It is unknown whether Alertmanager notified {to}{so}. {cause}")
             }
             (State::Confirmed { .. }, _) => String::new(),
         }
@@ -272,7 +278,11 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
     let states = upstream.states.iter().filter_map(|(seen_at, one)| {
         let (to, at) = (one.subject.to_string(), host(&one.url));
         let state = |kind: &str, text: &str, detail: &str| {
-            let detail = if to.is_empty() { detail.to_owned() } else { format!("{to}: {detail}") };
+            let detail = if receiver_of(&one.subject).is_none() {
+                detail.to_owned()
+            } else {
+                format!("{to}: {detail}")
+            };
             let at = if at.is_empty() { "Alertmanager" } else { at };
             event(*seen_at, kind, &format!("{text} at {at}"), &detail)
         };
@@ -291,7 +301,9 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
                 };
                 state("failed", "Overdue", &format!("not notified by {by}"))
             }
-            (State::Misrouted { .. }, _) => state("failed", "Misrouted", "no route leads to one"),
+            (State::Misrouted { .. }, _) => {
+                state("failed", "Misrouted", "no route leads to a pager")
+            }
             (State::Muted(mute), _) => {
                 let kind = state_name(&one.state);
                 state(kind, &capitalize(kind), &muted(evidence, mute))

@@ -52,7 +52,14 @@ impl Sentences<'_> {
             Some(local) => {
                 let is_fallback = self.evidence.config.routing.mode == Mode::Fallback;
                 let who = if is_fallback { "The fallback" } else { "tocsin itself" };
-                parts.push(format!("{who} has not notified. {}", self.cause(local)));
+                let why = self.cause(local);
+                match (cause, local, self.upstream()[0].len()) {
+                    // That both pagers are broken matters more than who else was notified.
+                    (Cause::Upstream(_), Cause::Failed, missed @ 1..) => {
+                        parts.insert(missed, format!("{who} failed too. {why}"));
+                    }
+                    _ => parts.push(format!("{who} has not notified. {why}")),
+                }
             }
             None => {}
         }
