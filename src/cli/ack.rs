@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use clap::Args;
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::connection::Connection;
 use super::selector::selector;
@@ -16,7 +17,9 @@ use crate::model::{ACKNOWLEDGEMENT, format_label_set, printable};
 use crate::net::now;
 
 const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not support \
-    acknowledgements: create a silence there instead (tocsin silence add)";
+    acknowledgements: create a silence there instead (tocsin silence add --alertmanager.url=THEIR-URL)";
+const ONLY_THE_FALLBACK: &str = "This stops only the fallback. An Alertmanager that recovers pages \
+    again, unless it has a silence.";
 
 /// Acknowledge firing alerts: stop repeat notifications until they resolve.
 ///
@@ -74,7 +77,8 @@ impl Ack {
         let filter = selector(&self.matchers)?.to_string();
         let ends_at = end_after(ApiTime::utc(now()), &self.duration)?;
         let wanted = self.matchers.join(" ");
-        let muted = self.count_muted(&filter)?;
+        let firing = self.connection.get_ok("/api/v1/groups", &[("filter", filter.clone())])?;
+        let muted = Self::count_muted(&firing)?;
         let query = [("filter", filter), ("state", "firing,acknowledged".to_owned())];
         let Selected { alerts, covered: upstream, to_acknowledge: cover } =
             serde_json::from_value(self.connection.get_ok("/api/v1/acknowledgements", &query)?)
@@ -117,6 +121,9 @@ impl Ack {
             self.connection.display_url(),
             ids.join(" ")
         ));
+        if firing["stranded"].as_u64() > Some(0) {
+            lines.insert(1, ONLY_THE_FALLBACK.to_owned());
+        }
         println!("{}", printable(&lines.join("\n")));
         if cover.left > 0 {
             bail!("{} left unacknowledged: run the command again", count(cover.left));
@@ -126,8 +133,7 @@ impl Ack {
 
     /// Counts the matching alerts that are silenced, inhibited or muted. Fails if this tocsin does
     /// not send the notifications.
-    fn count_muted(&self, filter: &str) -> anyhow::Result<usize> {
-        let firing = self.connection.get_ok("/api/v1/groups", &[("filter", filter.to_owned())])?;
+    fn count_muted(firing: &Value) -> anyhow::Result<usize> {
         if firing["notifies"] == "shadow" {
             bail!(
                 "this tocsin sends no notifications (--delivery.local=shadow): acknowledge the \

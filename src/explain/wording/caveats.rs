@@ -4,7 +4,7 @@ use super::period::outage;
 use super::reasons::{phrase, withheld};
 use super::sentences::{Sentences, failure, muted_now, name, not_accepted};
 use super::text::{capitalize, host, list, seconds, sentence, subject};
-use crate::explain::evidence::Mute;
+use crate::explain::evidence::{Mode, Mute};
 use crate::explain::verdict::{Cause, Caveat, MuteEffect, UnsentResolve};
 use crate::history::{Gap, NotificationRecord};
 use crate::model::{format_duration, truncate_for_display};
@@ -41,7 +41,13 @@ impl Sentences<'_> {
             }
             Caveat::Muted(effect, mute) => self.muted(effect, mute),
             Caveat::Acknowledged { by, until, stops_repeats } => {
-                let effect = if *stops_repeats { ", so it is not repeated" } else { "" };
+                let effect = match self.evidence.config.routing.mode {
+                    Mode::Fallback => {
+                        ", which only the fallback obeys; Alertmanager needs a silence"
+                    }
+                    _ if *stops_repeats => ", so it is not repeated",
+                    _ => "",
+                };
                 let until = self.zone.date_time(*until);
                 format!("{by} acknowledged the alert{effect}. The acknowledgement ends at {until}.")
             }

@@ -63,5 +63,6 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     assert_eq!(covered["toAcknowledge"]["alerts"], 0);
     let printed = tocsin.printed(&["ack", "alertname=~\".+\""]).await;
     assert!(printed.contains("Broken") && !printed.contains("Delivered"), "{printed}");
+    assert!(printed.contains("This stops only the fallback."), "{printed}");
     assert!(printed.contains("Left out: 1 alert."), "{printed}");
 }
