@@ -141,7 +141,7 @@ impl Forwarding {
                 let fix = if is_implied(config) && needs_credentials(&error) {
                     "Pass a prometheus.yml with its credentials and CA with --config.file."
                 } else {
-                    "Check that it runs, and that tocsin can reach it at this address."
+                    "Check that it runs at this address, with this scheme and these credentials."
                 };
                 findings.push(match accepting {
                     0 if needs_response => {

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::coverage::{Coverage, Examples};
 use super::links::{self, Confirmation, Forwarding};
 use super::receivers::{self, Versions};
-use super::verdict::{Finding, Link, Verdict};
+use super::verdict::{Finding, Link, Verdict, list};
 use crate::daemon::prometheus::{Observation, SILENT_ALERT, is_implied, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::storage::json_file::JsonFile;
@@ -217,7 +217,11 @@ impl Checker {
             ("storage", "Storage", storage(daemon)),
         ];
         let links = links.into_iter().filter_map(|(id, name, found)| Link::new(id, name, found));
+        let overdue = list(summary.iter().flat_map(|summary| summary.states.overdue_at()));
         let promise = match fallback {
+            Some(_) if !overdue.is_empty() => &format!(
+                "Alertmanager has not notified {overdue}, so tocsin's fallback takes over."
+            ),
             Some(_) => "If Alertmanager does not page, tocsin does.",
             None => "tocsin receives alerts and can notify its receivers.",
         };

@@ -31,6 +31,7 @@ async fn follow_the_recipe(version: &str) {
     site.sink.set_reply_at("/alertmanager", Reply::Status(403));
     site.prometheus.set_rules(&rules(true)).await;
     wait_for_pages(&site.sink, "/fallback", &["+DiskFull"]).await;
+    wait_for_check(&tocsin, 0, &["PROTECTED  Alertmanager has not notified"]).await;
     let names = site.alertmanager.alerts().await;
     assert!(names.iter().all(|alert| alert["labels"]["alertname"] != "TocsinTestNotification"));
 }
