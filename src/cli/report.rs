@@ -28,6 +28,7 @@ const TOTALS: [(&str, &str); 10] = [
     ("medianSecondsToAcknowledge", "Time to acknowledge, median"),
     ("p90SecondsToAcknowledge", "Time to acknowledge, p90"),
 ];
+const CHAT_COUNTS: &str = "- Messages to chat count as pages. --receiver selects one pager.\n";
 const BAR_WIDTH: u64 = 30;
 
 /// Summarize pages, noisy alerts and failed deliveries for an on-call review.
@@ -105,6 +106,8 @@ impl Format {
                 (self.quote(text(&row["alertname"])), local_time(report, &row["lastAt"]));
             vec![name, why, row["firings"].to_string(), last]
         };
+        let is_mixed = list(&report["receivers"]).count() > 1;
+        let notes = notes.chain(is_mixed.then(|| CHAT_COUNTS.to_owned()));
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
             notes.collect(),
