@@ -14,6 +14,10 @@ pub const NUMERIC_HOST_SUFFIX: &str = ".numeric-host.invalid";
 /// Parses a URL to connect to. As in Go, `http://:9093` is on localhost, and a host name may end in
 /// a number, as a container ID can.
 pub fn parse_url(text: &str) -> Result<url::Url, url::ParseError> {
+    // The `url` crate would take the start of the path for the host, and alerts would go there.
+    if text.starts_with("http:///") || text.starts_with("https:///") {
+        return Err(url::ParseError::EmptyHost);
+    }
     url::Url::parse(text).or_else(|error| {
         let (scheme, rest) = text.split_once("://").ok_or(error)?;
         let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
@@ -294,6 +298,7 @@ mod tests {
         ] {
             assert_eq!(parse_url(text).unwrap().as_str(), expected);
         }
+        assert_eq!(parse_url("http:///api/v2/alerts"), Err(url::ParseError::EmptyHost));
         assert!(parse_url("http://").is_err() && parse_url("http://10.0.0.256").is_err());
     }
 
