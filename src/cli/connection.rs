@@ -14,6 +14,7 @@ use tokio::runtime::Runtime;
 use super::amtool::{http_client, split_credentials};
 use crate::client::Endpoint;
 use crate::config;
+use crate::model::printable_line;
 use crate::net::{HttpClient, Request, Response};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
@@ -158,7 +159,7 @@ impl Connection {
                 "{} returned {}{}",
                 self.display_url(),
                 response.status_text(),
-                hint(response.status, path)
+                hint(response, path)
             )
         })
     }
@@ -178,8 +179,12 @@ fn runtime() -> std::io::Result<Runtime> {
 }
 
 /// A hint for a response that is not JSON.
-fn hint(status: StatusCode, path: &str) -> String {
+fn hint(response: &Response, path: &str) -> String {
+    let status = response.status;
     match status {
+        StatusCode::BAD_REQUEST => {
+            format!(": {:.200}", printable_line(String::from_utf8_lossy(&response.body).trim()))
+        }
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
             ": add credentials to --tocsin.url, or to the file in --http.config.file".to_owned()
         }

@@ -450,7 +450,7 @@ impl Alertmanager {
                     component = "notifier",
                     %alertmanager,
                     err = reason,
-                    "Alertmanager is unreachable; no alerts are pending for it"
+                    "Alertmanager is not accepting requests; no alerts are pending for it"
                 );
             }
         }

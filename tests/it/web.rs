@@ -61,6 +61,13 @@ async fn client_certificates_are_required_and_the_server_certificate_is_reloaded
     let plain = plain.expect("a response");
     assert_eq!(plain.status(), 400);
     assert_eq!(plain.text().await.expect("a body"), "This tocsin requires HTTPS.\n");
+    let plain = format!("--tocsin.url=http://{}", tocsin.address());
+    let queues = tokio::process::Command::new(env!("CARGO_BIN_EXE_tocsin"))
+        .args(["queues", &plain])
+        .output()
+        .await;
+    let error = String::from_utf8(queues.expect("the binary").stderr).expect("text");
+    assert!(error.contains("This tocsin requires HTTPS."), "{error}");
     tocsin.wait_for_log(&["level=WARN", "plain HTTP", "client=127.0.0.1:"]).await;
 
     let others = Authority::new("other servers");
