@@ -122,16 +122,10 @@ impl Queue {
     }
 
     pub(crate) fn stop_within(&self, timeout: Duration) {
-        let deadline = Instant::now() + timeout;
         let mut state = self.lock();
         state.is_stopping = true;
         self.changed.notify_all();
-        while !state.has_stopped && Instant::now() < deadline {
-            let left = deadline.saturating_duration_since(Instant::now());
-            state =
-                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
-        }
-        if !state.has_stopped {
+        if !self.wait_while(state, timeout, |state| !state.has_stopped).has_stopped {
             tracing::warn!(
                 component = "history",
                 "The history was not closed in time; a backup must include the -wal file"
@@ -143,6 +137,16 @@ impl Queue {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn wait_while<'a>(
+        &self,
+        state: MutexGuard<'a, State>,
+        timeout: Duration,
+        condition: impl FnMut(&mut State) -> bool,
+    ) -> MutexGuard<'a, State> {
+        let waited = self.changed.wait_timeout_while(state, timeout, condition);
+        waited.unwrap_or_else(PoisonError::into_inner).0
+    }
+
     /// Waits up to `timeout` for events, and returns a batch with the number of dropped events.
     /// Returns `None` at shutdown, once the queue is empty.
     pub(crate) fn next_batch(&self, timeout: Duration) -> Option<(Vec<Vec<HistoryEvent>>, u64)> {
@@ -151,19 +155,12 @@ impl Queue {
             state =
                 self.changed.wait_timeout(state, timeout).unwrap_or_else(PoisonError::into_inner).0;
         }
-        let deadline = Instant::now() + BATCH_DELAY;
-        while (1..BATCH_SIZE).contains(&state.count)
-            && !state.is_flush_wanted
-            && !state.is_stopping
-            && !state.is_file_missing
-        {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                break;
-            }
-            state =
-                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
-        }
+        state = self.wait_while(state, BATCH_DELAY, |state| {
+            (1..BATCH_SIZE).contains(&state.count)
+                && !state.is_flush_wanted
+                && !state.is_stopping
+                && !state.is_file_missing
+        });
         if state.count == 0 && state.is_stopping {
             return None;
         }
@@ -181,30 +178,16 @@ impl Queue {
 
     /// Sleeps for `length` or until shutdown. Returns true at shutdown.
     pub(crate) fn pause(&self, length: Duration) -> bool {
-        let deadline = Instant::now() + length;
-        let mut state = self.lock();
-        while !state.is_stopping {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                break;
-            }
-            state =
-                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
-        }
-        state.is_stopping
+        self.wait_while(self.lock(), length, |state| !state.is_stopping).is_stopping
     }
 
     /// Asks the writer to recreate or migrate the file, and waits for it.
     pub(crate) fn request_recreate(&self) {
-        let deadline = Instant::now() + RECREATE_TIMEOUT;
         let mut state = self.lock();
         state.is_file_missing = true;
         self.changed.notify_all();
-        while state.is_file_missing && !state.has_stopped && Instant::now() < deadline {
-            let left = deadline.saturating_duration_since(Instant::now());
-            state =
-                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
-        }
+        let is_pending = |state: &mut State| state.is_file_missing && !state.has_stopped;
+        drop(self.wait_while(state, RECREATE_TIMEOUT, is_pending));
     }
 
     /// Records the result of a write. Returns true if writing started to fail or recovered.
