@@ -26,11 +26,8 @@ pub(crate) fn rejections(connection: &Connection) -> rusqlite::Result<Rejections
 }
 
 /// Returns an item's outcome and reason.
-pub(crate) fn outcome_and_reason(
-    item: Item,
-    rejections: &Rejections,
-) -> Option<(&'static str, &str)> {
-    let outcome = Outcome::ALL.get(usize::from(item.outcome))?;
+pub(crate) fn outcome_and_reason(item: Item, rejections: &Rejections) -> Option<(Outcome, &str)> {
+    let outcome = Outcome::from_index(item.outcome)?;
     let rejection = rejections.get(&item.id).map(|(reason, _)| reason.as_str());
-    Some((outcome.name(), rejection.unwrap_or_else(|| outcome.reason())))
+    Some((outcome, rejection.unwrap_or_else(|| outcome.reason())))
 }

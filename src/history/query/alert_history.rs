@@ -19,7 +19,7 @@ use crate::history::records::{
 };
 use crate::history::rules::Rule;
 use crate::history::types::RecordedFiring;
-use crate::model::{HashedMap, LabelSet, Outcome, Timestamp, hash_labels};
+use crate::model::{HashedMap, LabelSet, Timestamp, hash_labels};
 
 /// How many of the newest firings, notifications and forwarding outcomes are read.
 const MAX_RESULTS: usize = 200;
@@ -349,12 +349,12 @@ fn forwards(
     let urls: HashMap<u32, String> = urls.collect::<rusqlite::Result<_>>()?;
     let rejections = forwarded::rejections(connection)?;
     let record = |(item, firing): (Item, bool)| {
-        let (_, reason) = forwarded::outcome_and_reason(item, &rejections)?;
+        let (outcome, reason) = forwarded::outcome_and_reason(item, &rejections)?;
         Some(ForwardRecord {
             at: timestamp(item.at),
             url: urls.get(&item.target)?.clone(),
             firing,
-            outcome: Outcome::from_index(item.outcome)?,
+            outcome,
             reason: reason.to_owned(),
             rule: rejections.get(&item.id).map(|(_, rule)| rule.clone()).unwrap_or_default(),
         })

@@ -206,7 +206,7 @@ fn copy_forwarded(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
                         item.at,
                         item.target,
                         change,
-                        outcome,
+                        outcome.name(),
                         reason
                     ]);
                 }

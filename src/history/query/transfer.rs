@@ -137,9 +137,7 @@ pub struct ExportWriter {
 impl ExportWriter {
     /// Starts an export to `copy`, which must not exist.
     pub fn create(copy: &Path) -> Result<Self, HistoryError> {
-        let mut part = copy.to_owned().into_os_string();
-        part.push(".part");
-        let part = PathBuf::from(part);
+        let part = file::with_suffix(copy, ".part");
         drop(std::fs::remove_file(&part));
         if copy.exists() {
             return Err(std::io::Error::from(std::io::ErrorKind::AlreadyExists).into());
@@ -188,11 +186,7 @@ impl ExportWriter {
 
 impl Drop for ExportWriter {
     fn drop(&mut self) {
-        for suffix in ["", "-wal", "-shm"] {
-            let mut path = self.part.clone().into_os_string();
-            path.push(suffix);
-            drop(std::fs::remove_file(path));
-        }
+        file::delete(&self.part);
     }
 }
 

@@ -12,7 +12,7 @@ use crate::history::format::schema::{UNFINISHED, key, millis};
 use crate::history::format::{details, notified};
 use crate::history::records::{INTERRUPTED_REASON, NotificationOutcome};
 use crate::history::rules::Rule;
-use crate::model::{Alert, IntegrationId, Silence, Timestamp, hash_labels, truncate_for_display};
+use crate::model::{Alert, Silence, Timestamp, hash_labels, truncate_for_display};
 
 /// Writes rows within one transaction.
 pub(super) struct RowWriter<'a> {
@@ -159,7 +159,6 @@ impl<'a> RowWriter<'a> {
 
     /// Completes a withheld notification, whose message is rendered after its row is written.
     fn add_warnings(&self, request: &NotifyRequest, warnings: &[String]) -> rusqlite::Result<()> {
-        let IntegrationId { receiver, kind, index } = &request.integration;
         let mut update = self.transaction.prepare_cached(
             "UPDATE notifications SET warnings = ? WHERE id = (SELECT id FROM notifications \
              WHERE at = ? AND alert = ? AND receiver = ? AND integration = ? ORDER BY id DESC LIMIT 1)",
@@ -168,8 +167,8 @@ impl<'a> RowWriter<'a> {
             details::encode_warnings(warnings),
             millis(request.flushed_at),
             leading_key(request),
-            &**receiver,
-            format!("{kind}[{index}]"),
+            &*request.integration.receiver,
+            request.integration.short_name(),
         ])?;
         Ok(())
     }
@@ -182,19 +181,17 @@ impl<'a> RowWriter<'a> {
 
     /// Finds the row of a notification that was in flight when tocsin was killed.
     fn find_in_flight(&self, request: &NotifyRequest) -> rusqlite::Result<Option<i64>> {
-        let IntegrationId { receiver, kind, index } = &request.integration;
         let mut find = self.transaction.prepare_cached(&format!(
             "SELECT id FROM notifications \
              WHERE {UNFINISHED} AND at = ? AND receiver = ? AND integration = ? AND alert IN (?, ?)"
         ))?;
         // Before schema 11, a row had the first alert even if another was new.
         let first = request.alerts.first().map_or(0, |alert| key(&alert.labels));
-        let integration = format!("{kind}[{index}]");
         let rows = find.query_map(
             params![
                 millis(request.flushed_at),
-                &**receiver,
-                integration,
+                &*request.integration.receiver,
+                request.integration.short_name(),
                 first,
                 leading_key(request)
             ],
@@ -335,7 +332,7 @@ impl<'a> RowWriter<'a> {
 }
 
 /// Returns the alerts of a request, each with whether it is firing.
-fn flagged_alerts(request: &NotifyRequest) -> Vec<(&Alert, bool)> {
+pub(super) fn flagged_alerts(request: &NotifyRequest) -> Vec<(&Alert, bool)> {
     let alerts = request.alerts.iter();
     alerts.map(|alert| (&**alert, !alert.is_resolved_at(request.flushed_at))).collect()
 }

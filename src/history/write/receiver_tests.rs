@@ -1,6 +1,6 @@
 //! Records the requests of `receiver_tests`.
 
-use super::insert::RowWriter;
+use super::insert::{RowWriter, flagged_alerts};
 use super::row::NotificationRow;
 use crate::engine::{NotifyRequest, RequestStatus};
 use crate::history::event::HistoryEvent;
@@ -16,14 +16,12 @@ impl RowWriter<'_> {
         request: &NotifyRequest,
         answer: &RequestStatus,
     ) -> rusqlite::Result<()> {
-        let mut alerts = Vec::new();
         for alert in &request.alerts {
             // A known alert gets no firing, which `explain` and `replay` would take for a real one.
             self.cache.alerts.insert(hash_labels(&alert.labels));
-            alerts.push((&**alert, !alert.is_resolved_at(request.flushed_at)));
         }
         let row =
             NotificationRow { why: RECEIVER_TEST, ..NotificationRow::of(event, request, answer) };
-        self.insert(request.flushed_at, &row, &alerts).map(drop)
+        self.insert(request.flushed_at, &row, &flagged_alerts(request)).map(drop)
     }
 }

@@ -2,7 +2,6 @@
 //! After a restart both are reported again, so they are compared with the rows in the file.
 
 use std::borrow::Cow;
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashSet};
 
 use rusqlite::{Connection, OptionalExtension as _};
@@ -228,9 +227,7 @@ fn last_states(connection: &Connection, changes: &[Changed<'_>]) -> rusqlite::Re
         let Some(Confirmation { subject, state, .. }) = found else { continue };
         for (_, alert) in row {
             // The rows are newest first.
-            if let Entry::Vacant(slot) = last.entry((*alert, subject.clone())) {
-                slot.insert((entry.at, state.clone()));
-            }
+            last.entry((*alert, subject.clone())).or_insert_with(|| (entry.at, state.clone()));
         }
     }
     Ok(last)

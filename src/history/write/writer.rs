@@ -131,10 +131,7 @@ impl Writer {
     /// meanwhile.
     fn write_until_done(&mut self, mut events: Batch, dropped: u64) {
         loop {
-            let error = match self.write(&mut events, dropped) {
-                Ok(()) => None,
-                Err(error) => Some(error.to_string()),
-            };
+            let error = self.write(&mut events, dropped).err().map(|error| error.to_string());
             if self.queue.set_error(error.clone()) {
                 match &error {
                     Some(err) => tracing::error!(
