@@ -151,7 +151,7 @@ impl FileDiscovery {
                     updates.extend(
                         (found..known.unwrap_or(0)).map(|index| TargetGroup::gone(source(index))),
                     );
-                    self.metrics.mtime(&name).set(modified);
+                    self.metrics.file.mtime.with_label_values(&[&name]).set(modified);
                     self.known.insert(path, found);
                 }
                 Err(error) => {

@@ -132,7 +132,7 @@ impl Manager {
     }
 
     /// Hands a prepared config to the task. Callers must not run reloads concurrently.
-    pub fn commit(&self, prepared: Prepared) {
+    pub fn commit(&self, mut prepared: Prepared) {
         let mut running = self.0.running.lock().unwrap_or_else(PoisonError::into_inner);
         *running = prepared
             .sets
@@ -142,22 +142,13 @@ impl Manager {
             .collect();
         drop(running);
         let mut next = self.0.next.lock().unwrap_or_else(PoisonError::into_inner);
-        *next = Some(match next.take() {
-            // The task never applied the previous config, whose providers are still needed.
-            Some(unapplied) => prepared.with_built(unapplied.built),
-            None => prepared,
-        });
+        // If the task never applied the previous config, its providers are still needed.
+        for (hash, provider) in next.take().into_iter().flat_map(|unapplied| unapplied.built) {
+            prepared.built.entry(hash).or_insert(provider);
+        }
+        *next = Some(prepared);
         drop(next);
         self.0.changed.notify_one();
-    }
-}
-
-impl Prepared {
-    fn with_built(mut self, older: HashMap<ConfigHash, (Provider, String)>) -> Self {
-        for (hash, provider) in older {
-            self.built.entry(hash).or_insert(provider);
-        }
-        self
     }
 }
 

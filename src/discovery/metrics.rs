@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use prometheus::{
-    Gauge, GaugeVec, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
+    GaugeVec, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
 };
 
 use super::failures::{Failures, Listed};
@@ -76,11 +76,6 @@ impl Metrics {
         self.refresh.failures.with_label_values(&[mechanism, config]);
         self.refresh.duration_histogram.with_label_values(&[mechanism]);
         RefreshMetrics { metrics: self.clone(), mechanism, config: config.to_owned() }
-    }
-
-    /// The gauge of a file's modification time.
-    pub(super) fn mtime(&self, file: &str) -> Gauge {
-        self.file.mtime.with_label_values(&[file])
     }
 
     /// Removes the series of a set.

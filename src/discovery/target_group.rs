@@ -11,7 +11,7 @@ use crate::model::{LabelSet, LabelSetBuilder};
 pub(super) const ADDRESS: &str = "__address__";
 
 /// Formats `host:port`, with brackets around an IPv6 address.
-pub(super) fn join_host_port(host: &str, port: u16) -> String {
+pub(super) fn join_host_port(host: &str, port: impl fmt::Display) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 

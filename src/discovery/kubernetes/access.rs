@@ -7,6 +7,7 @@ use super::kubeconfig;
 use crate::config::{
     HttpClientConfig, KubernetesAccess, KubernetesSdConfig, Position, Source, TlsConfig,
 };
+use crate::discovery::target_group::join_host_port;
 use crate::net::{ClientOptions, HttpClient, NetError};
 
 /// The credentials that Kubernetes provides to a pod.
@@ -22,9 +23,7 @@ impl Default for ServiceAccount {
     fn default() -> Self {
         let variable = |name| std::env::var(name).ok().filter(|value: &String| !value.is_empty());
         let server = variable("KUBERNETES_SERVICE_HOST").zip(variable("KUBERNETES_SERVICE_PORT"));
-        let server = server.map(|(host, port)| {
-            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-        });
+        let server = server.map(|(host, port)| join_host_port(&host, port));
         Self { server, directory: PathBuf::from("/var/run/secrets/kubernetes.io/serviceaccount") }
     }
 }

@@ -54,14 +54,10 @@ fn address_labels(address: &Address, port: &Port, ready: bool) -> Labels {
         "endpoint_hostname",
         Some(address.hostname.as_str()).filter(|name| !name.is_empty()),
     );
-    target.meta_if(
-        "endpoint_address_target_kind",
-        address.target_ref.as_ref().map(|to| to.kind.as_str()),
-    );
-    target.meta_if(
-        "endpoint_address_target_name",
-        address.target_ref.as_ref().map(|to| to.name.as_str()),
-    );
+    if let Some(to) = &address.target_ref {
+        target.meta("endpoint_address_target_kind", to.kind.as_str());
+        target.meta("endpoint_address_target_name", to.name.as_str());
+    }
     target
 }
 

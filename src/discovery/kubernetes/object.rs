@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::de::{Deserialize, DeserializeOwned, Deserializer};
+use serde::de::{Deserialize, Deserializer};
 
 use super::collection::Kind;
 
@@ -28,19 +28,16 @@ pub(super) enum Body {
 impl Object {
     /// Parses an object from JSON.
     pub(super) fn read(kind: Kind, text: &str) -> Result<Self, serde_json::Error> {
-        fn boxed<T: DeserializeOwned>(text: &str) -> Result<Box<T>, serde_json::Error> {
-            serde_json::from_str(text).map(Box::new)
-        }
         #[derive(serde::Deserialize)]
         struct Head {
             metadata: Metadata,
         }
         let body = match kind {
-            Kind::Pod => Body::Pod(boxed(text)?),
+            Kind::Pod => Body::Pod(serde_json::from_str(text)?),
             Kind::Endpoints => Body::Endpoints(serde_json::from_str(text)?),
             Kind::EndpointSlice => Body::EndpointSlice(serde_json::from_str(text)?),
-            Kind::Service => Body::Service(boxed(text)?),
-            Kind::Node => Body::Node(boxed(text)?),
+            Kind::Service => Body::Service(serde_json::from_str(text)?),
+            Kind::Node => Body::Node(serde_json::from_str(text)?),
             Kind::Ingress => Body::Ingress(serde_json::from_str(text)?),
             Kind::Namespace | Kind::ReplicaSet | Kind::Job => Body::MetadataOnly,
         };
