@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::engine::{GroupOrigin, MutedBy, NotifyRequest, Plan, Report, RequestStatus, alert_hash};
 use crate::model::{
-    Alert, LabelSet, MatchType, NotificationReason, Silence, SilenceMatcher, Timestamp,
+    Alert, LabelSet, MatchType, Matcher, NotificationReason, Silence, SilenceMatcher, Timestamp,
 };
 use crate::notify::key_hash;
 
@@ -149,11 +149,9 @@ fn notification(request: &NotifyRequest, plan: Option<&Plan>) -> Value {
         alerts.map(|alert| json!({ "hash": hash(alert) })).collect()
     };
     let route = group.route.zip(plan).and_then(|(index, plan)| plan.routes.get(index));
-    let matchers = route.iter().flat_map(|route| route.matchers.iter());
-    let matchers: Vec<Value> =
-        matchers.map(|by| matcher(by.kind(), by.name(), by.value(), by.to_string())).collect();
+    let matchers = matchers(route.map(|route| route.matchers.as_slice()).unwrap_or_default());
     let mut info = group_info(group);
-    info.insert("matchers".to_owned(), matchers.into());
+    info["matchers"] = matchers.into();
     json!({
         "alerts": alerts.iter().map(|alert| notified_alert(alert, *flushed_at)).collect::<Vec<_>>(),
         "firingAlerts": hashes(&mut alerts.iter().filter(|alert| !alert.is_resolved_at(*flushed_at))),
@@ -195,14 +193,13 @@ fn in_group(group: &GroupOrigin, alert: &Arc<Alert>, at: Timestamp) -> Value {
     json!({ "alert": grouped(alert, at), "groupInfo": group_info(group) })
 }
 
-fn group_info(group: &GroupOrigin) -> Map<String, Value> {
-    let fields = [
-        ("groupKey", json!(*group.key)),
-        ("groupLabels", labels(&group.labels)),
-        ("groupId", json!(key_hash(&group.key))),
-        ("receiverName", json!(*group.receiver)),
-    ];
-    fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+fn group_info(group: &GroupOrigin) -> Value {
+    json!({
+        "groupKey": *group.key,
+        "groupLabels": labels(&group.labels),
+        "groupId": key_hash(&group.key),
+        "receiverName": *group.receiver,
+    })
 }
 
 fn grouped(alert: &Arc<Alert>, at: Timestamp) -> Value {
@@ -256,12 +253,6 @@ fn silence(silence: &Silence) -> Value {
 fn inhibit_rule(plan: Option<&Plan>, index: usize) -> Value {
     let Some(plan) = plan else { return json!({}) };
     let Some(rule) = plan.inhibit_rules.get(index) else { return json!({}) };
-    let matchers = |matchers: &[crate::model::Matcher]| -> Vec<Value> {
-        matchers
-            .iter()
-            .map(|by| matcher(by.kind(), by.name(), by.value(), by.to_string()))
-            .collect()
-    };
     let mut equal = rule.equal.clone();
     equal.sort();
     json!({
@@ -270,6 +261,10 @@ fn inhibit_rule(plan: Option<&Plan>, index: usize) -> Value {
         "equalLabels": equal,
         "name": plan.definition().inhibit_rules.get(index).map(|rule| &rule.name),
     })
+}
+
+fn matchers(matchers: &[Matcher]) -> Vec<Value> {
+    matchers.iter().map(|by| matcher(by.kind(), by.name(), by.value(), by.to_string())).collect()
 }
 
 fn matcher(kind: MatchType, name: &str, pattern: &str, rendered: String) -> Value {
