@@ -94,24 +94,15 @@ pub(super) fn read_file_header(
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FrameKind {
     /// The first record of a commit.
-    Commit,
-    Record,
+    Commit = 0,
+    Record = 1,
     /// A part of a snapshot.
-    Block,
+    Block = 2,
     /// The end of a snapshot.
-    End,
+    End = 3,
 }
 
 impl FrameKind {
-    const fn byte(self) -> u8 {
-        match self {
-            Self::Commit => 0,
-            Self::Record => 1,
-            Self::Block => 2,
-            Self::End => 3,
-        }
-    }
-
     const fn parse(byte: u8) -> Option<Self> {
         match byte {
             0 => Some(Self::Commit),
@@ -168,7 +159,7 @@ pub(super) fn push_frame(
     debug_assert!(payload.len() <= MAX_PAYLOAD_BYTES, "the caller discards larger records");
     let mut header = [0; FRAME_HEADER_BYTES];
     header[..3].copy_from_slice(&MARK);
-    header[3] = kind.byte();
+    header[3] = kind as u8;
     header[4..8].copy_from_slice(&(payload.len() as u32).to_le_bytes());
     header[8..16].copy_from_slice(&position.to_le_bytes());
     let checksum = xxh64(payload, xxh64(&header[..16], file));

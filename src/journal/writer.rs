@@ -124,13 +124,7 @@ impl Writer {
     fn commit(&mut self, records: &[Record]) -> Result<(), String> {
         let (Some(first), Some(last)) = (records.first(), records.last()) else { return Ok(()) };
         self.check_space(records.iter().map(|record| record.payload.len() as u64).sum())?;
-        if self
-            .segment
-            .as_ref()
-            .is_some_and(|segment| segment.bytes >= self.shared.options.segment_bytes)
-        {
-            self.segment = None;
-        }
+        self.segment.take_if(|segment| segment.bytes >= self.shared.options.segment_bytes);
         let mut segment = match self.segment.take() {
             Some(segment) => segment,
             None => self.begin_segment(first.position)?,
