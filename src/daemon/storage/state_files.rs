@@ -157,11 +157,11 @@ fn read<T>(path: &Path, decode: impl Fn(&Bytes) -> Result<T, StateError>) -> Vec
 
 /// The name for a copy of a damaged file: the first that is unused or already has this content.
 fn damaged_name(path: &Path, data: &[u8]) -> PathBuf {
-    let mut name = with_suffix(path, DAMAGED_SUFFIX);
+    let mut name = path.with_added_extension(DAMAGED_SUFFIX);
     let mut number = 1;
     while fs::read(&name).is_ok_and(|kept| kept != data) {
         number += 1;
-        name = with_suffix(path, &format!("{number}.{DAMAGED_SUFFIX}"));
+        name = path.with_added_extension(format!("{number}.{DAMAGED_SUFFIX}"));
     }
     name
 }
@@ -189,7 +189,7 @@ fn write(path: &Path, entries: impl Iterator<Item = Bytes>) -> io::Result<Writte
 
 /// Replaces a file atomically and durably: write, sync, rename, sync the directory.
 pub(super) fn replace_file(path: &Path, data: &[u8]) -> io::Result<()> {
-    let partial = with_suffix(path, &format!("{:016x}", fastrand::u64(..)));
+    let partial = path.with_added_extension(format!("{:016x}", fastrand::u64(..)));
     let written = private_file(&partial).and_then(|mut file| {
         inherit_access(&file, path);
         file.write_all(data)?;
@@ -230,13 +230,6 @@ fn inherit_access(file: &fs::File, path: &Path) {
 /// is paged.
 pub(super) fn private_file(path: &Path) -> io::Result<fs::File> {
     fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
-}
-
-fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(".");
-    name.push(suffix);
-    PathBuf::from(name)
 }
 
 #[cfg(test)]
