@@ -228,6 +228,9 @@ impl fmt::Debug for ServiceUrl {
 
 impl Serialize for ServiceUrl {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if let Some(password) = self.parse().ok().as_ref().and_then(url::Url::password) {
+            Secret::new(password).add_to_hash();
+        }
         serializer.collect_str(self)
     }
 }

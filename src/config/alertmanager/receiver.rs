@@ -41,15 +41,29 @@ pub struct IntegrationConfig {
 }
 
 impl IntegrationConfig {
-    /// Changes with the settings, including secrets and the extensions that are not printed.
+    /// The settings with the extensions that are not printed.
+    #[must_use]
+    pub fn all_settings(&self) -> impl Serialize {
+        AllSettings(self)
+    }
+
+    /// Changes with any setting, including secrets.
     #[must_use]
     pub fn hash(&self) -> ConfigHash {
-        match &self.settings {
-            Integration::Webhook(webhook) => ConfigHash::of(&(self, &webhook.request)),
-            Integration::Email(email) => ConfigHash::of(&(self, &email.auth_xoauth2)),
-            Integration::HipChat(hipchat) => ConfigHash::of(&(&self.http_config, hipchat)),
-            Integration::Exec(exec) => ConfigHash::of(exec),
-            _ => ConfigHash::of(self),
+        ConfigHash::of(&self.all_settings())
+    }
+}
+
+struct AllSettings<'a>(&'a IntegrationConfig);
+
+impl Serialize for AllSettings<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match &self.0.settings {
+            Integration::Webhook(webhook) => (self.0, &webhook.request).serialize(serializer),
+            Integration::Email(email) => (self.0, &email.auth_xoauth2).serialize(serializer),
+            Integration::HipChat(hipchat) => (&self.0.http_config, hipchat).serialize(serializer),
+            Integration::Exec(exec) => exec.serialize(serializer),
+            _ => self.0.serialize(serializer),
         }
     }
 }

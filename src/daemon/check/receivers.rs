@@ -117,7 +117,7 @@ impl<'a> Index<'a> {
         let receiver = self.receivers.get(&*id.receiver).into_iter();
         let mut integrations = receiver.flat_map(|receiver| &receiver.integrations);
         let integration = integrations.find(|it| *it.kind == *id.kind && it.index == id.index);
-        let settings = integration.map(|it| (&it.settings, &it.http_config));
+        let settings = integration.map(|it| it.all_settings());
         // An integration can inherit a file from `global`, so its files are found by their paths.
         let text = serde_json::to_string(&settings).unwrap_or_default();
         let mut secrets = Vec::new();

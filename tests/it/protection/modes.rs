@@ -77,6 +77,29 @@ async fn an_alertmanager_that_accepts_only_empty_pushes_is_failing() {
 }
 
 #[tokio::test]
+async fn a_drill_is_no_evidence_for_another_key() {
+    let sink = Sink::start().await;
+    for integration in [
+        "webhook_configs: [{url: 'http://HOST/', headers: {X-Key: KEY}}]",
+        "pagerduty_configs: [{url: 'http://me:KEY@HOST/', routing_key: k}]",
+    ] {
+        let config = |key| {
+            let to = integration.replace("HOST", &sink.address().to_string()).replace("KEY", key);
+            format!("route: {{receiver: pager}}\nreceivers: [{{name: pager, {to}}}]\n")
+        };
+        let builder = TocsinBuilder::forwarding_to(&[sink.address().to_string()]);
+        let tocsin =
+            builder.file("am.yml", config("old")).flag("--config.file=am.yml").start().await;
+        wait_for_check(&tocsin, 1, &["has never delivered"]).await;
+        tocsin.command(&["check", "--drill"]).await;
+        wait_for_check(&tocsin, 1, &["✓ Receivers"]).await;
+        tocsin.set_file("am.yml", &config("new"));
+        assert_eq!(tocsin.reload().await.0, 200);
+        wait_for_check(&tocsin, 1, &["has not delivered with its present settings"]).await;
+    }
+}
+
+#[tokio::test]
 async fn waiting_says_what_for() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::new(&paging(&sink, "/pager")).start().await;
