@@ -14,6 +14,7 @@ use super::failures::Listed;
 use super::metrics::{Metrics, RefreshMetrics};
 use super::refresh::{Updates, poll};
 use super::target_group::{ADDRESS, TargetGroup, join_host_port};
+use crate::blocking::run_blocking;
 use crate::config::{DnsRecordType, DnsSdConfig};
 use crate::model::LabelSet;
 
@@ -106,7 +107,7 @@ impl DnsDiscovery {
     /// Returns the records of the first candidate name that exists, or none if all are NXDOMAIN.
     async fn lookup(&self, name: &str) -> Result<Vec<Record>, String> {
         let (servers, mut options) =
-            (self.read_config)().map_err(|error| format!("resolv.conf: {error}"))?;
+            run_blocking(&*self.read_config).map_err(|error| format!("resolv.conf: {error}"))?;
         options.cache_size = 0;
         options.use_hosts_file = ResolveHosts::Never;
         options.server_ordering_strategy = ServerOrderingStrategy::UserProvidedOrder;

@@ -13,6 +13,7 @@ use super::failures::Listed;
 use super::metrics::Metrics;
 use super::refresh::{Updates, ticker};
 use super::target_group::TargetGroup;
+use crate::blocking::run_blocking;
 use crate::config::{FileSdConfig, glob, text_file};
 
 /// Delay between a file event and the read, so that a file written in pieces is likely complete.
@@ -56,7 +57,7 @@ impl FileDiscovery {
                 () = changed.notified() => tokio::time::sleep(DEBOUNCE).await,
             }
             // Watch before reading, so that no change in between is missed.
-            self.watch(watcher.as_mut());
+            run_blocking(|| self.watch(watcher.as_mut()));
             updates.send(self.refresh().await).await;
         }
     }
