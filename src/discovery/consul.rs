@@ -105,14 +105,8 @@ struct Check {
 }
 
 impl ConsulDiscovery {
-    pub(super) fn new(
-        config: &ConsulSdConfig,
-        user_agent: &str,
-        metrics: Metrics,
-    ) -> Result<Self, NetError> {
-        let options =
-            ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
-        let client = HttpClient::new(&config.http_client, options)?;
+    pub(super) fn new(config: &ConsulSdConfig, metrics: Metrics) -> Result<Self, NetError> {
+        let client = HttpClient::new(&config.http_client, ClientOptions::default())?;
         Ok(Self { config: Arc::new(config.clone()), client, metrics })
     }
 

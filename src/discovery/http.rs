@@ -26,14 +26,8 @@ pub(super) struct HttpDiscovery {
 }
 
 impl HttpDiscovery {
-    pub(super) fn new(
-        config: &HttpSdConfig,
-        user_agent: &str,
-        metrics: Metrics,
-    ) -> Result<Self, NetError> {
-        let options =
-            ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
-        let client = HttpClient::new(&config.http_client, options)?;
+    pub(super) fn new(config: &HttpSdConfig, metrics: Metrics) -> Result<Self, NetError> {
+        let client = HttpClient::new(&config.http_client, ClientOptions::default())?;
         Ok(Self { config: Arc::new(config.clone()), client, metrics, group_count: Arc::default() })
     }
 

@@ -32,7 +32,6 @@ pub struct Manager(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    user_agent: String,
     metrics: Metrics,
     /// Sections whose providers are running and need not be rebuilt. Locked only briefly.
     running: Mutex<BTreeSet<ConfigHash>>,
@@ -65,17 +64,13 @@ pub struct ManagerTask {
 
 impl Manager {
     /// Returns the handle, the task to run, and a receiver whose every value holds the targets of
-    /// all sets. `user_agent` is sent with HTTP requests.
+    /// all sets.
     #[must_use]
-    pub fn new(
-        metrics: Metrics,
-        user_agent: String,
-    ) -> (Self, ManagerTask, mpsc::Receiver<TargetSets>) {
+    pub fn new(metrics: Metrics) -> (Self, ManagerTask, mpsc::Receiver<TargetSets>) {
         let (sender, updates) = mpsc::channel(UPDATE_CAPACITY);
         // At most one value is buffered. Changes accumulate in the state until it is received.
         let (targets, receiver) = mpsc::channel(1);
         let shared = Arc::new(Shared {
-            user_agent,
             metrics,
             running: Mutex::default(),
             next: Mutex::default(),
@@ -117,7 +112,7 @@ impl Manager {
             if running.contains(&hash) || built.contains_key(&hash) {
                 continue;
             }
-            match Provider::new(section, &self.0.user_agent, &self.0.metrics) {
+            match Provider::new(section, &self.0.metrics) {
                 Ok(provider) => {
                     built.insert(hash, (provider, set.config.clone()));
                 }

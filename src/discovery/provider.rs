@@ -23,16 +23,12 @@ pub(super) enum Provider {
 }
 
 impl Provider {
-    pub(super) fn new(
-        config: &SdConfig,
-        user_agent: &str,
-        metrics: &Metrics,
-    ) -> Result<Self, DiscoveryError> {
+    pub(super) fn new(config: &SdConfig, metrics: &Metrics) -> Result<Self, DiscoveryError> {
         match config {
             SdConfig::Static(groups) => Ok(Self::Static(static_groups(groups))),
             SdConfig::File(config) => Ok(Self::File(FileDiscovery::new(config, metrics.clone()))),
             SdConfig::Http(config) => {
-                Ok(Self::Http(Box::new(HttpDiscovery::new(config, user_agent, metrics.clone())?)))
+                Ok(Self::Http(Box::new(HttpDiscovery::new(config, metrics.clone())?)))
             }
             #[cfg(feature = "dns-sd")]
             SdConfig::Dns(config) => Ok(Self::Dns(DnsDiscovery::new(config, metrics.clone()))),
@@ -44,12 +40,11 @@ impl Provider {
             }),
             SdConfig::Kubernetes(config) => {
                 let account = ServiceAccount::default();
-                let discovery =
-                    KubernetesDiscovery::new(config, &account, user_agent, metrics.clone())?;
+                let discovery = KubernetesDiscovery::new(config, &account, metrics.clone())?;
                 Ok(Self::Kubernetes(Box::new(discovery)))
             }
             SdConfig::Consul(config) => {
-                Ok(Self::Consul(ConsulDiscovery::new(config, user_agent, metrics.clone())?))
+                Ok(Self::Consul(ConsulDiscovery::new(config, metrics.clone())?))
             }
         }
     }

@@ -22,8 +22,6 @@ use crate::forward::{self, HttpPost, Post, SetConfig, alertmanagers_from_group, 
 use crate::model::LabelSet;
 use crate::net::{NetError, WebSettings};
 
-const USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"));
-
 /// The components that depend on the configuration, subscribed but not running yet.
 pub(crate) struct Wiring {
     /// This instance's ID in `Tocsin-Path`. It is random at each startup, so that instances with a
@@ -89,7 +87,7 @@ impl Wiring {
             forward::Metrics::new(registry)?,
         );
         let (discovery_manager, discovery, targets) =
-            discovery::Manager::new(discovery::Metrics::new(registry)?, USER_AGENT.to_owned());
+            discovery::Manager::new(discovery::Metrics::new(registry)?);
         subscribe_forwarding(&mut coordinator, &manager, &discovery_manager, listeners, options);
         Ok(Self {
             id,

@@ -39,7 +39,6 @@ impl Access {
     pub(super) fn new(
         config: &KubernetesSdConfig,
         account: &ServiceAccount,
-        user_agent: &str,
     ) -> Result<Self, NetError> {
         let (server, http_client) = match &config.access {
             KubernetesAccess::InCluster => in_cluster(account, &config.position)?,
@@ -48,9 +47,7 @@ impl Access {
                 (api_server.parsed().clone(), (**http_client).clone())
             }
         };
-        let options =
-            ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
-        Ok(Self { server, client: HttpClient::new(&http_client, options)? })
+        Ok(Self { server, client: HttpClient::new(&http_client, ClientOptions::default())? })
     }
 }
 

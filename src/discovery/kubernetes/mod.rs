@@ -48,10 +48,9 @@ impl KubernetesDiscovery {
     pub(super) fn new(
         config: &KubernetesSdConfig,
         account: &ServiceAccount,
-        user_agent: &str,
         metrics: Metrics,
     ) -> Result<Self, NetError> {
-        let access = Access::new(config, account, user_agent)?;
+        let access = Access::new(config, account)?;
         let namespaces = access::namespaces(config, account)?;
         Ok(Self { config: config.clone(), access, namespaces, metrics })
     }

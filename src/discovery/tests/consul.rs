@@ -41,7 +41,7 @@ fn start(server: &Server, keys: &str) -> (mpsc::Receiver<Update>, JoinHandle<()>
     let (metrics, registry) = metrics();
     let (sender, updates) = mpsc::channel(1);
     let updates_to = Updates { provider: ConfigHash::of(config), sender };
-    let discovery = ConsulDiscovery::new(config, "Prometheus/3.14.0", metrics).unwrap();
+    let discovery = ConsulDiscovery::new(config, metrics).unwrap();
     (updates, tokio::spawn(discovery.run(updates_to)), registry)
 }
 

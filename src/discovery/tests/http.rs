@@ -13,7 +13,7 @@ fn discovery(server: &Server, metrics: Metrics) -> HttpDiscovery {
         http_client: HttpClientConfig::default(),
         position: Position::default(),
     };
-    HttpDiscovery::new(&config, "Prometheus/3.14.0", metrics).unwrap()
+    HttpDiscovery::new(&config, metrics).unwrap()
 }
 
 fn json(text: &str) -> MockResponse {
@@ -55,7 +55,10 @@ async fn each_error_leaves_the_groups_for_the_next_response_to_replace() {
         assert_eq!(metric_lines(&registry, failures), format!("{failures} 1"));
         let request = &server.requests()[0];
         assert_eq!(request.header("accept"), Some("application/json"));
-        assert_eq!(request.header("user-agent"), Some("Prometheus/3.14.0"));
+        assert_eq!(
+            request.header("user-agent"),
+            Some(concat!("tocsin/", env!("CARGO_PKG_VERSION")))
+        );
         assert_eq!(request.header("x-prometheus-refresh-interval-seconds"), Some("30.5"));
     }
 }

@@ -33,15 +33,13 @@ fn discovery(
     config: &KubernetesSdConfig,
     account: &ServiceAccount,
 ) -> Result<KubernetesDiscovery, NetError> {
-    KubernetesDiscovery::new(config, account, "Prometheus/3.14.0", metrics().0)
+    KubernetesDiscovery::new(config, account, metrics().0)
 }
 
 fn follow(config: &KubernetesSdConfig) -> Follower {
     Follower::start(ConfigHash::of(config), |metrics, updates| {
         let account = ServiceAccount::default();
-        KubernetesDiscovery::new(config, &account, "Prometheus/3.14.0", metrics)
-            .unwrap()
-            .run(updates)
+        KubernetesDiscovery::new(config, &account, metrics).unwrap().run(updates)
     })
 }
 

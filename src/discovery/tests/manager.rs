@@ -24,7 +24,7 @@ fn set(id: &str, service_discovery: Vec<SdConfig>) -> DiscoverySet {
 impl Running {
     fn start() -> Self {
         let (metrics, registry) = metrics();
-        let (manager, task, targets) = Manager::new(metrics, "Prometheus/3.14.0".to_owned());
+        let (manager, task, targets) = Manager::new(metrics);
         let stop = CancellationToken::new();
         tokio::spawn(task.run(stop.clone()));
         Self { manager, registry, targets, state: TargetSets::new(), _stop: stop.drop_guard() }
