@@ -111,6 +111,7 @@ impl ForwardedFiring {
         (url, failure): (&Arc<str>, Option<&Failure>),
     ) -> Vec<Confirmation> {
         let (forwarded, labels) = (&self.forwarded, (&self.labels, self.hash));
+        let paused = self.resolved_for;
         let mut states = Vec::with_capacity(self.subjects.len());
         for tracked in &mut self.subjects {
             let subject = tracked.expected.subject.clone();
@@ -120,7 +121,9 @@ impl ForwardedFiring {
                 let doubt = (subject == ConfirmationSubject::Pager)
                     .then(|| pagers.unknown_entry(&forwarded.alert.labels));
                 let unknown = (tracked.is_asked)
-                    .then(|| tracked.check_listings(forwarded, labels, doubt.flatten(), round))
+                    .then(|| {
+                        tracked.check_listings(forwarded, paused, labels, doubt.flatten(), round)
+                    })
                     .and_then(|unknown| unknown.or_else(|| failure.cloned()));
                 tracked.conclude(forwarded.accepted_at, unknown, round)
             };

@@ -201,6 +201,7 @@ impl Tracked {
     pub(super) fn check_listings(
         &mut self,
         forwarded: &ForwardedAlert,
+        resolved_for: Duration,
         labels: (&LabelSet, u64),
         doubt: Option<&Failure>,
         round: &Round<'_>,
@@ -239,7 +240,10 @@ impl Tracked {
         if self.mute.take().is_some() || was_blind {
             self.count_from(now);
         }
-        let is_live = self.check_life(forwarded, starts_at, now);
+        if let Some(at) = starts_at {
+            self.check_pause(at, forwarded.alert.starts_at, resolved_for.saturating_sub(window));
+        }
+        let is_live = self.check_life(forwarded, starts_at.is_some(), now);
         let deadline = self.deadline(round);
         if is_live && !is_doubtful && !self.is_confirmed(round) {
             let listings = round.sources.iter().map(|(_, source)| source.listed_at);
@@ -252,20 +256,19 @@ impl Tracked {
     }
 
     /// Takes the alert's earliest `startsAt` at the Alertmanagers, which also receive it from other
-    /// replicas of its rule engine. Returns false if it may have ended without tocsin being told.
-    fn check_life(
-        &mut self,
-        forwarded: &ForwardedAlert,
-        starts_at: Option<Timestamp>,
-        now: Timestamp,
-    ) -> bool {
+    /// replicas of its rule engine. The firing is not new if one of those kept it firing since the
+    /// page, or fired it earlier by the `excess` of its pause over the deadline.
+    fn check_pause(&mut self, earliest: Timestamp, own: Timestamp, excess: Duration) {
         if let Some(old) = self.evidence.as_mut().filter(|old| old.kind == EvidenceKind::Outdated)
-            && starts_at.is_some_and(|at| at <= old.at)
+            && (earliest <= old.at || (!excess.is_zero() && earliest + excess <= own))
         {
-            // Another replica has kept the alert firing since that page.
             old.kind = EvidenceKind::Listed;
         }
-        if std::mem::replace(&mut self.is_listed, starts_at.is_some()) && !self.is_listed {
+    }
+
+    /// Returns false if the alert may have ended without tocsin being told.
+    fn check_life(&mut self, forwarded: &ForwardedAlert, is_listed: bool, now: Timestamp) -> bool {
+        if std::mem::replace(&mut self.is_listed, is_listed) && !is_listed {
             self.vanished_at = now;
         }
         let pushed_at = forwarded.alert.updated_at;

@@ -89,6 +89,19 @@ fn a_firing_is_not_new_if_another_replica_kept_it_firing() {
 }
 
 #[test]
+fn a_pause_ends_when_the_first_replica_fires_again() {
+    for (elsewhere, pages) in [(17, &[][..]), (19, &["28:00 a"])] {
+        let mut world = resolved_under_a_silence(firing(&upstream()));
+        world.run(elsewhere);
+        world.fire_elsewhere("a");
+        world.run(20);
+        world.fire("a");
+        world.run(40);
+        assert_eq!(world.pages(), pages);
+    }
+}
+
+#[test]
 fn a_flapping_alert_is_paged_in_its_second_firing_if_the_receiver_fails() {
     let mut world = failing(&upstream());
     flap(&mut world, 6 * MINUTE, 8 * MINUTE, 13);
