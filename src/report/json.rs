@@ -2,18 +2,15 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::coverage::{CURRENT, Counts, Coverage, Periods};
 use super::problems::{self, Problem};
 use super::{Request, unnotified};
-use crate::history::{Activity, ActivityRecord, integration_name, one_per_page};
+use crate::history::{Activity, ActivityRecord, FLAP_WINDOW, integration_name, one_per_page};
 use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
 
-/// An alert flaps if it fires again this soon after it resolved.
-const FLAP_WINDOW: Duration = Duration::from_mins(30);
 /// How many rows a list has, and how many a ranking of alerts.
 const MAX_ROWS: usize = 50;
 const MAX_ALERTS: usize = 10;

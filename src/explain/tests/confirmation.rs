@@ -435,6 +435,30 @@ fn other_alerts_of_the_group_explain_a_late_page_and_a_repeat() {
 }
 
 #[test]
+fn a_muted_pager_comes_before_a_message_to_chat() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(60));
+    notify(&mut tocsin, &alert, "chat", 30);
+    set(&mut tocsin, &alert, "oncall", State::Muted(UpstreamMute::Time("nights".into())));
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "notified", 0, "for oncall (pagerduty). Alertmanager notified chat");
+    assert_eq!(response["verdict"]["label"], "PARTIAL");
+}
+
+#[test]
+fn flapping_explains_repeated_pages() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    for start in [0, 600, 1200] {
+        tocsin.run_until(at(start));
+        let disk = forward(&mut tocsin, "Disk");
+        log(&mut tocsin, start + 30, [&[&disk], &[]], true);
+        tocsin.run_until(at(start + 60));
+        tocsin.resolve("Disk", start);
+    }
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "is flapping: 2 recent firings paged");
+}
+
+#[test]
 fn a_late_page_and_each_repeat_have_their_cause() {
     let (mut tocsin, alert) = sidecar();
     set(&mut tocsin, &alert, "pager", State::Muted(UpstreamMute::Time("office".into())));

@@ -426,7 +426,7 @@ fn an_outage_stays_in_the_explanation_after_it_has_ended() {
     assert_verdict(&response, "unknown", 3, text);
     let lines = timeline(&response);
     let ends = [&lines[0], lines.last().unwrap()];
-    assert_eq!(ends, ["12:00:01 Cannot forward to am", "12:10:00 am responds again"]);
+    assert_eq!(ends, ["12:00:01 Cannot forward to am", "12:10:00 Forwarding to am resumed"]);
     assert_verdict(&tocsin.explain_at("Disk", 12), "unknown", 3, "had been failing since 12:00:01");
     tocsin.run_until(at(700));
     tocsin.fire("Load");

@@ -7,7 +7,9 @@ use serde::Serialize;
 use crate::engine::{DecisionReason, Disagreement, RouteOptions};
 use crate::explain::evidence::{Evidence, Held, Mute, MuteKind};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
-use crate::model::{Confirmation, Escalation, Matcher, Silence, Timestamp, UpstreamMute};
+use crate::model::{
+    Confirmation, ConfirmationState, Escalation, Matcher, Silence, Timestamp, UpstreamMute,
+};
 
 /// Whether a receiver was notified that the alert fires, and why or why not.
 #[derive(Debug)]
@@ -372,6 +374,12 @@ impl Verdict<'_> {
     pub(crate) fn is_partial(&self) -> bool {
         let has_failed = self.failures.iter().any(|failure| failure.impact != Impact::Repeat);
         self.is_notified() && (has_failed || self.is_overdue_upstream())
+    }
+
+    /// Returns true if the Alertmanagers decide, and have muted the alert for an integration.
+    pub(crate) fn is_muted_upstream(&self) -> bool {
+        let is_muted = |one: &&Confirmation| matches!(one.state, ConfirmationState::Muted(_));
+        matches!(self.cause, Cause::Upstream(_)) && self.unconfirmed.iter().any(is_muted)
     }
 
     /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.

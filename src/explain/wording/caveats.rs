@@ -42,9 +42,7 @@ impl Sentences<'_> {
             Caveat::Muted(effect, mute) => self.muted(effect, mute),
             Caveat::Acknowledged { by, until, stops_repeats } => {
                 let effect = match self.evidence.config.routing.mode {
-                    Mode::Fallback => {
-                        ", which only the fallback obeys; Alertmanager needs a silence"
-                    }
+                    Mode::Fallback => ". The Alertmanagers ignore that, and need a silence",
                     _ if *stops_repeats => ", so it is not repeated",
                     _ => "",
                 };

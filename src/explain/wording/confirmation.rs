@@ -39,8 +39,12 @@ impl Sentences<'_> {
         let notified = notified
             .iter()
             .map(|(at, names)| format!("Alertmanager notified {} {at}.", list(names)));
-        let (notified, others) = (limited(notified.collect()), self.states(false));
-        [self.states(true), [notified, others, Vec::from_iter(self.why_late())].concat()]
+        let mut rest =
+            [limited(notified.collect()), Vec::from_iter(self.why_late()), self.states(false)];
+        if self.verdict.is_muted_upstream() {
+            rest.rotate_right(1);
+        }
+        [self.states(true), rest.concat()]
     }
 
     /// Words the states in which a pager has missed the alert, or else the other ones.

@@ -11,7 +11,7 @@ use super::sentences::Sentences;
 use super::text::{Event, Zone, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, NearMiss};
 use crate::explain::verdict::Cause;
-use crate::history::{Outage, Page, RecordedFiring, one_per_page};
+use crate::history::{FLAP_WINDOW, Outage, Page, RecordedFiring, one_per_page};
 use crate::model::{Timestamp, quote, truncate_for_display};
 
 /// How often each receiver was paged.
@@ -76,7 +76,7 @@ impl Sentences<'_> {
         let pages = evidence.pages();
         let counts = counts(&pages);
         if counts.values().all(|count| *count == 1) {
-            return String::new();
+            return self.flapping();
         }
         let repeated =
             Vec::from_iter(counts.iter().map(|(name, count)| format!("{count} to {name}")));
@@ -87,6 +87,21 @@ impl Sentences<'_> {
         let at_least = if is_exact { "" } else { "at least " };
         let last = self.last_page().unwrap_or_default();
         format!("Pages during this firing: {at_least}{}.{last}", list(&repeated))
+    }
+
+    /// Counts the earlier firings that paged shortly before this one.
+    fn flapping(&self) -> String {
+        let firings = self.evidence.past.firings.iter().enumerate();
+        let paged = firings.filter(|(index, firing)| {
+            firing.resolved_at.is_some_and(|at| self.evidence.began.since(at) <= FLAP_WINDOW)
+                && self.evidence.earlier_pages(*index).is_some_and(|pages| !pages.is_empty())
+        });
+        match paged.count() {
+            0 | 1 => String::new(),
+            count => {
+                format!("The alert is flapping: {count} recent firings paged before this one.")
+            }
+        }
     }
 
     /// Returns a sentence with the reason for the latest page, if that is known.
@@ -117,7 +132,8 @@ pub(super) fn outage(outage: &Outage, zone: &Zone) -> String {
 pub(super) fn outage_events(outage: &Outage) -> impl Iterator<Item = Event> {
     let to = host(&outage.url);
     let start = event(outage.since, "outage", &format!("Cannot forward to {to}"), &outage.error);
-    let end = outage.until.map(|at| event(at, "recovered", &format!("{to} responds again"), ""));
+    let end =
+        outage.until.map(|at| event(at, "recovered", &format!("Forwarding to {to} resumed"), ""));
     end.into_iter().chain([start])
 }
 

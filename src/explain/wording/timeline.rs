@@ -277,6 +277,9 @@ fn notification(
         }
         NotificationOutcome::Failed => ("failed", format!("Could not notify {to}{of_resolve}")),
         NotificationOutcome::Pending => ("pending", format!("Notifying {to}")),
+        muted if evidence.config.routing.mode == Mode::Fallback => {
+            (muted.as_str(), format!("The fallback found it {}", record.reason))
+        }
         muted => (muted.as_str(), capitalize(&record.reason)),
     };
     let why = reasons::sent(evidence, record).filter(|_| record.outcome.is_completed());

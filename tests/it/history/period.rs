@@ -47,7 +47,7 @@ async fn a_past_outage_of_the_alertmanager_is_in_the_timeline() {
     // Shorter outages are not shown.
     tokio::time::sleep(std::time::Duration::from_millis(2100)).await;
     alertmanager.set_reply(Reply::Ok);
-    wait_for("responds again").await;
+    wait_for(" resumed").await;
     wait_for(" failed from ").await;
 }
 
