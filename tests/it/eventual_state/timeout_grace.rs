@@ -174,6 +174,14 @@ impl Deployment {
         }
     }
 
+    /// Alertmanager 0.33 can put two simultaneous pushes into a group in the wrong order. The direct
+    /// one then has the grace only from an earlier resend.
+    async fn wait_for_resend(&self) {
+        let Timers { interval, grace, .. } = self.timers;
+        let resent = Timestamp::now() + interval * 4 + grace;
+        self.wait("a resend", interval * 3, |ends| ends.iter().all(|end| *end > resent)).await;
+    }
+
     /// Stops Prometheus for a while, and waits until it has sent the lasting alerts again. A gap
     /// fails the test even if no flush falls into it.
     async fn interrupt(&mut self, downtime: Duration) {
@@ -199,10 +207,11 @@ async fn survives_interruptions(timers: Timers) {
     let is_paged = |_: &[Timestamp]| notified(&deployment.with_grace.1, "firing").len() > LASTING;
     deployment.wait("every page", pending + interval * 3 + group_wait + SLACK, is_paged).await;
 
+    deployment.wait_for_resend().await;
     let ended_at = Instant::now();
-    for downtime in downtimes {
-        deployment.interrupt(downtime).await;
-    }
+    deployment.interrupt(downtimes[0]).await;
+    deployment.wait_for_resend().await;
+    deployment.interrupt(downtimes[1]).await;
     let pager = &deployment.with_grace.1;
     let limit = interval * 4 + grace + group_interval;
     deployment.wait("a resolve", limit, |_| !notified(pager, "resolved").is_empty()).await;
@@ -230,7 +239,7 @@ async fn prometheus_restarts_cause_no_false_resolve() {
     .await;
 }
 
-/// Default timers. It takes about 31 minutes.
+/// Default timers. It takes about 35 minutes.
 #[tokio::test]
 #[ignore = "long"]
 async fn long_prometheus_restarts_cause_no_false_resolve() {
