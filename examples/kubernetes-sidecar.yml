@@ -46,6 +46,7 @@ metadata:
   name: tocsin
 stringData:
   # Who is paged when no Alertmanager is reachable, or none delivers. Use another key or service than your Alertmanager does.
+  # Add its inhibit_rules, or inhibited alerts page while it is down.
   fallback.yml: |
     route:
       receiver: ignore
