@@ -69,6 +69,24 @@ impl Trial {
             assert_eq!(target.push(alerts).await, Ok(200));
         }
     }
+
+    /// Returns true if the receiver shows that Alertmanager took this firing for a repeat: it got
+    /// neither its page nor the previous one's resolve, which was muted. tocsin pages again.
+    fn is_lost_refire(&self, difference: &Value) -> bool {
+        let start = |alert: &Value| {
+            let at = alert["startsAt"].as_str().and_then(|at| at.parse::<Timestamp>().ok());
+            at.expect("a time").as_millisecond()
+        };
+        let (bodies, began) = (self.sink.bodies(), start(difference));
+        let bodies = bodies.iter().filter(|body| body["receiver"] == difference["receiver"]);
+        let mut sent = bodies.flat_map(|body| body["alerts"].as_array().expect("alerts"));
+        let last = sent.rfind(|alert| {
+            alert["labels"] == difference["labels"]
+                && (start(alert) < began || (start(alert) == began && alert["status"] == "firing"))
+        });
+        difference["only"] == "tocsin"
+            && last.is_some_and(|alert| start(alert) < began && alert["status"] == "firing")
+    }
 }
 
 async fn silence(api: &Api, label: &str, value: &str, length: Duration) {
@@ -232,11 +250,14 @@ async fn long_shadows_follow_flapping_alerts_silences_and_inhibition() {
     trial.push(&last.collect()).await;
     sleep(Duration::from_secs(45)).await;
 
-    let (code, report) = compare(&trial.same).await;
-    println!("the same file: {}", report["counts"]);
-    assert_eq!((code, &report["counts"]["unknown"]), (Some(0), &json!(0)), "{report:#}");
-    let (code, report) = compare(&trial.changed).await;
-    println!("one route changed: {}", report["counts"]);
     let moved = alerts.iter().filter(is_moved).map(|alert| alert.labels["id"].as_str().unwrap());
-    assert_eq!((code, differences(&report)), (Some(1), rerouted(moved)), "{report:#}");
+    for (shadow, expected) in [(&trial.same, BTreeSet::new()), (&trial.changed, rerouted(moved))] {
+        let (code, mut report) = compare(shadow).await;
+        println!("{}", report["counts"]);
+        assert_eq!(code, Some(i32::from(!differences(&report).is_empty())), "{report:#}");
+        assert!(!expected.is_empty() || report["counts"]["unknown"] == 0, "{report:#}");
+        let listed = report["differences"].as_array_mut().expect("a list");
+        listed.retain(|difference| !trial.is_lost_refire(difference));
+        assert_eq!(differences(&report), expected, "{report:#}");
+    }
 }
