@@ -439,7 +439,7 @@ fn an_acknowledgement_does_not_claim_to_stop_an_alertmanagers_repeats() {
     let state = tocsin.fire("Disk");
     tocsin.run_until(at(200));
     tocsin.acknowledge("Disk", Duration::from_hours(1));
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "so it is not repeated");
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "The Alertmanagers ignore that");
     report(&mut tocsin, "am", &state, Outcome::Delivered);
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ana acknowledged the alert. The");
     assert_verdict(
