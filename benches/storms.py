@@ -152,6 +152,7 @@ class Run:
     async def start_receiver(self) -> str:
         server = await asyncio.start_server(self.connected, "127.0.0.1", backlog=4096)
         self.stack.callback(server.close)
+        self.stack.callback(self.never.set)
         upstream = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
         if self.scenario.service == "ntfy":
             (self.directory / "ntfy.yml").write_text(f"listen-http: {self.ntfy}")
