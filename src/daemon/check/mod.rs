@@ -3,6 +3,7 @@
 //! Each link of the chain needs evidence that it works. One task computes the verdict, and the API,
 //! readiness and the gauge all show it.
 
+mod confirmation;
 mod coverage;
 mod drill;
 mod links;

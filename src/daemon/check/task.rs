@@ -10,8 +10,9 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use super::confirmation::Confirmation;
 use super::coverage::{Coverage, Examples};
-use super::links::{self, Confirmation, Forwarding};
+use super::links::{self, Forwarding};
 use super::receivers::{self, Versions};
 use super::verdict::{Finding, Link, Verdict, list};
 use crate::daemon::prometheus::{Observation, SILENT_ALERT, is_implied, silent_labels};
