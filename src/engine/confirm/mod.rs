@@ -15,3 +15,8 @@ mod pagers;
 pub(super) mod source;
 mod tracked;
 mod unreceived;
+
+pub use self::confirmer::{
+    ConfirmSettings, ConfirmationCounts, ConfirmationStates, Confirmer, Decision,
+};
+pub use self::source::{ListedAlert, Reading};
