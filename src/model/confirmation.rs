@@ -19,6 +19,17 @@ pub struct Confirmation {
     pub state: ConfirmationState,
 }
 
+impl Confirmation {
+    #[must_use]
+    pub const fn new(
+        url: Arc<str>,
+        subject: ConfirmationSubject,
+        state: ConfirmationState,
+    ) -> Self {
+        Self { url, subject, state }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfirmationSubject {
     /// The whole alert, while its receivers are unknown.
