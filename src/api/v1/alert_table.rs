@@ -433,8 +433,7 @@ mod tests {
 
     #[test]
     fn an_alert_is_muted_upstream_only_if_every_integration_is() {
-        let of =
-            |state| Confirmation { url: "".into(), subject: ConfirmationSubject::Alert, state };
+        let of = |state| Confirmation::new("".into(), ConfirmationSubject::Alert, state);
         let paged = of(ConfirmationState::Confirmed { at: Timestamp::ZERO });
         assert_eq!(muted_upstream(&[]), None);
         for (mute, state) in [

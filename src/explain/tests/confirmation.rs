@@ -29,7 +29,7 @@ fn of(receiver: &str, state: State) -> Confirmation {
         State::Misrouted { .. } => Subject::Pager,
         _ => Subject::Integration(integration(receiver)),
     };
-    Confirmation { url: destination("am").url, subject, state }
+    Confirmation::new(destination("am").url, subject, state)
 }
 
 fn waiting() -> State {

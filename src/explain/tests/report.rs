@@ -193,8 +193,7 @@ fn firings_that_ended_unconfirmed_or_must_page_and_stayed_silenced_are_listed() 
     tocsin.run_until(at(10));
     for (alert, (_, state)) in alerts.iter().zip(states) {
         let subject = ConfirmationSubject::Integration(pagerduty(0));
-        let changed =
-            vec![Confirmation { url: destination("am").url, subject, state: state.clone() }];
+        let changed = vec![Confirmation::new(destination("am").url, subject, state.clone())];
         tocsin.note(Report::Confirmations { alert: Arc::clone(alert), changed });
     }
     log(&mut tocsin, 30, &[&alerts[1]], &[]);
@@ -224,11 +223,11 @@ fn confirmation_counts_the_pages_of_alertmanager() {
     tocsin.run_until(at(HOUR));
     let [disk, lag, down] = ["Disk", "Lag", "Down"].map(|name| tocsin.fire(name).alert);
     tocsin.run_until(at(HOUR + 460));
-    let changed = vec![Confirmation {
-        url: destination("am").url,
-        subject: ConfirmationSubject::Integration(pagerduty(0)),
-        state: ConfirmationState::Overdue { accepted_at: at(HOUR), deadline: at(HOUR + 450) },
-    }];
+    let changed = vec![Confirmation::new(
+        destination("am").url,
+        ConfirmationSubject::Integration(pagerduty(0)),
+        ConfirmationState::Overdue { accepted_at: at(HOUR), deadline: at(HOUR + 450) },
+    )];
     tocsin.note(Report::Confirmations { alert: Arc::clone(&disk), changed });
     log(&mut tocsin, HOUR + 490, &[&disk, &lag], &[]);
     log(&mut tocsin, HOUR + 800, &[&disk], &[&lag]);
@@ -549,7 +548,7 @@ fn a_page_that_alertmanager_missed_names_who_was_paged_instead() {
     tocsin.run_until(at(100));
     let state = ConfirmationState::Overdue { accepted_at: at(0), deadline: at(90) };
     let subject = ConfirmationSubject::Integration(pagerduty(0));
-    let changed = vec![Confirmation { url: destination("am").url, subject, state }];
+    let changed = vec![Confirmation::new(destination("am").url, subject, state)];
     tocsin.note(Report::Confirmations { alert, changed });
     tocsin.run_until(at(300));
     let report = report_with(&tocsin, 0, |request| request.confirms = true);
@@ -563,7 +562,7 @@ fn a_misrouted_alert_has_no_integration() {
     tocsin.run_until(at(100));
     let state = ConfirmationState::Misrouted { accepted_at: at(0), deadline: at(90) };
     let subject = ConfirmationSubject::Pager;
-    let changed = vec![Confirmation { url: destination("am").url, subject, state }];
+    let changed = vec![Confirmation::new(destination("am").url, subject, state)];
     tocsin.note(Report::Confirmations { alert, changed });
     let report = report_with(&tocsin, 0, |request| request.confirms = true);
     let history = tocsin.sources().history.unwrap();

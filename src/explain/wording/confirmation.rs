@@ -340,7 +340,7 @@ fn state_name(state: &State) -> &'static str {
 }
 
 /// Returns an item of the JSON field `confirmations`.
-pub(super) fn to_json(Confirmation { url, subject, state }: &Confirmation) -> Value {
+pub(super) fn to_json(Confirmation { url, subject, state, .. }: &Confirmation) -> Value {
     let mut json = json!({ "alertmanager": url, "state": state_name(state) });
     if let Some(receiver) = receiver_of(subject) {
         json["receiver"] = json!(receiver);

@@ -59,7 +59,7 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
         Stored::UpstreamUnknown => State::Unknown(text("reason")?.into()),
         _ => return Ok(None),
     };
-    Ok(Some(Confirmation { url: text("file")?.into(), subject: subject(row)?, state }))
+    Ok(Some(Confirmation::new(text("file")?.into(), subject(row)?, state)))
 }
 
 /// Reads a row for an alert that it lists as `firing` or resolved. Returns `None` unless it stores

@@ -8,7 +8,7 @@ fn confirmation(state: ConfirmationState) -> Confirmation {
         ConfirmationState::NoIntegrations => ConfirmationSubject::Receiver("void".into()),
         _ => ConfirmationSubject::Integration(upstream_integration("webhook")),
     };
-    Confirmation { url: "http://am".into(), subject, state }
+    Confirmation::new("http://am".into(), subject, state)
 }
 
 fn changed(seconds: u64, state: ConfirmationState) -> HistoryEvent {

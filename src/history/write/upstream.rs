@@ -144,7 +144,7 @@ fn row<'a>(url: &str, subject: &'a Subject) -> NotificationRow<'a> {
     NotificationRow { receiver, integration, rule, ..NotificationRow::default() }
 }
 
-fn state_row(Confirmation { url, subject, state }: &Confirmation) -> NotificationRow<'_> {
+fn state_row(Confirmation { url, subject, state, .. }: &Confirmation) -> NotificationRow<'_> {
     let mut row = NotificationRow { outcome: upstream::outcome(state), ..row(url, subject) };
     match state {
         State::Waiting { accepted_at, deadline }
