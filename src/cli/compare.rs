@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::{fetch, labels, list, target, text};
+use super::explain::{labels, list, target, text};
 use super::time::{Since, format_local, parse_since, zone};
 use crate::model::{printable, printable_line};
 
@@ -45,7 +45,7 @@ impl Compare {
         let since = self.since.start(jiff::Timestamp::now());
         let mut query = vec![("since", since.unwrap_or(jiff::Timestamp::UNIX_EPOCH).to_string())];
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
-        let response = fetch(&self.connection, "/api/v1/compare", &query)?;
+        let response = self.connection.get_ok("/api/v1/compare", &query)?;
         if self.json {
             println!("{}", printable(&response.to_string()));
         } else {

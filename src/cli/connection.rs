@@ -59,10 +59,17 @@ impl Connection {
     /// Like [`Self::get`], but any status other than 200 is an error.
     pub(super) fn get_ok(&self, path: &str, query: &[(&str, String)]) -> anyhow::Result<Value> {
         let (status, body) = self.get(path, query)?;
-        if status != StatusCode::OK {
-            bail!("{} returned {status}: {}", self.display_url(), body["error"]);
-        }
+        self.check_status(status, &body)?;
         Ok(body)
+    }
+
+    /// Fails with the error in a response of `/api/v1`, unless its status is 200.
+    pub(super) fn check_status(&self, status: StatusCode, body: &Value) -> anyhow::Result<()> {
+        if status != StatusCode::OK {
+            let error = printable_line(body["error"].as_str().unwrap_or_default());
+            bail!("{} returned {status}: {error}", self.display_url());
+        }
+        Ok(())
     }
 
     /// Sends a POST request with a JSON body.

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use anyhow::ensure;
 use clap::Args;
 use http::StatusCode;
 use jiff::Timestamp;
@@ -55,7 +54,7 @@ impl Explain {
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
         let (status, response) = self.connection.get("/api/v1/explain", &query)?;
         if status != StatusCode::NOT_FOUND {
-            check_status(&self.connection, status, &response)?;
+            self.connection.check_status(status, &response)?;
         }
         if self.json {
             println!("{}", printable(&response.to_string()));
@@ -64,23 +63,6 @@ impl Explain {
         }
         Ok(ExitCode::from(exit_code(&response["verdict"])))
     }
-}
-
-/// Sends a GET request to `/api/v1`, and fails with the server's error unless it returns 200.
-pub(super) fn fetch(
-    server: &Connection,
-    path: &str,
-    query: &[(&str, String)],
-) -> anyhow::Result<Value> {
-    let (status, response) = server.get(path, query)?;
-    check_status(server, status, &response)?;
-    Ok(response)
-}
-
-fn check_status(server: &Connection, status: StatusCode, response: &Value) -> anyhow::Result<()> {
-    let error = printable_line(text(&response["error"]));
-    ensure!(status == StatusCode::OK, "{} returned {status}: {error}", server.display_url());
-    Ok(())
 }
 
 fn exit_code(verdict: &Value) -> u8 {
@@ -176,7 +158,9 @@ fn tally(response: &Value, verbose: bool) -> Option<String> {
     // With `--verbose`, the server checks every match that it lists.
     let remedy = if !verbose && listed().count() as u64 == all { "-v" } else { "labels" };
     let mut counts = Vec::from_iter(counts.iter().map(|(label, count)| format!("{count} {label}")));
-    counts.extend((rest > 0).then(|| format!("{rest} not checked (add {remedy})")));
+    if rest > 0 {
+        counts.push(format!("{rest} not checked (add {remedy})"));
+    }
     Some(format!("{all} alerts match: {}. One of them:", counts.join(", ")))
 }
 

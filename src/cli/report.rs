@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::amtool::Table;
 use super::connection::Connection;
-use super::explain::{fetch, labels, list, target, text};
+use super::explain::{labels, list, target, text};
 use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
 use crate::model::{format_duration, printable, printable_line};
@@ -71,7 +71,7 @@ impl Report {
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.until.map(|until| ("until", until.to_string())));
         query.extend(TimeZone::system().iana_name().map(|name| ("tz", name.to_owned())));
-        let response = fetch(&self.connection, "/api/v1/report", &query)?;
+        let response = self.connection.get_ok("/api/v1/report", &query)?;
         let format = if self.markdown { Format::Markdown } else { Format::Text };
         let shown = if self.json { format!("{response}\n") } else { format.render(&response) };
         print!("{}", printable(&shown));
@@ -106,11 +106,13 @@ impl Format {
                 (self.quote(text(&row["alertname"])), local_time(report, &row["lastAt"]));
             vec![name, why, row["firings"].to_string(), last]
         };
-        let is_mixed = list(&report["receivers"]).count() > 1;
-        let notes = notes.chain(is_mixed.then(|| CHAT_COUNTS.to_owned()));
+        let mut notes: String = notes.collect();
+        if list(&report["receivers"]).count() > 1 {
+            notes.push_str(CHAT_COUNTS);
+        }
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
-            notes.collect(),
+            notes,
             self.table(&["Total", "This period", "Previous"], totals(report)),
             self.list(report, "receivers", &["Receiver", "Pages", "Previous"], named),
             self.list(report, "alerts", &["Alert", "Pages", "Previous"], named),

@@ -104,7 +104,8 @@ fn add_unnotified(report: &mut Value, activity: &Activity, periods: &Periods) {
     for (kind, at, alert) in unnotified::find(activity) {
         if periods.of(at) == Some(CURRENT) {
             let (firings, last) = rows.entry((kind, alertname(activity, alert))).or_insert((0, at));
-            (*firings, *last) = (*firings + 1, at.max(*last));
+            *firings += 1;
+            *last = at.max(*last);
         }
     }
     let mut rows = Vec::from_iter(rows);

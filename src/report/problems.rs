@@ -54,8 +54,11 @@ pub(super) fn find(activity: &Activity) -> Vec<Problem<'_>> {
         };
         let problem = problems.entry((page.first, delay.is_some())).or_insert(new);
         problem.alerts.push(alert);
-        let instead = own.get(&(alert, starts_at)).filter(|_| record.is_upstream());
-        problem.instead.extend(instead.into_iter().flatten());
+        if record.is_upstream()
+            && let Some(receivers) = own.get(&(alert, starts_at))
+        {
+            problem.instead.extend(receivers);
+        }
         problem.delay = problem.delay.max(delay);
         problem.may_have_arrived |= page.may_have_arrived;
     };

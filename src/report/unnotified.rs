@@ -11,9 +11,11 @@ type Receivers = BTreeMap<Option<u32>, (Outcome, Timestamp)>;
 
 /// Returns the kind in the JSON API, the time and the alert of each such firing.
 pub(super) fn find(activity: &Activity) -> Vec<(&'static str, Timestamp, u64)> {
+    if activity.observed.is_empty() {
+        return Vec::new();
+    }
     // Whether each firing has ended, by alert and arrival.
     let has_ended: BTreeMap<(u64, Timestamp), bool> = (activity.firings.iter())
-        .filter(|_| !activity.observed.is_empty())
         .map(|(alert, firing)| ((*alert, firing.accepted_at), firing.resolved_at.is_some()))
         .collect();
     let mut firings: HashMap<(u64, bool, Timestamp), Receivers> = HashMap::new();

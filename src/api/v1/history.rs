@@ -143,11 +143,15 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         ("alertmanager", json!(entry.alertmanager)),
         ("labels", json!(entry.labels.as_ref().filter(|_| with_labels))),
         ("groupLabels", json!(entry.group_labels.as_ref().map(LabelSet::shortened))),
-        ("fallback", json!(entry.fallback.then_some(true))),
-        ("matchesResolved", json!(entry.are_matches_resolved.then_some(true))),
     ];
     for (name, value) in optional.into_iter().filter(|(_, value)| !value.is_null()) {
         event[name] = value;
+    }
+    if entry.fallback {
+        event["fallback"] = json!(true);
+    }
+    if entry.are_matches_resolved {
+        event["matchesResolved"] = json!(true);
     }
     add_rule(&mut event, &entry.rule);
     event

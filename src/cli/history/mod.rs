@@ -18,7 +18,7 @@ use self::entry::{is_announcement, short_result, shown_time};
 use self::names::names;
 use crate::cli::amtool::Table;
 use crate::cli::connection::Connection;
-use crate::cli::explain::{fetch, list, text};
+use crate::cli::explain::{list, text};
 use crate::cli::selector::selector;
 use crate::cli::time::{Since, format_local, parse_since, parse_time, zone};
 use crate::history;
@@ -142,7 +142,7 @@ impl History {
         query.extend(since.start(end).map(|since| ("since", since.to_string())));
         query.extend(self.until.map(|until| ("at", until.to_string())));
         query.push(("limit", limit.to_string()));
-        fetch(&self.connection, "/api/v1/history", &query)
+        self.connection.get_ok("/api/v1/history", &query)
     }
 
     /// Prints each new or changed event. A failed notification changes if a retry succeeds.

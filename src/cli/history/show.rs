@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::as_test::{RecordedAlert, RecordedEscalation, Scenario};
 use super::entry::{result, shown_time, time};
 use crate::cli::connection::Connection;
-use crate::cli::explain::{self, fetch, list, text};
+use crate::cli::explain::{self, list, text};
 use crate::cli::time::format_local;
 use crate::engine::PlanDefinition;
 use crate::model::{LabelSet, printable, printable_line};
@@ -32,7 +32,7 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) fn run(&self) -> anyhow::Result<ExitCode> {
-        let response = fetch(&self.connection, &format!("/api/v1/history/{}", self.id), &[])?;
+        let response = self.connection.get_ok(&format!("/api/v1/history/{}", self.id), &[])?;
         let requested = list(&response["notifications"]).next_back().context(UNEXPECTED_FORMAT)?;
         if !self.as_test {
             print!("{}", render(&response, requested));

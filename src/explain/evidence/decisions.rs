@@ -26,7 +26,10 @@ impl Evidence {
             let mut routes = self.routing_at(record.at).routes.iter();
             let options = &routes.find(|route| record.is_for(&route.options.receiver))?.options;
             let DecisionRecord { at, reason, until, .. } = *record;
-            self.is_asked_about(&options.receiver).then_some(Held { at, options, reason, until })
+            if !self.is_asked_about(&options.receiver) {
+                return None;
+            }
+            Some(Held { at, options, reason, until })
         })
     }
 

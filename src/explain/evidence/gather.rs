@@ -264,7 +264,7 @@ fn configurations(
 ) -> Configurations {
     let running = Routing::of(&sources.rules, labels);
     let periods = configs.periods.iter().map(|(since, rules)| (*since, Routing::of(rules, labels)));
-    let past = configs.periods.first().filter(|_| !is_firing_now);
+    let past = if is_firing_now { None } else { configs.periods.first() };
     let receivers = running.receivers();
     let routing = past.map_or(running, |(_, rules)| Routing::of(rules, labels));
     let rerouted = configs.last_at.filter(|_| receivers != routing.receivers());

@@ -67,8 +67,10 @@ fn missed_acknowledgement(
     let set = ack.matcher_sets.compiled().sets.iter().flatten().next()?;
     let failing: Vec<_> = set.iter().filter(|matcher| !matcher.matches(labels)).collect();
     let is_same_name = failing.iter().all(|matcher| matcher.name() != "alertname");
-    (is_same_name && ack.starts_at < began)
-        .then(|| (failing.first().map(|matcher| (*matcher).into()), !failing.is_empty()))
+    if !is_same_name || ack.starts_at >= began {
+        return None;
+    }
+    Some((failing.first().map(|matcher| (*matcher).into()), !failing.is_empty()))
 }
 
 /// Returns true if the silence matches the alert.

@@ -55,10 +55,12 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
         Cause::RelabelledAway(_) | Cause::Upstream(_) => caveats.extend(forward_pending(evidence)),
         _ => {}
     }
-    if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence) {
-        let firing = evidence.firing().filter(|_| evidence.is_first_seen_resolved());
-        let late = firing.and_then(|firing| Some(firing.accepted_at.since(firing.resolved_at?)));
-        caveats.extend(late.map(Caveat::FirstSeenResolved));
+    if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence)
+        && evidence.is_first_seen_resolved()
+        && let Some(firing) = evidence.firing()
+        && let Some(end) = firing.resolved_at
+    {
+        caveats.push(Caveat::FirstSeenResolved(firing.accepted_at.since(end)));
     }
     if !matches!(cause, Cause::NotEscalated(_)) {
         // The other reasons are evident from the verdict.
@@ -114,8 +116,7 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
             caveats.push(Caveat::Acknowledged {
                 by: &ack.created_by,
                 until: ack.ends_at,
-                // The acknowledgement does not stop an Alertmanager's repeats.
-                stops_repeats: repeated.is_empty() && !current.is_covered,
+                stops_repeats: repeated.is_empty(),
             });
         }
     }
@@ -125,8 +126,10 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
 
 /// Finds an Alertmanager that may have notified besides the fallback, which sent `first`.
 fn also_forwarded<'a>(evidence: &Evidence, first: &NotificationRecord) -> Option<Caveat<'a>> {
-    let accepted = evidence.forwarded(Outcome::Delivered).map(|sent| sent.at).min();
-    let at = accepted.filter(|_| first.fallback && evidence.confirmations.is_empty())?;
+    if !first.fallback || !evidence.confirmations.is_empty() {
+        return None;
+    }
+    let at = evidence.forwarded(Outcome::Delivered).map(|sent| sent.at).min()?;
     Some(if at < first.at { Caveat::ForwardedFirst } else { Caveat::ForwardedLater(at) })
 }
 

@@ -160,13 +160,12 @@ impl Sentences<'_> {
     /// Names what the verdict's first sentence may have left out.
     fn stranded(&self) -> String {
         let is_delivered = matches!(self.verdict.cause, Cause::Delivered(_));
-        let trigger = self.evidence.fallback_trigger.as_ref().filter(|_| !is_delivered);
-        match (trigger, self.evidence.alertmanagers.errors.iter().min()) {
-            (Some(name), _) => format!("{name} is firing and matches --delivery.fallback-on."),
-            (_, Some((url, error))) => {
-                sentence(&format!("Forwarding to {} fails: {error}", host(url)))
-            }
-            _ => String::new(),
+        if !is_delivered && let Some(name) = &self.evidence.fallback_trigger {
+            return format!("{name} is firing and matches --delivery.fallback-on.");
+        }
+        match self.evidence.alertmanagers.errors.iter().min() {
+            Some((url, error)) => sentence(&format!("Forwarding to {} fails: {error}", host(url))),
+            None => String::new(),
         }
     }
 }

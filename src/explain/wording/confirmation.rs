@@ -27,10 +27,28 @@ enum Resolve {
     Missing,
 }
 
+/// The sentences about the Alertmanagers. There are none without `--delivery.confirm`.
+pub(super) struct Upstream {
+    /// The pages that they missed.
+    pub(super) missed: Vec<String>,
+    /// What else they did.
+    pub(super) others: Vec<String>,
+}
+
 impl Sentences<'_> {
-    /// Returns the sentences about the pages that the Alertmanagers missed, and about what else they
-    /// did. Both are empty without `--delivery.confirm`.
-    pub(super) fn upstream(&self) -> [Vec<String>; 2] {
+    pub(super) fn upstream(&self) -> Upstream {
+        let (notified, states) = (self.notified(), self.states(false));
+        let late = Vec::from_iter(self.why_late());
+        // A muted pager matters more than who else was notified.
+        let others = if self.verdict.is_muted_upstream() {
+            [states, notified, late]
+        } else {
+            [notified, late, states]
+        };
+        Upstream { missed: self.states(true), others: others.concat() }
+    }
+
+    fn notified(&self) -> Vec<String> {
         let notified = self.evidence.confirmations.notified.iter();
         let notified =
             grouped(notified.map(|(id, at)| {
@@ -39,12 +57,7 @@ impl Sentences<'_> {
         let notified = notified
             .iter()
             .map(|(at, names)| format!("Alertmanager notified {} {at}.", list(names)));
-        let mut rest =
-            [limited(notified.collect()), Vec::from_iter(self.why_late()), self.states(false)];
-        if self.verdict.is_muted_upstream() {
-            rest.rotate_right(1);
-        }
-        [self.states(true), rest.concat()]
+        limited(notified.collect())
     }
 
     /// Words the states in which a pager has missed the alert, or else the other ones.
@@ -72,11 +85,13 @@ impl Sentences<'_> {
             let hint = "Alertmanager's log may show why it was late.";
             return if was_late && self.verdict.unconfirmed.is_empty() { hint } else { "" }.into();
         };
-        let at = |at: &Timestamp| (!at.is_zero()).then(|| format!("at {}", self.zone.time(*at)));
+        let when = |at: Timestamp, unknown: &str| {
+            if at.is_zero() { unknown.to_owned() } else { format!("at {}", self.zone.time(at)) }
+        };
         format!(
             "Alertmanager accepted the alert {}, and the deadline passed {}.",
-            at(accepted_at).as_deref().unwrap_or("before tocsin started"),
-            at(deadline).as_deref().unwrap_or("since")
+            when(*accepted_at, "before tocsin started"),
+            when(*deadline, "since")
         )
     }
 
@@ -95,14 +110,13 @@ impl Sentences<'_> {
         let record = past.upstream.notifications.iter().rfind(|it| it.integration == *id)?;
         let (waited, interval) = (first.since(*began), route.group_interval);
         let has_joined = record.new_alerts? < record.alerts;
-        (has_joined && route.group_wait < waited && waited.as_secs() <= interval.as_secs()).then(
-            || {
-                let (waited, interval) = (seconds(waited), format_duration(interval));
-                format!(
-                    "The alert joined a group, and waited {waited} for group_interval ({interval})."
-                )
-            },
-        )
+        if !has_joined || waited <= route.group_wait || waited.as_secs() > interval.as_secs() {
+            return None;
+        }
+        let (waited, interval) = (seconds(waited), format_duration(interval));
+        Some(format!(
+            "The alert joined a group, and waited {waited} for group_interval ({interval})."
+        ))
     }
 
     /// Says whether the route's timers explain why a firing of this length was not notified.
@@ -126,7 +140,10 @@ impl Sentences<'_> {
         if upstream.notifications.iter().any(|it| !it.firing && it.integration == *id) {
             return Some(Resolve::Sent);
         }
-        earlier.unresolved.iter().any(|name| *name == *id.receiver).then_some(Resolve::Missing)
+        if earlier.unresolved.iter().any(|name| *name == *id.receiver) {
+            return Some(Resolve::Missing);
+        }
+        None
     }
 
     fn notified_at(&self, at: Timestamp) -> String {
@@ -214,7 +231,9 @@ fn grouped<K: PartialEq>(items: impl Iterator<Item = (K, String)>) -> Vec<(K, Ve
 fn limited(mut sentences: Vec<String>) -> Vec<String> {
     let more = sentences.len().saturating_sub(MAX_SENTENCES);
     sentences.truncate(MAX_SENTENCES);
-    sentences.extend((more > 0).then(|| format!("The timeline has {more} more.")));
+    if more > 0 {
+        sentences.push(format!("The timeline has {more} more."));
+    }
     sentences
 }
 
@@ -243,15 +262,18 @@ pub(super) fn muted(evidence: &Evidence, mute: &UpstreamMute) -> String {
 /// their logs show.
 pub(super) fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str> {
     let (record, older) = evidence.past.upstream.notifications.get(index..)?.split_first()?;
+    if !record.firing {
+        return None;
+    }
     let previous = older.iter().find(|other| other.integration == record.integration);
     let Some(previous) = previous.filter(|previous| previous.firing) else {
-        return record.firing.then_some("first notification");
+        return Some("first notification");
     };
     let mut routes = evidence.confirmations.routes();
     let route = routes.find(|route| route.receiver == record.integration.receiver);
     let gap = record.at.since(previous.at);
     let mut outages = evidence.alertmanagers.outages.iter();
-    Some(match record.new_alerts.filter(|_| record.firing)? {
+    Some(match record.new_alerts? {
         1.. => "alerts joined its group",
         0 if record.sent_resolves == Some(true) => "other alerts of its group resolved",
         0 if gap >= route?.repeat_interval => "repeat_interval elapsed",

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::confirmation::muted;
+use super::confirmation::{Upstream, muted};
 use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute};
 use crate::explain::verdict::{
@@ -24,87 +24,128 @@ pub(super) struct Sentences<'a> {
     pub(super) zone: &'a Zone,
 }
 
+/// Where tocsin's own side is read, if the verdict's cause lies elsewhere.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LocalPlace {
+    /// No Alertmanager covers a stranded alert, so the fallback's decision comes first.
+    First,
+    /// That both pagers are broken matters more than who else was notified.
+    AfterMissedPages,
+    Last,
+}
+
 impl Sentences<'_> {
     /// Returns the verdict's statements, the most important first.
     pub(super) fn parts(&self) -> Vec<String> {
-        let Verdict { cause, local, doubt, caveats, .. } = self.verdict;
-        let mut doubt = doubt.as_ref();
-        let mut parts = match cause {
-            Cause::Delivered(delivery) => self.delivered(delivery),
-            // Without that, the verdict reads as if no one had been paged.
-            Cause::ResolvedFirst { .. } if matches!(doubt, Some(Doubt::DirectDelivery)) => doubt
-                .take()
-                .map(|it| self.doubt(it))
-                .into_iter()
-                .chain([self.cause(cause)])
-                .collect(),
-            Cause::Upstream(_) => self.upstream().concat(),
-            _ => [vec![self.cause(cause)], self.upstream().concat()].concat(),
-        };
-        match local {
-            Some(local) if self.evidence.config.routing.mode == Mode::Shadow => {
-                parts.push(self.shadow(local));
-            }
-            // No Alertmanager covers a stranded alert, so the fallback's decision comes first.
-            Some(local) if self.evidence.is_stranded() && !matches!(cause, Cause::Upstream(_)) => {
-                parts.insert(0, format!("The fallback has not notified. {}", self.cause(local)));
-            }
-            Some(local) => {
-                let is_fallback = self.evidence.config.routing.mode == Mode::Fallback;
-                let who = if is_fallback { "The fallback" } else { "tocsin itself" };
-                let why = self.cause(local);
-                match (cause, local, self.upstream()[0].len()) {
-                    // That both pagers are broken matters more than who else was notified.
-                    (Cause::Upstream(_), Cause::Failed, missed @ 1..) => {
-                        parts.insert(missed, format!("{who} failed too. {why}"));
-                    }
-                    _ => parts.push(format!("{who} has not notified. {why}")),
-                }
-            }
-            None => {}
+        let Verdict { cause, doubt, caveats, .. } = self.verdict;
+        // Without the doubt, this verdict reads as if no one had been paged.
+        let is_doubt_first = matches!(cause, Cause::ResolvedFirst { .. })
+            && matches!(doubt, Some(Doubt::DirectDelivery));
+        let doubt = doubt.as_ref().map(|doubt| self.doubt(doubt));
+        let upstream = self.upstream();
+        let place = self.local_place(&upstream);
+        let mut parts = Vec::new();
+        if place == LocalPlace::First {
+            parts.extend(self.local(place));
         }
-        parts.extend(doubt.map(|doubt| self.doubt(doubt)));
+        match cause {
+            Cause::Delivered(delivery) => parts.extend(self.delivered(delivery, upstream)),
+            _ if is_doubt_first => {
+                parts.extend(doubt.clone());
+                parts.push(self.cause(cause));
+            }
+            _ => {
+                parts.push(self.cause(cause));
+                parts.extend(upstream.missed);
+                if place == LocalPlace::AfterMissedPages {
+                    parts.extend(self.local(place));
+                }
+                parts.extend(upstream.others);
+            }
+        }
+        if place == LocalPlace::Last {
+            parts.extend(self.local(place));
+        }
+        if !is_doubt_first {
+            parts.extend(doubt);
+        }
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
         parts.extend([self.deadlines(), self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());
         parts
     }
 
-    /// What is broken comes before who was notified, and the earlier page before the later one.
-    fn delivered(&self, delivery: &Delivery<'_>) -> Vec<String> {
-        let mut own = vec![self.delivery(delivery, ["was", "were"]), self.failures()];
-        if self.verdict.is_partial() {
-            own.reverse();
+    fn local_place(&self, upstream: &Upstream) -> LocalPlace {
+        let is_upstream = matches!(self.verdict.cause, Cause::Upstream(_));
+        let has_failed = matches!(self.verdict.local, Some(Cause::Failed));
+        if self.evidence.config.routing.mode == Mode::Shadow {
+            LocalPlace::Last
+        } else if self.evidence.is_stranded() && !is_upstream {
+            LocalPlace::First
+        } else if is_upstream && has_failed && !upstream.missed.is_empty() {
+            LocalPlace::AfterMissedPages
+        } else {
+            LocalPlace::Last
         }
-        let [missed, mut others] = self.upstream();
-        let upstream = self.evidence.confirmations.notified.first().zip(delivery.first);
-        let is_upstream_first = upstream.is_some_and(|((_, at), own)| *at < own.at);
-        if missed.is_empty()
-            && let Some(first) = delivery.first.filter(|first| first.fallback)
-        {
-            let cause = self.fallback_cause(first).map(|cause| match is_upstream_first {
-                true => format!("Later, {cause}"),
-                false => capitalize(&cause),
-            });
-            own.splice(..0, cause);
-        }
-        if missed.is_empty() && is_upstream_first {
-            std::mem::swap(&mut own, &mut others);
-        }
-        [missed, own, others].concat()
     }
 
-    /// Says why the fallback sent `page`, if the evidence shows it.
+    /// Returns tocsin's own side, if the verdict has one beside its cause.
+    fn local(&self, place: LocalPlace) -> Option<String> {
+        let local = self.verdict.local.as_ref()?;
+        let who = match self.evidence.config.routing.mode {
+            Mode::Shadow => return Some(self.shadow(local)),
+            Mode::Fallback => "The fallback",
+            Mode::Always | Mode::Never => "tocsin itself",
+        };
+        let what = match place {
+            LocalPlace::AfterMissedPages => "failed too",
+            LocalPlace::First | LocalPlace::Last => "has not notified",
+        };
+        Some(format!("{who} {what}. {}", self.cause(local)))
+    }
+
+    /// What is broken comes before who was notified, and the earlier page before the later one.
+    fn delivered(&self, delivery: &Delivery<'_>, upstream: Upstream) -> Vec<String> {
+        let notified = self.delivery(delivery, ["was", "were"]);
+        let own = if self.verdict.is_partial() {
+            vec![self.failures(), notified]
+        } else {
+            vec![notified, self.failures()]
+        };
+        let Upstream { missed, others } = upstream;
+        if !missed.is_empty() {
+            return [missed, own, others].concat();
+        }
+        let Some(first) = delivery.first else { return [own, others].concat() };
+        let why = self.fallback_cause(first);
+        let logged = self.evidence.confirmations.notified.first();
+        if logged.is_some_and(|(_, at)| *at < first.at) {
+            let why = Vec::from_iter(why.map(|why| format!("Later, {why}")));
+            [others, why, own].concat()
+        } else {
+            let why = Vec::from_iter(why.map(|why| capitalize(&why)));
+            [why, own, others].concat()
+        }
+    }
+
+    /// Says why the fallback sent `page`, if it did and the evidence shows why.
     fn fallback_cause(&self, page: &NotificationRecord) -> Option<String> {
         let Evidence { alertmanagers, confirmations, fallback_trigger, .. } = self.evidence;
         let has_failed = !alertmanagers.outages.is_empty() || !alertmanagers.errors.is_empty();
         let was_late = confirmations.overdue_at.is_some_and(|at| at <= page.at + OVERDUE_TOLERANCE);
-        Some(match fallback_trigger {
-            _ if was_late => "Alertmanager did not page in time.".into(),
-            Some(name) => format!("the alert {name} matched --delivery.fallback-on."),
-            None if has_failed => "Alertmanager was not accepting alerts from tocsin.".into(),
-            None => alertmanagers.are_missing.then(|| "no Alertmanager was discovered.".into())?,
-        })
+        if !page.fallback {
+            None
+        } else if was_late {
+            Some("Alertmanager did not page in time.".into())
+        } else if let Some(name) = fallback_trigger {
+            Some(format!("the alert {name} matched --delivery.fallback-on."))
+        } else if has_failed {
+            Some("Alertmanager was not accepting alerts from tocsin.".into())
+        } else if alertmanagers.are_missing {
+            Some("no Alertmanager was discovered.".into())
+        } else {
+            None
+        }
     }
 
     /// Returns a shadow's own side.
@@ -180,7 +221,8 @@ impl Sentences<'_> {
             Cause::NotYet => self.not_yet(),
             Cause::NoEvidence => "No notification is recorded.".to_owned(),
             Cause::Forwarded { urls, mute } => self.forwarded(urls, mute.as_ref()),
-            Cause::Upstream(_) => self.upstream().concat().join(" "),
+            // `Sentences::upstream` words it.
+            Cause::Upstream(_) => String::new(),
             Cause::SilencedUpstream { url, id, author } => {
                 format!(
                     "The alert {} silenced by {author} at {} (silence {id}).",

@@ -79,7 +79,7 @@ pub(super) fn verdict_text(kind: Kind, verdict: Option<&Verdict<'_>>, parts: &[S
         ends().take(MAX_SUMMARY_WORDS).filter(|end| text[..*end].ends_with(suffix)).last()
     };
     let fits = ends().count() <= MAX_SUMMARY_WORDS;
-    let end = [".", ":", ""].into_iter().find_map(last_with).filter(|_| !fits);
+    let end = if fits { None } else { [".", ":", ""].into_iter().find_map(last_with) };
     let mut skipped = end.unwrap_or(text.len());
     let summary = &text[..skipped];
     let details = parts.iter().filter_map(|part| {

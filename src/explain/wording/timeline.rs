@@ -335,8 +335,12 @@ fn detail(
         let late = failed.last().map(|first| seconds(record.at.since(first.flushed_at)));
         parts.extend(late.map(|late| format!("{late} after the first attempt")));
     }
-    parts.extend((repeats > 0).then(|| format!("identical failures not shown: {repeats}")));
-    parts.extend(record.fallback.then(|| "as the fallback".to_owned()));
+    if repeats > 0 {
+        parts.push(format!("identical failures not shown: {repeats}"));
+    }
+    if record.fallback {
+        parts.push("as the fallback".to_owned());
+    }
     parts.extend(record.escalation.iter().map(ToString::to_string));
     parts.extend(record.warnings.iter().cloned());
     parts.extend(why.map(String::from));

@@ -156,7 +156,7 @@ impl Activity {
         record.firing = record.firing.iter().copied().filter(is_included).collect();
         record.trouble.iter_mut().for_each(|trouble| trouble.new_alerts.retain(is_included));
         let has_trouble = record.trouble.as_ref().is_some_and(|it| !it.new_alerts.is_empty());
-        (has_trouble || !record.firing.is_empty()).then_some(record)
+        if has_trouble || !record.firing.is_empty() { Some(record) } else { None }
     }
 
     /// Adds an Alertmanager's state or notification, and returns the memory that it takes.

@@ -70,8 +70,11 @@ impl History {
         let mut names = HashMap::new();
         if !wanted.is_empty() {
             self.visit_since(since, |fingerprint, labels| {
-                let name = labels.get("alertname").filter(|_| wanted.contains(&fingerprint));
-                names.extend(name.map(|name| (fingerprint.to_string(), name.to_owned())));
+                if wanted.contains(&fingerprint)
+                    && let Some(name) = labels.get("alertname")
+                {
+                    names.insert(fingerprint.to_string(), name.to_owned());
+                }
             })?;
         }
         Ok(names)
