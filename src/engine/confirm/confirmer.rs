@@ -6,17 +6,16 @@ use std::time::Duration;
 
 use smol_str::SmolStr;
 
-use super::acceptances::Forwarded;
 use super::clock::Clock;
+pub use super::decision::{ConfirmationCounts, ConfirmationStates, Decision};
 use super::entry::Entry;
+use super::forwarded::Forwarded;
 use super::pagers::{Pagers, Routing, excludes_all};
 use super::source::{ListedAlert, Reading};
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
-use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
-    AlertId, Confirmation, ConfirmationState, Destination, LabelSet, Matchers, Precedence, Regex,
-    Timestamp, Unreceived,
+    AlertId, Confirmation, Destination, LabelSet, Matchers, Regex, Timestamp, Unreceived,
 };
 
 #[derive(Debug, Clone)]
@@ -43,63 +42,6 @@ pub struct Confirmer {
     /// What the fallback treated as overdue when the round began.
     overdue: Vec<(AlertId, EntryHash)>,
     states: ConfirmationStates,
-}
-
-/// The result of a round.
-#[derive(Debug, Default)]
-pub struct Decision {
-    pub overdue: Option<OverdueChanges>,
-    pub reports: Vec<Report>,
-    /// From acceptance to notification, for each alert and integration that was confirmed.
-    pub latencies: Vec<Duration>,
-    pub counts: ConfirmationCounts,
-    /// Push URLs, each with the reason.
-    pub unreadable: Vec<(Arc<str>, Arc<str>)>,
-    /// Whether `--delivery.confirm-only` matches none of the Alertmanagers' integrations.
-    pub excludes_all: bool,
-}
-
-/// The firing alerts, each counted under its worst state.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ConfirmationCounts {
-    pub confirmed: usize,
-    pub waiting: usize,
-    pub muted: usize,
-    pub overdue: usize,
-    pub unknown: usize,
-    /// They would be overdue without `--delivery.confirm-only`, and no integration has notified them.
-    pub excluded: usize,
-    /// They must page, and their deadline has passed without a route to a pager.
-    pub misrouted: usize,
-}
-
-/// The states of the firing alerts, by their labels in tocsin.
-#[derive(Debug, Clone, Default)]
-pub struct ConfirmationStates(Arc<HashMap<LabelSet, Arc<[Confirmation]>>>);
-
-impl ConfirmationStates {
-    #[must_use]
-    pub fn of(&self, labels: &LabelSet) -> &[Confirmation] {
-        self.0.get(labels).map_or(&[], |states| states)
-    }
-
-    /// The integrations at which alerts are overdue.
-    #[must_use]
-    pub fn overdue_at(&self) -> BTreeSet<String> {
-        let all = self.0.values().flat_map(|states| &**states);
-        let overdue = all.filter(|known| matches!(known.state, ConfirmationState::Overdue { .. }));
-        overdue.map(|known| known.subject.to_string()).collect()
-    }
-
-    /// The distinct reasons why alerts are unknown.
-    #[must_use]
-    pub fn unknown_reasons(&self) -> BTreeSet<Arc<str>> {
-        let reason = |known: &Confirmation| match &known.state {
-            ConfirmationState::Unknown(reason) => Some(Arc::clone(reason)),
-            _ => None,
-        };
-        self.0.values().flat_map(|states| &**states).filter_map(reason).collect()
-    }
 }
 
 impl Confirmer {
@@ -166,9 +108,11 @@ impl Confirmer {
         let mut questions = Vec::new();
         for (&set, entry) in &mut self.entries {
             entry.ask(self.clock, pagers, is_reloaded);
-            for (url, source) in entry.sources.iter().filter(|(_, source)| !source.asked.is_empty())
-            {
-                questions.push((Destination { set, url: Arc::clone(url) }, source.asked.clone()));
+            for (url, source) in &entry.sources {
+                if !source.asked.is_empty() {
+                    let to = Destination { set, url: Arc::clone(url) };
+                    questions.push((to, source.asked.clone()));
+                }
             }
         }
         questions
@@ -201,16 +145,20 @@ impl Confirmer {
                     _ => {}
                 }
                 let labels = firing.forwarded.alert.labels.clone();
-                (states.entry(labels))
-                    .and_modify(|known| *known = [&**known, &*firing.states].concat().into())
-                    .or_insert_with(|| Arc::clone(&firing.states));
+                let at_all_entries = match states.get(&labels) {
+                    Some(known) => [&**known, &*firing.states].concat().into(),
+                    None => Arc::clone(&firing.states),
+                };
+                states.insert(labels, at_all_entries);
             }
         }
         changes
             .removed
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
         decision.overdue = changes.into_option();
-        states.values().for_each(|states| decision.counts.add(states));
+        for of_alert in states.values() {
+            decision.counts.add(of_alert);
+        }
         self.states = ConfirmationStates(Arc::new(states));
         decision
     }
@@ -241,19 +189,5 @@ impl ConfirmSettings {
     fn pagers<'a>(&'a self, entries: &'a [Routing], excludes_all: bool) -> Pagers<'a> {
         let must_page = if excludes_all { &[] } else { &self.must_page[..] };
         Pagers { only: self.only.as_ref(), must_page, entries }
-    }
-}
-
-impl ConfirmationCounts {
-    fn add(&mut self, states: &[Confirmation]) {
-        *match states.iter().map(|known| known.state.precedence()).min() {
-            Some(Precedence::Misrouted) => &mut self.misrouted,
-            Some(Precedence::Overdue) => &mut self.overdue,
-            Some(Precedence::Unknown) => &mut self.unknown,
-            Some(Precedence::Waiting) | None => &mut self.waiting,
-            Some(Precedence::Confirmed) => &mut self.confirmed,
-            Some(Precedence::Excluded) => &mut self.excluded,
-            Some(Precedence::Muted | Precedence::NoIntegrations) => &mut self.muted,
-        } += 1;
     }
 }

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use super::acceptances::{ForwardedAlert, ForwardedEntry};
 use super::clock::Clock;
-use super::confirmer::Decision;
+use super::decision::Decision;
 use super::expectation::Expectations;
 use super::firing::ForwardedFiring;
+use super::forwarded::ForwardedEntry;
 use super::logs::Logs;
 use super::pagers::{Failure, Pagers, Routing};
+use super::round::Round;
 use super::source::{Reading, Source, alertname};
-use super::tracked::Round;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
@@ -55,29 +55,22 @@ impl Entry {
             source.begin();
             self.sources.insert(url, source);
         }
-        let round = round(&self.sources, clock);
+        let round = Round::new(&self.sources, clock);
         let mut alerts = std::mem::take(&mut self.alerts);
         for alert in forwarded.alerts {
-            let known = alerts.remove(&alert.id);
-            let was_firing = known.as_ref().is_some_and(|known| known.is_firing());
-            let firing = match known {
-                Some(mut known)
-                    if alert.firing.is_none() || alert.firing == known.forwarded.firing =>
-                {
-                    // After a restart, a lagging Alertmanager's acceptance is not the first.
-                    let accepted_at = alert.accepted_at.min(known.forwarded.accepted_at);
-                    known.forwarded = ForwardedAlert { accepted_at, ..alert };
-                    Some(known)
+            let mut fired_until = Timestamp::ZERO;
+            let mut firing = if let Some(mut known) = alerts.remove(&alert.id) {
+                if known.is_firing() {
+                    fired_until = last_round;
                 }
-                Some(mut known) => {
-                    known.refire(alert, &round);
-                    Some(known)
-                }
-                None => (self.rules.relabel(&alert.alert.labels))
-                    .map(|labels| Box::new(ForwardedFiring::new(alert, labels))),
+                known.update(alert, &round);
+                known
+            } else if let Some(labels) = self.rules.relabel(&alert.alert.labels) {
+                Box::new(ForwardedFiring::new(alert, labels))
+            } else {
+                continue;
             };
-            let Some(mut firing) = firing else { continue };
-            self.logs.track_resolve(&mut firing, was_firing.then_some(last_round));
+            self.logs.track_resolve(&mut firing, fired_until);
             self.alerts.insert(firing.forwarded.id, firing);
         }
     }
@@ -97,34 +90,43 @@ impl Entry {
 
     /// Takes the configurations that were read in this round.
     pub(super) fn update_routing(&mut self, clock: Clock) -> Routing {
-        let plans = distinct_plans(&round(&self.sources, clock));
+        let plans = distinct_plans(&Round::new(&self.sources, clock));
         if !plans.is_empty() {
             self.plans = plans;
         }
-        let (rules, plans) = (Arc::clone(&self.rules), self.plans.clone());
-        Routing { rules, plans, failure: self.best_source().1 }
+        Routing {
+            rules: Arc::clone(&self.rules),
+            plans: self.plans.clone(),
+            failure: self.failure(),
+        }
     }
 
-    /// The push URL that stands for the entry, and its failure if no Alertmanager can be read.
-    fn best_source(&self) -> (Arc<str>, Option<Failure>) {
-        let (url, error) = match self.sources.iter().min_by_key(|(_, it)| it.error.is_some()) {
-            Some((url, source)) => (Arc::clone(url), source.error.clone()),
-            None => ("".into(), Some("no Alertmanager is discovered".into())),
-        };
-        (Arc::clone(&url), error.map(|error| (url, error)))
+    /// The push URL that stands for the entry: that of a readable Alertmanager, if there is one.
+    fn url(&self) -> Arc<str> {
+        let best = self.sources.iter().min_by_key(|(_, source)| source.error.is_some());
+        best.map_or_else(Arc::default, |(url, _)| Arc::clone(url))
+    }
+
+    /// Set if no Alertmanager can be read.
+    fn failure(&self) -> Option<Failure> {
+        let url = self.url();
+        match self.sources.get(&url) {
+            Some(source) => Some((url, source.error.clone()?)),
+            None => Some((url, "no Alertmanager is discovered".into())),
+        }
     }
 
     /// Applies the logs, and notes in each source which `alertname`s it is to be asked about.
     /// `is_reloaded` is true if the configuration of any entry has changed.
     pub(super) fn ask(&mut self, clock: Clock, pagers: Pagers<'_>, is_reloaded: bool) {
-        let round = round(&self.sources, clock);
+        let round = Round::new(&self.sources, clock);
         if is_reloaded {
             self.expectations.clear();
         }
         for firing in self.alerts.values_mut() {
-            if firing.is_firing() && (is_reloaded || firing.is_unread || firing.subjects.is_empty())
-            {
-                firing.route(&self.plans, pagers, &mut self.expectations, clock.began_at);
+            let needs_routing = is_reloaded || firing.is_unread || firing.subjects.is_empty();
+            if firing.is_firing() && needs_routing {
+                firing.route(&self.plans, pagers, &mut self.expectations, &round);
             }
         }
         if round.sources.iter().any(|(_, source)| source.error.is_none()) {
@@ -155,10 +157,11 @@ impl Entry {
         let failures =
             self.sources.iter().filter_map(|(url, source)| Some((url, source.failure()?)));
         decision.unreadable.extend(failures.map(|(url, why)| (Arc::clone(url), Arc::clone(why))));
-        let round = round(&self.sources, clock);
-        let (url, failure) = self.best_source();
+        let round = Round::new(&self.sources, clock);
+        let url = self.url();
+        let failure = self.failure();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
-            let states = firing.conclude(&round, pagers, (&url, failure.as_ref()));
+            let states = firing.conclude(&round, pagers, &url, failure.as_ref());
             let has_changed = report_changes(firing, &states, decision);
             if *firing.states != *states {
                 firing.states = states.into();
@@ -170,16 +173,6 @@ impl Entry {
         self.sources.values_mut().for_each(Source::end);
         reasons
     }
-}
-
-fn round(sources: &BTreeMap<Arc<str>, Source>, clock: Clock) -> Round<'_> {
-    let Clock { began_at, running_since, fallback_after } = clock;
-    let sources: Vec<_> =
-        sources.iter().filter(|(_, source)| !source.is_down(began_at, fallback_after)).collect();
-    let startups =
-        sources.iter().filter_map(|(_, source)| Some(source.status.as_ref()?.started_at));
-    let running_since = running_since.max(startups.min().unwrap_or_default());
-    Round { began_at, running_since, fallback_after, sources }
 }
 
 fn distinct_plans(round: &Round<'_>) -> Vec<Arc<Plan>> {

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::acceptances::ForwardedAlert;
 use super::expectation::{Expectations, expected};
+use super::forwarded::ForwardedAlert;
 use super::pagers::{Failure, Pagers, is_pager};
-use super::tracked::{Round, Tracked};
+use super::round::Round;
+use super::state::{Outcome, Role};
+use super::survey::Survey;
+use super::tracked::Tracked;
 use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
-    Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, LabelSet, Regex, Timestamp,
+    Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, LabelSet, Timestamp,
 };
 
 /// An alert's latest firing that the Alertmanagers have accepted. Every change from resolved or
@@ -35,9 +38,9 @@ pub(super) struct ForwardedFiring {
 
 impl ForwardedFiring {
     pub(super) fn new(forwarded: ForwardedAlert, labels: LabelSet) -> Self {
-        let accepted_at = Some(forwarded.accepted_at).filter(|at| !at.is_zero());
+        let accepted_at = forwarded.accepted_at;
         Self {
-            fired_at: accepted_at.unwrap_or(forwarded.alert.starts_at),
+            fired_at: if accepted_at.is_zero() { forwarded.alert.starts_at } else { accepted_at },
             forwarded,
             hash: alert_hash(&labels),
             labels,
@@ -48,11 +51,19 @@ impl ForwardedFiring {
         }
     }
 
-    /// Replaces this firing with the `next` one.
-    pub(super) fn refire(&mut self, next: ForwardedAlert, round: &Round<'_>) {
+    /// Takes the alert as it is at the start of a round. It may have begun another firing.
+    pub(super) fn update(&mut self, alert: ForwardedAlert, round: &Round<'_>) {
+        if alert.firing.is_none() || alert.firing == self.forwarded.firing {
+            // After a restart, a lagging Alertmanager's acceptance is not the first.
+            let accepted_at = alert.accepted_at.min(self.forwarded.accepted_at);
+            self.forwarded = ForwardedAlert { accepted_at, ..alert };
+            return;
+        }
         let mut subjects = std::mem::take(&mut self.subjects);
-        subjects.iter_mut().for_each(|tracked| tracked.refire(&next, round));
-        *self = Self { subjects, ..Self::new(next, self.labels.clone()) };
+        for tracked in &mut subjects {
+            tracked.refire(&alert, round);
+        }
+        *self = Self { subjects, ..Self::new(alert, self.labels.clone()) };
     }
 
     pub(super) fn is_firing(&self) -> bool {
@@ -65,7 +76,7 @@ impl ForwardedFiring {
         plans: &[Arc<Plan>],
         pagers: Pagers<'_>,
         shared: &mut Expectations,
-        now: Timestamp,
+        round: &Round<'_>,
     ) {
         let is_misrouted = pagers.is_misrouted(plans, &self.labels, &self.forwarded.alert.labels);
         let expected = expected(plans, &self.labels, is_misrouted, shared);
@@ -74,16 +85,20 @@ impl ForwardedFiring {
         }
         let is_overdue = self.is_overdue().unwrap_or(self.forwarded.is_overdue);
         let mut old = std::mem::take(&mut self.subjects).into_vec();
-        let since = if old.is_empty() { self.forwarded.accepted_at } else { now };
-        let subjects = expected.into_iter().map(|expected| {
+        let is_rerouted = !old.is_empty();
+        let mut subjects = Vec::with_capacity(expected.len());
+        for expected in expected {
             let known = old.iter().position(|old| old.expected.subject == expected.subject);
-            let new = || Tracked::new(Arc::clone(&expected), since, is_overdue);
-            let mut tracked = known.map_or_else(new, |position| old.swap_remove(position));
-            tracked.expected = expected;
-            tracked.count_from(since);
-            tracked
-        });
-        self.subjects = subjects.collect();
+            let mut tracked = match known {
+                Some(position) => old.swap_remove(position),
+                None => Tracked::new(Arc::clone(&expected), self.forwarded.accepted_at, is_overdue),
+            };
+            if is_rerouted {
+                tracked.reroute(expected, round);
+            }
+            subjects.push(tracked);
+        }
+        self.subjects = subjects.into();
     }
 
     pub(super) fn at(&mut self, integration: &IntegrationId) -> Option<&mut Tracked> {
@@ -95,53 +110,74 @@ impl ForwardedFiring {
     /// Returns true if the Alertmanagers must be asked whether they mute the alert.
     pub(super) fn has_question(&mut self, round: &Round<'_>) -> bool {
         for tracked in &mut self.subjects {
-            tracked.is_asked =
-                !matches!(tracked.expected.subject, ConfirmationSubject::Receiver(_))
-                    && tracked.is_open(round)
-                    && tracked.check_silences(&self.labels, round);
+            let notifies = !matches!(tracked.expected.subject, ConfirmationSubject::Receiver(_));
+            tracked.is_asking = notifies && tracked.needs_listing(&self.labels, round);
         }
-        self.subjects.iter().any(|tracked| tracked.is_asked)
+        self.subjects.iter().any(|tracked| tracked.is_asking)
     }
 
-    /// The states at the end of a round. `url` and `failure` describe the entry as a whole.
+    /// The states at the end of a round. `entry_url` and `entry_failure` describe the entry as a whole.
     pub(super) fn conclude(
         &mut self,
         round: &Round<'_>,
         pagers: Pagers<'_>,
-        (url, failure): (&Arc<str>, Option<&Failure>),
+        entry_url: &Arc<str>,
+        entry_failure: Option<&Failure>,
     ) -> Vec<Confirmation> {
-        let (forwarded, labels) = (&self.forwarded, (&self.labels, self.hash));
-        let paused = self.resolved_for;
         let mut states = Vec::with_capacity(self.subjects.len());
-        for tracked in &mut self.subjects {
-            let subject = tracked.expected.subject.clone();
-            let (source, state) = if let ConfirmationSubject::Receiver(_) = subject {
-                (None, ConfirmationState::NoIntegrations)
-            } else {
-                let doubt = (subject == ConfirmationSubject::Pager)
-                    .then(|| pagers.unknown_entry(&forwarded.alert.labels));
-                let unknown = (tracked.is_asked)
-                    .then(|| {
-                        tracked.check_listings(forwarded, paused, labels, doubt.flatten(), round)
-                    })
-                    .and_then(|unknown| unknown.or_else(|| failure.cloned()));
-                tracked.conclude(forwarded.accepted_at, unknown, round)
-            };
-            let url = source.unwrap_or_else(|| Arc::clone(url));
-            states.push(Confirmation { url, state: refine(state, &subject, pagers.only), subject });
+        if self.subjects.is_empty()
+            && let Some((url, reason)) = entry_failure.cloned()
+        {
+            let state = ConfirmationState::Unknown(reason);
+            states.push(Confirmation::new(url, ConfirmationSubject::Alert, state));
         }
-        states.extend(failure.filter(|_| self.subjects.is_empty()).cloned().map(
-            |(url, reason)| {
-                let state = ConfirmationState::Unknown(reason);
-                Confirmation { url, subject: ConfirmationSubject::Alert, state }
-            },
-        ));
+        for index in 0..self.subjects.len() {
+            let subject = self.subjects[index].expected.subject.clone();
+            let mut outcome = Outcome::Open;
+            if self.subjects[index].is_asking {
+                let survey = self.survey(&subject, pagers, entry_failure, round);
+                let tracked = &mut self.subjects[index];
+                outcome = tracked.apply_survey(survey, &self.forwarded, self.resolved_for, round);
+            }
+            let role = role(&subject, pagers);
+            let (state, url) =
+                self.subjects[index].advance(role, self.forwarded.accepted_at, outcome, round);
+            let url = url.unwrap_or_else(|| Arc::clone(entry_url));
+            states.push(Confirmation::new(url, subject, state));
+        }
         states
+    }
+
+    fn survey(
+        &self,
+        subject: &ConfirmationSubject,
+        pagers: Pagers<'_>,
+        entry_failure: Option<&Failure>,
+        round: &Round<'_>,
+    ) -> Survey {
+        let receiver = match subject {
+            ConfirmationSubject::Integration(id) => Some(&*id.receiver),
+            _ => None,
+        };
+        let mut survey = Survey::take(&self.labels, self.hash, receiver, round);
+        if *subject == ConfirmationSubject::Pager
+            && let Some(other_entry) = pagers.unknown_entry(&self.forwarded.alert.labels)
+        {
+            survey.doubt(other_entry);
+        }
+        match survey {
+            // All Alertmanagers of the entry are down.
+            Survey::NoEvidence(None) => Survey::NoEvidence(entry_failure.cloned()),
+            survey => survey,
+        }
     }
 
     /// `None` while its receivers are unknown.
     pub(super) fn is_overdue(&self) -> Option<bool> {
-        (!self.subjects.is_empty()).then(|| self.states.iter().any(|known| known.state.strands()))
+        if self.subjects.is_empty() {
+            return None;
+        }
+        Some(self.states.iter().any(|known| known.state.strands()))
     }
 
     /// Why the alert is overdue, for the annotation `fallback_reason`.
@@ -162,18 +198,13 @@ impl ForwardedFiring {
     }
 }
 
-/// Tells the kinds of overdue apart.
-fn refine(
-    state: ConfirmationState,
-    subject: &ConfirmationSubject,
-    only: Option<&Regex>,
-) -> ConfirmationState {
-    let ConfirmationState::Overdue { accepted_at, deadline } = state else { return state };
+fn role(subject: &ConfirmationSubject, pagers: Pagers<'_>) -> Role {
     match subject {
-        ConfirmationSubject::Pager => ConfirmationState::Misrouted { accepted_at, deadline },
-        ConfirmationSubject::Integration(id) if !is_pager(only, &id.receiver, &id.kind) => {
-            ConfirmationState::Excluded { accepted_at, deadline }
+        ConfirmationSubject::Integration(id) if is_pager(pagers.only, &id.receiver, &id.kind) => {
+            Role::Pager
         }
-        _ => state,
+        ConfirmationSubject::Integration(_) => Role::NotPager,
+        ConfirmationSubject::Pager => Role::MissingPager,
+        ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => Role::Nobody,
     }
 }

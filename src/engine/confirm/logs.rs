@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::deadline;
+use super::evidence::{Kind, Mention, is_outdated};
 use super::expectation::group_labels;
 use super::firing::ForwardedFiring;
-use super::tracked::{Evidence, EvidenceKind, Round};
+use super::round::Round;
 use super::unreceived::UnreceivedLog;
 use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::routing::plan::Plan;
@@ -24,6 +26,18 @@ pub(super) struct Logs {
     pub(super) unreceived: UnreceivedLog,
 }
 
+/// A log entry of this round.
+struct ReadEntry {
+    /// The push URL of the Alertmanager that had it.
+    url: Arc<str>,
+    key: LogKey,
+    entry: LogEntry,
+    /// Whether its group has no newer entry.
+    is_current: bool,
+    /// Whether no earlier round has seen it, or a newer one of its group.
+    is_new: bool,
+}
+
 /// The alerts of an entry, sorted by their hash in the log. Relabelling can give two the same.
 struct Index<'a> {
     firings: Vec<&'a mut ForwardedFiring>,
@@ -37,15 +51,10 @@ impl Logs {
     }
 
     /// Notes when an alert resolves, and tells its next firing how long ago that was. A client may
-    /// backdate a resolve, so `fired_until` is when the alert was last seen firing.
-    pub(super) fn track_resolve(
-        &mut self,
-        firing: &mut ForwardedFiring,
-        fired_until: Option<Timestamp>,
-    ) {
+    /// backdate a resolve, so `fired_until` is when the alert was last seen firing, or zero.
+    pub(super) fn track_resolve(&mut self, firing: &mut ForwardedFiring, fired_until: Timestamp) {
         if firing.forwarded.is_resolved {
-            let earliest = fired_until.unwrap_or_default();
-            let at = self.resolved_at.entry(firing.hash).or_insert(earliest);
+            let at = self.resolved_at.entry(firing.hash).or_insert(fired_until);
             *at = firing.forwarded.alert.ends_at.max(*at);
         } else if let Some(at) = self.resolved_at.remove(&firing.hash) {
             firing.resolved_for = firing.fired_at.since(at);
@@ -81,16 +90,14 @@ impl Logs {
                 let unknown = entry.firing.iter().copied().filter(|hash| !index.has(*hash));
                 self.unreceived.suspect(&key, at, unknown.collect());
             }
-            let notification = index.apply(url, key, &entry, (is_current, is_new), round);
-            notifications.extend(notification.map(|(first, mut notification)| {
-                let labels = &index.firings[first].labels;
-                notification.group_labels = group_labels(plans, labels, &notification.group_key);
-                notification
-            }));
+            let read = ReadEntry { url, key, entry, is_current, is_new };
+            notifications.extend(index.apply(read, plans, round));
         }
         for firing in index.firings {
             firing.is_unread = false;
-            firing.subjects.iter_mut().for_each(|tracked| tracked.drop_replaced(round));
+            for tracked in &mut firing.subjects {
+                tracked.end_of_logs(round);
+            }
         }
         notifications
     }
@@ -106,83 +113,82 @@ impl Index<'_> {
         !self.positions(hash).is_empty()
     }
 
-    /// Returns what the history lacks of the entry, with the position of one of its alerts.
+    /// Passes an entry to the alerts that it lists. Returns what the history lacks of it.
     fn apply(
         &mut self,
-        url: Arc<str>,
-        key: LogKey,
-        entry: &LogEntry,
-        (is_current, is_new): (bool, bool),
+        read: ReadEntry,
+        plans: &[Arc<Plan>],
         round: &Round<'_>,
-    ) -> Option<(usize, UpstreamNotification)> {
-        let (at, last) = (entry.timestamp, LastNotification::of(Some(entry)));
-        let (mut first, mut firing_alerts, mut resolved) = (None, Vec::new(), Vec::new());
-        for hash in entry.firing.iter().chain(entry.resolved.iter()) {
-            let notified_at = last.notified_at(*hash);
-            // A tocsin also lists alerts that it has only kept from an earlier entry.
-            if notified_at.is_some_and(|notified_at| notified_at != at) {
-                continue;
-            }
+    ) -> Option<UpstreamNotification> {
+        let at = read.entry.timestamp;
+        let last = LastNotification::of(Some(&read.entry));
+        let mut first_news = None;
+        let mut firing_alerts = Vec::new();
+        let mut resolved_alerts = Vec::new();
+        for hash in read.entry.firing.iter().chain(read.entry.resolved.iter()) {
+            let is_firing = match last.notified_at(*hash) {
+                None => false,
+                Some(notified_at) if notified_at == at => true,
+                // A tocsin also lists alerts that it has only kept from an earlier entry.
+                Some(_) => continue,
+            };
             for position in self.positions(*hash) {
                 let firing = &mut *self.firings[position];
-                let kind = match notified_at {
-                    Some(at) if at >= firing.fired_at => EvidenceKind::Notified,
-                    Some(_) => EvidenceKind::Listed,
-                    None => EvidenceKind::Resolved,
+                let kind = if !is_firing {
+                    Kind::Resolved
+                } else if at >= firing.fired_at {
+                    Kind::Notified
+                } else {
+                    Kind::Earlier
                 };
-                let evidence = Evidence { url: Arc::clone(&url), at, kind };
-                let confirms = observe(firing, &key, entry, (evidence, is_current), round);
+                let is_confirmed = observe(firing, &read, kind, round);
                 let is_news = match kind {
-                    EvidenceKind::Notified => is_new || firing.is_unread,
-                    EvidenceKind::Listed | EvidenceKind::Outdated => {
-                        confirms && (is_new || firing.is_unread)
+                    Kind::Notified => read.is_new || firing.is_unread,
+                    Kind::Earlier | Kind::Outdated => {
+                        is_confirmed && (read.is_new || firing.is_unread)
                     }
-                    EvidenceKind::Resolved => {
-                        is_new && at >= firing.fired_at.min(round.running_since)
-                    }
+                    Kind::Resolved => read.is_new && at >= firing.fired_at.min(round.running_since),
                 };
                 if is_news {
-                    let list =
-                        if notified_at.is_some() { &mut firing_alerts } else { &mut resolved };
+                    let list = if is_firing { &mut firing_alerts } else { &mut resolved_alerts };
                     list.push(Arc::clone(&firing.forwarded.alert));
-                    first.get_or_insert(position);
+                    first_news.get_or_insert(position);
                 }
             }
         }
-        let LogKey { group_key, integration } = key;
-        let tracked = self.firings[first?].at(&integration);
-        let notification = UpstreamNotification {
-            sends_resolved: tracked.is_none_or(|tracked| tracked.expected.sends_resolved),
-            url,
+        let first = &mut *self.firings[first_news?];
+        let LogKey { group_key, integration } = read.key;
+        let tracked = first.at(&integration);
+        let sends_resolved = tracked.is_none_or(|tracked| tracked.expected.sends_resolved);
+        Some(UpstreamNotification {
+            url: read.url,
             at,
+            group_labels: group_labels(plans, &first.labels, &group_key),
             group_key,
-            group_labels: Default::default(),
             integration,
             firing: firing_alerts,
-            resolved,
-        };
-        Some((first?, notification))
+            resolved: resolved_alerts,
+            sends_resolved,
+        })
     }
 }
 
 /// Passes an entry to the firing's state at its integration. Returns true if that is confirmed.
 fn observe(
     firing: &mut ForwardedFiring,
-    key: &LogKey,
-    entry: &LogEntry,
-    (mut evidence, is_current): (Evidence, bool),
+    read: &ReadEntry,
+    mut kind: Kind,
     round: &Round<'_>,
 ) -> bool {
-    let (hash, resolved_for, accepted_at) =
-        (firing.hash, firing.resolved_for, firing.forwarded.accepted_at);
-    let Some(tracked) = firing.at(&key.integration) else { return false };
-    // Without `send_resolved`, the receiver's incident stays open while other alerts fire.
-    if evidence.kind == EvidenceKind::Listed
-        && resolved_for > tracked.window(round)
-        && (tracked.expected.sends_resolved || entry.firing.iter().all(|other| *other == hash))
-    {
-        evidence.kind = EvidenceKind::Outdated;
+    let ForwardedFiring { hash, resolved_for, .. } = *firing;
+    let accepted_at = firing.forwarded.accepted_at;
+    let Some(tracked) = firing.at(&read.key.integration) else { return false };
+    let length = deadline::length(&tracked.expected, round);
+    let lists_others = read.entry.firing.iter().any(|other| *other != hash);
+    if kind == Kind::Earlier && is_outdated(resolved_for, length, &tracked.expected, lists_others) {
+        kind = Kind::Outdated;
     }
-    tracked.observe(evidence, is_current, accepted_at);
+    let mention = Mention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind };
+    tracked.observe(mention, read.is_current, accepted_at, round);
     tracked.is_confirmed(round)
 }

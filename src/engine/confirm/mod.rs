@@ -3,20 +3,39 @@
 //! The caller reads the Alertmanagers in rounds and passes what they report to a `Confirmer`. That
 //! keeps no durable state, because the logs still hold the evidence after a restart. Only its
 //! conclusion that an alert is overdue reaches the engine, where the fallback strands the alert.
+//!
+//! A `Confirmer` has an `Entry` for each entry of `alertmanagers`. That has a `Source` for each
+//! Alertmanager, and a `ForwardedFiring` for each alert. A firing has one state machine, `Tracked`,
+//! for each integration that should be notified of it.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | Which state is an alert in: confirmed, waiting, muted, overdue or unknown? | `state` |
+//! | How long is the deadline, and when does it restart? | `deadline` |
+//! | When does a log entry confirm a firing, even an entry that is older than it? | `evidence` |
+//! | What do the Alertmanagers' lists of alerts show? | `survey` |
+//! | Is the alert still firing? | `liveness` |
 
 pub(super) mod acceptances;
 mod clock;
 pub(super) mod confirmer;
+mod deadline;
+mod decision;
 mod entry;
+mod evidence;
 mod expectation;
 mod firing;
+mod forwarded;
+mod liveness;
 mod logs;
 mod pagers;
+mod round;
 pub(super) mod source;
+mod state;
+mod survey;
 mod tracked;
 mod unreceived;
 
-pub use self::confirmer::{
-    ConfirmSettings, ConfirmationCounts, ConfirmationStates, Confirmer, Decision,
-};
+pub use self::confirmer::{ConfirmSettings, Confirmer};
+pub use self::decision::{ConfirmationCounts, ConfirmationStates, Decision};
 pub use self::source::{ListedAlert, Reading};

@@ -42,9 +42,14 @@ pub struct ListedAlert {
 #[derive(Debug)]
 pub(super) enum Finding {
     Muted(UpstreamMute),
-    /// It is not muted. This is its `startsAt`, or `None` if it is not listed at all.
-    Unmuted(Option<Timestamp>),
+    /// It lists the alert, and does not mute it.
+    Listed {
+        starts_at: Timestamp,
+    },
+    NotListed,
     Unknown(Arc<str>),
+    /// It was read, but not asked about the alert.
+    NotAsked,
 }
 
 #[derive(Debug)]
@@ -89,7 +94,8 @@ impl Source {
     pub(super) fn begin(&mut self) {
         let missing: Arc<str> = "it has not been read".into();
         self.asked.clear();
-        (self.error, self.listing) = (Some(Arc::clone(&missing)), Err(missing));
+        self.error = Some(Arc::clone(&missing));
+        self.listing = Err(missing);
     }
 
     /// Takes the status and the silences of a reading, and returns its log.
@@ -99,7 +105,8 @@ impl Source {
         let read_before = self.status.as_ref().map_or(clock.running_since, |status| status.read_at);
         self.copy_silences(&silences, read_before);
         self.status = Some(Status { read_at: now, started_at, plan, reports_time_mutes });
-        (self.alive_at, self.error) = (now, None);
+        self.alive_at = now;
+        self.error = None;
         log
     }
 
@@ -111,7 +118,9 @@ impl Source {
             silences.iter().filter(is_wanted).map(|silence| silence.id.as_str()).collect();
         let known = self.silences.iter().map(|(silence, _)| &silence.id);
         let gone: Vec<SmolStr> = known.filter(|id| !ids.contains(id.as_str())).cloned().collect();
-        gone.iter().for_each(|id| self.silences.forget(id));
+        for id in &gone {
+            self.silences.forget(id);
+        }
         for silence in silences.iter().filter(is_wanted) {
             let version = |silence: &Silence| (silence.updated_at, silence.ends_at);
             if self.silences.get(&silence.id).is_none_or(|old| version(old) != version(silence)) {
@@ -138,8 +147,10 @@ impl Source {
 
     /// Why it gave no evidence, or only part of it, in this round.
     pub(super) fn failure(&self) -> Option<&Arc<str>> {
-        let listing = self.listing.as_ref().err().filter(|_| !self.asked.is_empty());
-        self.error.as_ref().or(listing)
+        if self.error.is_some() || self.asked.is_empty() {
+            return self.error.as_ref();
+        }
+        self.listing.as_ref().err()
     }
 
     /// One that accepts alerts is not down, even if it cannot be read: it may have notified.
@@ -149,31 +160,31 @@ impl Source {
 
     /// The matching silence that ends last, among those that were active since the previous read.
     pub(super) fn silence(&self, labels: &LabelSet, now: Timestamp) -> Option<&Arc<Silence>> {
-        self.error.is_none().then_some(())?;
+        if self.error.is_some() {
+            return None;
+        }
         let has_begun = |stored: &StoredSilence| stored.silence().starts_at <= now;
         let matching = self.silences.matching(labels, &MatchedSilences::default(), has_begun);
         matching.into_iter().map(StoredSilence::silence).max_by_key(|silence| silence.ends_at)
     }
 
-    /// `None` if it was read, but not asked about the alert. Without a `receiver`, the finding is
-    /// about a misrouted alert, which no time interval mutes.
-    pub(super) fn finding(
-        &self,
-        (labels, hash): (&LabelSet, u64),
-        receiver: Option<&str>,
-    ) -> Option<Finding> {
+    /// Without a `receiver`, the finding is about a misrouted alert, which no time interval mutes.
+    pub(super) fn finding(&self, labels: &LabelSet, hash: u64, receiver: Option<&str>) -> Finding {
         if let Some(error) = &self.error {
-            return Some(Finding::Unknown(Arc::clone(error)));
+            return Finding::Unknown(Arc::clone(error));
         }
-        let status = self.status.as_ref().filter(|_| self.asked.contains(alertname(labels)))?;
-        Some(match &self.listing {
+        let Some(status) = &self.status else { return Finding::NotAsked };
+        if !self.asked.contains(alertname(labels)) {
+            return Finding::NotAsked;
+        }
+        match &self.listing {
             Ok(listing) => {
                 let rest = &listing[listing.partition_point(|alert| alert.hash < hash)..];
                 let own = &rest[..rest.partition_point(|alert| alert.hash == hash)];
                 status.judge(labels, receiver, own)
             }
             Err(error) => Finding::Unknown(Arc::clone(error)),
-        })
+        }
     }
 }
 
@@ -194,7 +205,10 @@ impl Status {
                     .into(),
             );
         }
-        let unmuted = Finding::Unmuted(listed.iter().map(|alert| alert.starts_at).min());
+        let unmuted = match listed.iter().map(|alert| alert.starts_at).min() {
+            Some(starts_at) => Finding::Listed { starts_at },
+            None => Finding::NotListed,
+        };
         let Some(receiver) = receiver else {
             let mut mutes = listed.iter().filter_map(|alert| alert.mute.clone());
             let mute = mutes.find(|mute| !matches!(mute, UpstreamMute::Time(_)));

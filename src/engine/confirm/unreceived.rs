@@ -18,14 +18,18 @@ pub(super) struct UnreceivedLog {
 
 impl UnreceivedLog {
     pub(super) fn suspect(&mut self, key: &LogKey, at: Timestamp, unknown: Vec<u64>) {
-        self.suspects.extend((!unknown.is_empty()).then(|| (key.clone(), at, unknown)));
+        if !unknown.is_empty() {
+            self.suspects.push((key.clone(), at, unknown));
+        }
     }
 
     /// Decides a round later, because an Alertmanager may notify before tocsin forwards the alert.
     pub(super) fn settle(&mut self, is_known: impl Fn(u64) -> bool) {
         for (key, at, hashes) in std::mem::take(&mut self.suspects) {
             let alerts = hashes.into_iter().filter(|hash| !is_known(*hash)).count();
-            self.notifications.extend((alerts > 0).then_some(Unreceived { key, at, alerts }));
+            if alerts > 0 {
+                self.notifications.push(Unreceived { key, at, alerts });
+            }
         }
         let mut keys = HashSet::new();
         self.notifications.sort_by_key(|notification| Reverse(notification.at));

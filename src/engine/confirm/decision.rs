@@ -1,0 +1,79 @@
+//! The result of a round.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::engine::fallback::overdue::OverdueChanges;
+use crate::engine::report::Report;
+use crate::model::{Confirmation, ConfirmationState, LabelSet, Precedence};
+
+#[derive(Debug, Default)]
+pub struct Decision {
+    pub overdue: Option<OverdueChanges>,
+    pub reports: Vec<Report>,
+    /// From acceptance to notification, for each alert and integration that was confirmed.
+    pub latencies: Vec<Duration>,
+    pub counts: ConfirmationCounts,
+    /// Push URLs, each with the reason.
+    pub unreadable: Vec<(Arc<str>, Arc<str>)>,
+    /// Whether `--delivery.confirm-only` matches none of the Alertmanagers' integrations.
+    pub excludes_all: bool,
+}
+
+/// The firing alerts, each counted under its worst state.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ConfirmationCounts {
+    pub confirmed: usize,
+    pub waiting: usize,
+    pub muted: usize,
+    pub overdue: usize,
+    pub unknown: usize,
+    /// They would be overdue without `--delivery.confirm-only`, and no integration has notified them.
+    pub excluded: usize,
+    /// They must page, and their deadline has passed without a route to a pager.
+    pub misrouted: usize,
+}
+
+/// The states of the firing alerts, by their labels in tocsin.
+#[derive(Debug, Clone, Default)]
+pub struct ConfirmationStates(pub(super) Arc<HashMap<LabelSet, Arc<[Confirmation]>>>);
+
+impl ConfirmationStates {
+    #[must_use]
+    pub fn of(&self, labels: &LabelSet) -> &[Confirmation] {
+        self.0.get(labels).map_or(&[], |states| states)
+    }
+
+    /// The integrations at which alerts are overdue.
+    #[must_use]
+    pub fn overdue_at(&self) -> BTreeSet<String> {
+        let all = self.0.values().flat_map(|states| &**states);
+        let overdue = all.filter(|known| matches!(known.state, ConfirmationState::Overdue { .. }));
+        overdue.map(|known| known.subject.to_string()).collect()
+    }
+
+    /// The distinct reasons why alerts are unknown.
+    #[must_use]
+    pub fn unknown_reasons(&self) -> BTreeSet<Arc<str>> {
+        let reason = |known: &Confirmation| match &known.state {
+            ConfirmationState::Unknown(reason) => Some(Arc::clone(reason)),
+            _ => None,
+        };
+        self.0.values().flat_map(|states| &**states).filter_map(reason).collect()
+    }
+}
+
+impl ConfirmationCounts {
+    pub(super) fn add(&mut self, states: &[Confirmation]) {
+        match states.iter().map(|known| known.state.precedence()).min() {
+            Some(Precedence::Misrouted) => self.misrouted += 1,
+            Some(Precedence::Overdue) => self.overdue += 1,
+            Some(Precedence::Unknown) => self.unknown += 1,
+            Some(Precedence::Waiting) | None => self.waiting += 1,
+            Some(Precedence::Confirmed) => self.confirmed += 1,
+            Some(Precedence::Excluded) => self.excluded += 1,
+            Some(Precedence::Muted | Precedence::NoIntegrations) => self.muted += 1,
+        }
+    }
+}

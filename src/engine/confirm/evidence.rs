@@ -1,0 +1,149 @@
+//! When a log entry confirms a firing.
+//!
+//! Of all entries of the integration that have listed the alert, the newest one decides. An entry that
+//! is older than the firing can confirm it too, because Alertmanager does not notify an alert again
+//! while its group's entry lists it. [`Kind::Earlier`] has the conditions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::expectation::Expectation;
+use crate::model::Timestamp;
+
+/// A log entry that lists the alert.
+#[derive(Debug, Clone)]
+pub(super) struct Mention {
+    /// The push URL of the Alertmanager that had the entry.
+    pub(super) url: Arc<str>,
+    pub(super) at: Timestamp,
+    pub(super) kind: Kind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// The entry was written during this firing, and lists the alert as firing. It confirms the firing
+    /// until that ends.
+    Notified,
+    /// The entry lists the alert as firing, and is older than this firing's acceptance. It confirms
+    /// the firing as long as all of these hold:
+    ///
+    /// - It is still its group's current entry ([`Evidence::drop_if_replaced`]).
+    /// - It is younger than `repeat_interval` plus a deadline ([`Evidence::confirmation`]).
+    /// - It is not [`Self::Outdated`].
+    Earlier,
+    /// As `Earlier`, but the alert was explicitly resolved for longer than a deadline in between
+    /// ([`is_outdated`]), at every replica of its rule engine ([`Evidence::check_replicas`]). The
+    /// entry confirms nothing, because the new firing needs a page of its own.
+    Outdated,
+    /// The entry lists the alert as resolved. It withdraws a confirmation.
+    Resolved,
+}
+
+impl Kind {
+    const fn precedes_firing(self) -> bool {
+        matches!(self, Self::Earlier | Self::Outdated)
+    }
+}
+
+/// Returns true if an earlier entry cannot confirm a firing that followed an explicit resolve.
+pub(super) fn is_outdated(
+    resolved_for: Duration,
+    deadline_length: Duration,
+    expected: &Expectation,
+    lists_other_firing: bool,
+) -> bool {
+    // Without `send_resolved`, the receiver's incident stays open while other alerts fire.
+    let is_incident_open = !expected.sends_resolved && lists_other_firing;
+    resolved_for > deadline_length && !is_incident_open
+}
+
+/// What the logs have shown about one firing at one integration.
+#[derive(Debug, Default)]
+pub(super) struct Evidence {
+    newest: Option<Mention>,
+    /// Whether this round's logs still had that entry.
+    is_seen: bool,
+}
+
+impl Evidence {
+    /// Takes a log entry. `is_current` is false if its group has a newer one. Returns true if the
+    /// entry is the one that decides.
+    pub(super) fn observe(&mut self, mut new: Mention, is_current: bool) -> bool {
+        if new.kind.precedes_firing() && !is_current {
+            return false;
+        }
+        if let Some(old) = &self.newest {
+            if old.at > new.at {
+                return false;
+            }
+            // The same entry was judged before, possibly with what the replicas showed.
+            if old.at == new.at && old.kind.precedes_firing() && new.kind.precedes_firing() {
+                new.kind = old.kind;
+            }
+        }
+        self.newest = Some(new);
+        self.is_seen = true;
+        true
+    }
+
+    /// Called after a round's entries. Returns true if an earlier entry has stopped confirming,
+    /// because its group has a newer one. Alertmanager then notifies the alert at its next flush.
+    pub(super) fn drop_if_replaced(&mut self) -> bool {
+        let is_replaced = !self.is_seen && self.kind() == Some(Kind::Earlier);
+        if is_replaced {
+            self.newest = None;
+        }
+        self.is_seen = false;
+        is_replaced
+    }
+
+    /// The entry that confirms the firing. An earlier entry does so only while it is younger than
+    /// `max_age`.
+    pub(super) fn confirmation(&self, now: Timestamp, max_age: Duration) -> Option<&Mention> {
+        let newest = self.newest.as_ref()?;
+        match newest.kind {
+            Kind::Notified => Some(newest),
+            Kind::Earlier if now < newest.at + max_age => Some(newest),
+            Kind::Earlier | Kind::Outdated | Kind::Resolved => None,
+        }
+    }
+
+    /// Withdraws [`Kind::Outdated`] if another replica of the rule engine saw no long pause.
+    ///
+    /// `earliest_start` is the alert's earliest `startsAt` at the Alertmanagers, which receive it from
+    /// all replicas. `excess` is how much longer than a deadline this replica had it resolved.
+    pub(super) fn check_replicas(
+        &mut self,
+        earliest_start: Timestamp,
+        own_start: Timestamp,
+        excess: Duration,
+    ) {
+        let Some(newest) = &mut self.newest else { return };
+        let has_kept_firing = earliest_start <= newest.at;
+        let has_fired_sooner = !excess.is_zero() && earliest_start + excess <= own_start;
+        if newest.kind == Kind::Outdated && (has_kept_firing || has_fired_sooner) {
+            newest.kind = Kind::Earlier;
+        }
+    }
+
+    /// When the alert was logged as resolved, if that is the newest entry.
+    pub(super) fn resolved_at(&self) -> Option<Timestamp> {
+        match &self.newest {
+            Some(Mention { kind: Kind::Resolved, at, .. }) => Some(*at),
+            _ => None,
+        }
+    }
+
+    /// The evidence that the next firing starts with. An outdated entry stays outdated, however short
+    /// the next pause is.
+    pub(super) fn for_next_firing(&self) -> Self {
+        match self.kind() {
+            Some(Kind::Outdated) => Self { newest: self.newest.clone(), is_seen: false },
+            _ => Self::default(),
+        }
+    }
+
+    fn kind(&self) -> Option<Kind> {
+        self.newest.as_ref().map(|newest| newest.kind)
+    }
+}

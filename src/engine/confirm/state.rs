@@ -1,0 +1,115 @@
+//! The states of one firing at one integration, and the transitions between them.
+//!
+//! | State | Entered when | Left when |
+//! |---|---|---|
+//! | `Confirmed` | A log entry confirms the firing | The entry stops confirming it |
+//! | `Overdue` | The alert is absent after its deadline | It is confirmed or muted |
+//! | `Excluded` | As `Overdue`, if the integration is not a pager | As `Overdue` |
+//! | `Misrouted` | As `Overdue`, if no route leads to a pager | It is muted, or gets such a route |
+//! | `Unknown` | An Alertmanager gives no evidence | It gives evidence |
+//! | `Muted` | An Alertmanager reports a mute | They list the alert without one |
+//! | `Waiting` | None of the above applies | One of the above applies |
+//!
+//! The first row that applies wins. So a failed read never ends `Overdue`, and never causes it.
+
+use std::sync::Arc;
+
+use super::evidence::Mention;
+use super::pagers::Failure;
+use crate::model::{ConfirmationState, Timestamp, UpstreamMute};
+
+/// What a subject is to the fallback. It decides which state a missed deadline leads to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Pager,
+    /// An integration that is not a pager, such as a chat.
+    NotPager,
+    /// The pager that the alert must reach, and that no route leads to.
+    MissingPager,
+    /// A receiver without integrations.
+    Nobody,
+}
+
+/// An Alertmanager's report that it mutes the alert.
+#[derive(Debug)]
+pub(super) struct Mute {
+    pub(super) url: Arc<str>,
+    pub(super) cause: UpstreamMute,
+    /// When tocsin asks again whether the alert is still muted.
+    pub(super) recheck_at: Timestamp,
+}
+
+/// What the Alertmanagers' lists of alerts showed in a round.
+#[derive(Debug)]
+pub(super) enum Outcome {
+    /// Every Alertmanager that is not down was read after this deadline. None has notified or muted
+    /// the alert, which is still firing.
+    Missed(Timestamp),
+    /// An Alertmanager gave no evidence, and that keeps tocsin from deciding.
+    Unknown(Failure),
+    /// Neither, or they were not asked.
+    Open,
+}
+
+/// All that is known at the end of a round.
+#[derive(Debug)]
+pub(super) struct Facts<'a> {
+    pub(super) role: Role,
+    pub(super) accepted_at: Timestamp,
+    pub(super) deadline: Timestamp,
+    pub(super) confirmed_by: Option<&'a Mention>,
+    pub(super) mute: Option<&'a Mute>,
+    pub(super) outcome: Outcome,
+}
+
+/// The state that follows `previous`, and the push URL of the Alertmanager that shows it, if one
+/// stands out.
+pub(super) fn next(
+    previous: &ConfirmationState,
+    facts: Facts<'_>,
+) -> (ConfirmationState, Option<Arc<str>>) {
+    let Facts { role, accepted_at, deadline, confirmed_by, mute, outcome } = facts;
+    if role == Role::Nobody {
+        return (ConfirmationState::NoIntegrations, None);
+    }
+    if let Some(entry) = confirmed_by {
+        return (ConfirmationState::Confirmed { at: entry.at }, Some(Arc::clone(&entry.url)));
+    }
+    if let Some(missed) = previous.missed_deadline()
+        && mute.is_none()
+    {
+        return (past_deadline(role, accepted_at, missed), None);
+    }
+    match (outcome, mute) {
+        (Outcome::Missed(missed), _) => (past_deadline(role, accepted_at, missed), None),
+        (Outcome::Unknown((url, reason)), _) => (ConfirmationState::Unknown(reason), Some(url)),
+        (Outcome::Open, Some(mute)) => {
+            (ConfirmationState::Muted(mute.cause.clone()), Some(Arc::clone(&mute.url)))
+        }
+        (Outcome::Open, None) => (ConfirmationState::Waiting { accepted_at, deadline }, None),
+    }
+}
+
+/// The state before the first round. A firing stays overdue through a restart or a reload, although
+/// the deadline that it missed is forgotten.
+pub(super) const fn initial(accepted_at: Timestamp, is_overdue: bool) -> ConfirmationState {
+    let deadline = Timestamp::ZERO;
+    if is_overdue {
+        ConfirmationState::Overdue { accepted_at, deadline }
+    } else {
+        ConfirmationState::Waiting { accepted_at, deadline }
+    }
+}
+
+const fn past_deadline(
+    role: Role,
+    accepted_at: Timestamp,
+    deadline: Timestamp,
+) -> ConfirmationState {
+    match role {
+        Role::Pager => ConfirmationState::Overdue { accepted_at, deadline },
+        Role::NotPager => ConfirmationState::Excluded { accepted_at, deadline },
+        Role::MissingPager => ConfirmationState::Misrouted { accepted_at, deadline },
+        Role::Nobody => ConfirmationState::NoIntegrations,
+    }
+}

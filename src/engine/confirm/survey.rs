@@ -1,0 +1,74 @@
+//! What the lists of all Alertmanagers of an entry show about one alert at one receiver.
+
+use std::sync::Arc;
+
+use super::pagers::Failure;
+use super::round::Round;
+use super::source::Finding;
+use crate::model::{LabelSet, Timestamp, UpstreamMute};
+
+#[derive(Debug)]
+pub(super) enum Survey {
+    /// The Alertmanager with this push URL mutes the alert.
+    Muted(Arc<str>, UpstreamMute),
+    /// At least one Alertmanager responded that it does not mute the alert, and none that it does.
+    Unmuted(Unmuted),
+    /// No Alertmanager showed whether it mutes the alert.
+    NoEvidence(Option<Failure>),
+}
+
+#[derive(Debug)]
+pub(super) struct Unmuted {
+    /// The alert's earliest `startsAt`. `None` if no Alertmanager lists it.
+    pub(super) starts_at: Option<Timestamp>,
+    /// Why another Alertmanager gave no evidence.
+    pub(super) unknown: Option<Failure>,
+    /// Whether that one has responded to this round's questions. After a failed read, its last
+    /// listing still counts instead.
+    pub(super) is_in_doubt: bool,
+}
+
+impl Survey {
+    /// Without a `receiver`, the survey is about a misrouted alert.
+    pub(super) fn take(
+        labels: &LabelSet,
+        hash: u64,
+        receiver: Option<&str>,
+        round: &Round<'_>,
+    ) -> Self {
+        let mut unmuted = Unmuted { starts_at: None, unknown: None, is_in_doubt: false };
+        let mut has_evidence = false;
+        for &(url, source) in &round.sources {
+            match source.finding(labels, hash, receiver) {
+                Finding::Muted(cause) => return Self::Muted(Arc::clone(url), cause),
+                Finding::Listed { starts_at } => {
+                    has_evidence = true;
+                    let earliest = unmuted.starts_at.unwrap_or(starts_at).min(starts_at);
+                    unmuted.starts_at = Some(earliest);
+                }
+                Finding::NotListed => has_evidence = true,
+                Finding::Unknown(reason) => {
+                    unmuted.is_in_doubt |= source.listed_at == round.began_at;
+                    unmuted.unknown = Some((Arc::clone(url), reason));
+                }
+                Finding::NotAsked => {}
+            }
+        }
+        if has_evidence { Self::Unmuted(unmuted) } else { Self::NoEvidence(unmuted.unknown) }
+    }
+
+    /// Adds that another entry cannot be read. It may route a misrouted alert to a pager.
+    pub(super) fn doubt(&mut self, other_entry: &Failure) {
+        let unknown = match self {
+            Self::Muted(..) => return,
+            Self::Unmuted(unmuted) => {
+                unmuted.is_in_doubt = true;
+                &mut unmuted.unknown
+            }
+            Self::NoEvidence(unknown) => unknown,
+        };
+        if unknown.is_none() {
+            *unknown = Some(other_entry.clone());
+        }
+    }
+}
