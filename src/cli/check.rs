@@ -120,7 +120,12 @@ fn render_result(result: &DrillResult) -> String {
 }
 
 fn render(verdict: &Verdict) -> String {
-    let mut lines = vec![verdict.headline(), String::new()];
+    let mut lines = vec![verdict.headline()];
+    // A verdict that passes has this sentence in its headline.
+    if !verdict.protected {
+        lines.extend(verdict.lapse.clone());
+    }
+    lines.push(String::new());
     for link in &verdict.links {
         let mark = match link.status {
             LinkStatus::Ok => '✓',

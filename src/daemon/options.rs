@@ -16,6 +16,7 @@ use super::host::{memory, open_files};
 use super::prometheus::SILENT_ALERT;
 use super::storage::fallback_name;
 use super::telemetry::log::{LogFormat, LogLevel};
+use crate::config::SecretUrl;
 use crate::engine::{self, MatcherDefinition, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::model::{
@@ -54,6 +55,7 @@ const STORAGE: &str = "Storage";
 const ALERTS: &str = "Alerts";
 const FORWARDING: &str = "Forwarding to Alertmanagers";
 const DELIVERY: &str = "Local delivery and fallback";
+const HEARTBEAT: &str = "Heartbeat";
 const NOTIFICATIONS: &str = "Notifications and silences";
 const LOGGING: &str = "Logging";
 const IGNORED: &str = "Accepted for Alertmanager compatibility";
@@ -361,6 +363,18 @@ pub struct Options {
         value_parser = parse_one_selector)]
     pub must_page: Vec<Matchers>,
 
+    /// URL of an external dead man's switch. tocsin requests it every minute while `tocsin check`
+    /// passes.
+    #[arg(long = "heartbeat.url", help_heading = HEARTBEAT, value_name = "URL",
+        value_parser = HeartbeatUrl)]
+    pub heartbeat_url: Option<SecretUrl>,
+
+    /// File that contains --heartbeat.url, which keeps it out of the process list. It is read for
+    /// each request.
+    #[arg(long = "heartbeat.url-file", help_heading = HEARTBEAT, value_name = "FILE",
+        conflicts_with = "heartbeat_url")]
+    pub heartbeat_url_file: Option<PathBuf>,
+
     /// Maximum number of silences, including expired ones. 0 means unlimited.
     #[arg(long = "silences.max-silences", help_heading = NOTIFICATIONS, value_name = "N",
         default_value_t = 0, value_parser = negative_is_zero(str::parse::<usize>))]
@@ -610,6 +624,25 @@ impl TypedValueParser for PrometheusUrl {
     }
 }
 
+/// Parses `--heartbeat.url`. The usual error would repeat the secret.
+#[derive(Clone)]
+struct HeartbeatUrl;
+
+impl TypedValueParser for HeartbeatUrl {
+    type Value = SecretUrl;
+
+    fn parse_ref(
+        &self,
+        _command: &clap::Command,
+        _flag: Option<&clap::Arg>,
+        value: &std::ffi::OsStr,
+    ) -> Result<SecretUrl, clap::Error> {
+        let message = "--heartbeat.url must be an HTTP or HTTPS URL, without quotes around it\n";
+        SecretUrl::new(&value.to_string_lossy())
+            .map_err(|_invalid| clap::Error::raw(ErrorKind::ValueValidation, message))
+    }
+}
+
 fn parse_poll_interval(text: &str) -> Result<Duration, String> {
     let interval = parse_positive(text)?;
     if interval > Duration::from_mins(1) {
@@ -631,13 +664,21 @@ const SELECTOR_HINT: &str = "write AlertName, label=value or 'AlertName{label=\"
 
 fn parse_one_selector(text: &str) -> Result<Matchers, String> {
     let matchers = parse_selector(text.trim(), true, MatcherMode::default())
-        .map_err(|error| format!("{error}; {SELECTOR_HINT}"))?;
+        .map_err(|error| format!("{error}; {}", selector_advice(text)))?;
     if text.contains(',') && !text.contains('{') {
         return Err(format!(
             "a comma does not separate selectors; repeat the flag, or {SELECTOR_HINT}"
         ));
     }
     Ok(Matchers::from(matchers))
+}
+
+fn selector_advice(text: &str) -> String {
+    if text.starts_with(['\'', '"']) || !text.matches('"').count().is_multiple_of(2) {
+        format!("the value has a stray quote; {SELECTOR_HINT}")
+    } else {
+        SELECTOR_HINT.to_owned()
+    }
 }
 
 /// An empty value only removes the default.

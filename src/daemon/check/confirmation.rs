@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::links::Forwarding;
 use super::verdict::{Finding, list};
 use crate::daemon::confirm::Summary;
 use crate::model::Timestamp;
@@ -20,7 +19,7 @@ impl Confirmation {
     pub(super) fn findings(
         &mut self,
         summary: Option<&Summary>,
-        forwarding: &Forwarding,
+        up: &[String],
         grace: Duration,
         now: Timestamp,
     ) -> Vec<Finding> {
@@ -29,8 +28,8 @@ impl Confirmation {
                 "off, so tocsin does not notice an alert that Alertmanager fails to deliver";
             return vec![Finding::failed(message, "Set --delivery.confirm.")];
         };
-        let unread = unread(forwarding, summary);
-        let up = forwarding.queues.iter().filter(|queue| !queue.failing).count();
+        let unread = unread(up, summary);
+        let up = up.len();
         self.has_passed |= up > 0 && unread.is_empty();
         let old = std::mem::take(&mut self.unread_since);
         let mut findings = Vec::new();
@@ -73,11 +72,14 @@ impl Confirmation {
 }
 
 /// The Alertmanagers that are up and whose log was not read, each with the reason if any.
-fn unread<'a>(forwarding: &'a Forwarding, summary: &'a Summary) -> Vec<(&'a str, Option<&'a str>)> {
-    let up = forwarding.queues.iter().filter(|queue| !queue.failing);
-    let unread = up.filter_map(|queue| match summary.logs.get(queue.alertmanager.as_str()) {
-        Some(None) => None,
-        reason => Some((queue.alertmanager.as_str(), reason.and_then(Option::as_deref))),
-    });
-    unread.collect()
+fn unread<'a>(up: &'a [String], summary: &'a Summary) -> Vec<(&'a str, Option<&'a str>)> {
+    let mut unread = Vec::new();
+    for url in up {
+        match summary.logs.get(url.as_str()) {
+            Some(None) => {}
+            Some(Some(reason)) => unread.push((url.as_str(), Some(&**reason))),
+            None => unread.push((url.as_str(), None)),
+        }
+    }
+    unread
 }

@@ -1,14 +1,22 @@
 //! `tocsin check`: decides whether a page would arrive if the Alertmanagers failed.
 //!
 //! Each link of the chain needs evidence that it works. One task computes the verdict, and the API,
-//! readiness and the gauge all show it.
+//! readiness, the gauge and the heartbeat all show it. `facts` reads the server's state, and
+//! `checker` decides without I/O.
 
+mod checker;
 mod confirmation;
 mod coverage;
 mod drill;
+mod facts;
+mod flags;
+mod heartbeat;
+mod lapse;
 mod links;
 mod receivers;
 mod routes;
+mod settings;
+mod setup;
 mod task;
 mod verdict;
 

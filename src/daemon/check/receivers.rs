@@ -1,28 +1,43 @@
 //! The Receivers link: whether the server can use each integration, and has delivered through it.
-//! This reads the secret files, so it runs on a blocking thread.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::verdict::{Finding, ago, list};
-use crate::config::alertmanager::ReceiverConfig;
-use crate::config::{Config, ConfigHash, FileReference, FileRole, text_file};
+use super::verdict::{Finding, LinkStatus, ago, integration_name, list};
 use crate::daemon::reload::delivery::PreparedDelivery;
-use crate::daemon::reload::referenced_files;
 use crate::engine::IntegrationCounts;
 use crate::model::{IntegrationId, Timestamp};
 use crate::notify::Integration;
 
 const DRILL: &str = "Run `tocsin check --drill`.";
+const REPAIR: &str = "Repair it, and run `tocsin check --drill`.";
 
-/// When an integration's present settings were first seen. This is a stored format.
+/// An integration of a receiver that a route names.
+#[derive(Debug)]
+pub(super) struct RoutedIntegration {
+    pub(super) id: IntegrationId,
+    /// The hash of its settings and secret files, or why it is unusable.
+    pub(super) settings: Result<String, String>,
+}
+
+/// When an integration's present settings were first seen. This is a stored format; times are Unix
+/// milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct SettingsVersion {
     hash: String,
-    /// Unix milliseconds.
     since: i64,
+    /// The last delivery before that. After the clock is set back, it may be later than `since`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    earlier_delivery: Option<i64>,
+}
+
+impl SettingsVersion {
+    fn has_delivered_at(&self, at: Timestamp) -> bool {
+        at.unix_millis() >= self.since && Some(at.unix_millis()) != self.earlier_delivery
+    }
 }
 
 /// By integration name.
@@ -35,101 +50,78 @@ pub(super) fn routed(prepared: &PreparedDelivery) -> impl Iterator<Item = &Arc<I
     prepared.integrations.iter().filter(move |it| names.contains(&*it.id().receiver))
 }
 
-/// A fallback is rarely used, so it `needs_delivery` as proof. Other modes need no failure.
-pub(super) fn findings(
-    prepared: &PreparedDelivery,
-    counts: &BTreeMap<IntegrationId, IntegrationCounts>,
-    needs_delivery: bool,
-    versions: &mut Versions,
-    now: Timestamp,
-) -> Vec<Finding> {
-    let mut old = std::mem::take(versions);
-    let (mut findings, mut working) = (Vec::new(), Vec::new());
-    let index = Index::new(&prepared.config);
-    for integration in routed(prepared) {
-        let id = integration.id();
-        let number = if id.index == 0 { String::new() } else { format!("[{}]", id.index) };
-        let name = format!("{} ({}{number})", id.receiver, id.kind);
-        let known = old.remove(&id.name());
-        let hash = integration.broken_reason().map(str::to_owned);
-        let hash = match hash.map_or_else(|| index.hash_settings(id), Err) {
-            Ok(hash) => hash,
-            Err(problem) => {
-                versions.extend(known.map(|known| (id.name(), known)));
-                findings.push(Finding::failed(format!("{name} is unusable: {problem}"), ""));
-                continue;
+pub(super) struct Receivers<'a> {
+    pub(super) integrations: &'a [RoutedIntegration],
+    pub(super) counts: &'a BTreeMap<IntegrationId, IntegrationCounts>,
+    pub(super) now: Timestamp,
+}
+
+impl Receivers<'_> {
+    /// Notes the settings that have changed. An unusable integration keeps its version.
+    pub(super) fn update(&self, versions: &mut Versions) {
+        let mut old = std::mem::take(versions);
+        let now = self.now.unix_millis();
+        for RoutedIntegration { id, settings } in self.integrations {
+            let mut version = old.remove(&id.name());
+            if let Ok(hash) = settings
+                && version.as_ref().is_none_or(|known| known.hash != *hash)
+            {
+                let delivered_at = self.counts.get(id).and_then(|counts| counts.succeeded_at);
+                let earlier_delivery = delivered_at.map(Timestamp::unix_millis);
+                version =
+                    Some(SettingsVersion { hash: hash.clone(), since: now, earlier_delivery });
             }
+            if let Some(mut version) = version {
+                // The clock may have been set back.
+                version.since = version.since.min(now);
+                versions.insert(id.name(), version);
+            }
+        }
+    }
+
+    /// A fallback is rarely used, so it needs a delivery with its `versions` as proof. Other modes
+    /// pass `None`, and need only not be failing.
+    pub(super) fn findings(&self, versions: Option<&Versions>) -> Vec<Finding> {
+        let (mut findings, mut working) = (Vec::new(), Vec::new());
+        for integration in self.integrations {
+            let finding = self.judge(integration, versions);
+            if finding.status == LinkStatus::Ok {
+                working.push(finding.message);
+            } else {
+                findings.push(finding);
+            }
+        }
+        if !working.is_empty() {
+            findings.push(Finding::ok(list(working)));
+        } else if findings.is_empty() {
+            let fix = "Add a pager to the alertmanager.yml, and a route to it.";
+            findings.push(Finding::failed("no route leads to an integration", fix));
+        }
+        findings
+    }
+
+    fn judge(&self, integration: &RoutedIntegration, versions: Option<&Versions>) -> Finding {
+        let (id, unused) = (&integration.id, IntegrationCounts::default());
+        let name = integration_name(id);
+        let counts = self.counts.get(id).unwrap_or(&unused);
+        if let Err(problem) = &integration.settings {
+            return Finding::failed(format!("{name} is unusable: {problem}"), "");
+        }
+        if let Some(streak) = &counts.failure_streak {
+            return Finding::failed(format!("{name} is failing: {}", streak.error), REPAIR);
+        }
+        let delivered = |at| Finding::ok(format!("{name} delivered {}", ago(self.now, at)));
+        let Some(versions) = versions else {
+            let idle = || Finding::ok(format!("{name} has not failed"));
+            return counts.succeeded_at.map_or_else(idle, delivered);
         };
-        let since = known
-            .filter(|known| known.hash == hash)
-            .map_or_else(|| now.unix_millis(), |it| it.since);
-        if needs_delivery {
-            versions.insert(id.name(), SettingsVersion { hash, since });
+        let Some(at) = counts.succeeded_at else {
+            return Finding::unknown(format!("{name} has never delivered"), DRILL);
+        };
+        if !versions.get(&id.name()).is_some_and(|version| version.has_delivered_at(at)) {
+            let message = format!("{name} has not delivered with its present settings");
+            return Finding::unknown(message, DRILL).keeping_heartbeat();
         }
-        let counts = counts.get(id);
-        let streak = counts.and_then(|counts| counts.failure_streak.as_ref());
-        match (streak, counts.and_then(|counts| counts.succeeded_at)) {
-            (Some(streak), _) => findings.push(Finding::failed(
-                format!("{name} is failing: {}", streak.error),
-                "Repair it, and run `tocsin check --drill`.",
-            )),
-            (None, Some(at)) if !needs_delivery || at.unix_millis() >= since => {
-                working.push(format!("{name} delivered {}", ago(now, at)));
-            }
-            (None, _) if !needs_delivery => working.push(format!("{name} has not failed")),
-            (None, None) => {
-                findings.push(Finding::unknown(format!("{name} has never delivered"), DRILL));
-            }
-            (None, Some(_)) => findings.push(Finding::unknown(
-                format!("{name} has not delivered with its present settings"),
-                DRILL,
-            )),
-        }
-    }
-    if !working.is_empty() {
-        findings.push(Finding::ok(list(working)));
-    } else if findings.is_empty() {
-        let fix = "Add a pager to the alertmanager.yml, and a route to it.";
-        findings.push(Finding::failed("no route leads to an integration", fix));
-    }
-    findings
-}
-
-/// The receivers by name, and the files that the configuration names by path.
-struct Index<'a> {
-    config: &'a Config,
-    receivers: HashMap<&'a str, &'a ReceiverConfig>,
-    files: HashMap<&'a str, &'a FileReference>,
-}
-
-impl<'a> Index<'a> {
-    fn new(config: &'a Config) -> Self {
-        let files = config.remarks().flat_map(|remarks| &remarks.files);
-        Self {
-            config,
-            receivers: config.receivers().map(|it| (it.name.as_str(), it)).collect(),
-            files: files.filter_map(|file| Some((file.path.to_str()?, file))).collect(),
-        }
-    }
-
-    /// Hashes an integration's settings and the secrets in its files. Fails if a file is unusable.
-    fn hash_settings(&self, id: &IntegrationId) -> Result<String, String> {
-        let receiver = self.receivers.get(&*id.receiver).into_iter();
-        let mut integrations = receiver.flat_map(|receiver| &receiver.integrations);
-        let integration = integrations.find(|it| *it.kind == *id.kind && it.index == id.index);
-        let settings = integration.map(|it| it.all_settings());
-        // An integration can inherit a file from `global`, so its files are found by their paths.
-        let text = serde_json::to_string(&settings).unwrap_or_default();
-        let mut secrets = Vec::new();
-        for file in text.split('"').filter_map(|part| self.files.get(part)) {
-            if let Some(warning) = referenced_files::check(file).pop() {
-                return Err(self.config.redact(&warning.message));
-            }
-            // Reading a pipe could block.
-            if file.role == FileRole::Secret && file.path.is_file() {
-                secrets.push(text_file::read(&file.path).unwrap_or_default().trim().to_owned());
-            }
-        }
-        Ok(ConfigHash::of(&(settings, secrets)).to_string())
+        delivered(at)
     }
 }

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Timestamp, format_duration, printable_line};
+use crate::model::{
+    ConfirmationSubject, IntegrationId, Timestamp, format_duration, printable_line,
+};
 
 /// How many items a message names.
 const MAX_NAMED: usize = 5;
@@ -26,11 +28,20 @@ pub struct Finding {
     pub message: String,
     /// What to change. May be empty.
     pub fix: String,
+    /// Whether the heartbeat continues although this does not pass.
+    #[serde(skip)]
+    keeps_heartbeat: bool,
 }
 
 impl Finding {
     fn new(status: LinkStatus, message: impl AsRef<str>, fix: &str) -> Self {
-        Self { status, message: printable_line(message.as_ref()), fix: printable_line(fix) }
+        let (message, fix) = (printable_line(message.as_ref()), printable_line(fix));
+        Self { status, message, fix, keeps_heartbeat: status <= LinkStatus::Warning }
+    }
+
+    /// Marks a lack of proof that is no reason to wake anyone.
+    pub(super) fn keeping_heartbeat(self) -> Self {
+        Self { keeps_heartbeat: true, ..self }
     }
 
     pub(super) fn ok(message: impl AsRef<str>) -> Self {
@@ -80,6 +91,9 @@ pub struct Verdict {
     pub summary: String,
     pub checked_at: String,
     pub links: Vec<Link>,
+    /// While alerts are overdue, misrouted or stranded: the cause, and what the fallback has sent.
+    #[serde(default)]
+    pub lapse: Option<String>,
 }
 
 impl Verdict {
@@ -94,7 +108,12 @@ impl Verdict {
             summary: reason.unwrap_or_else(|| promise.to_owned()),
             checked_at: now.to_rfc3339_millis(),
             links,
+            lapse: None,
         }
+    }
+
+    pub(super) fn keeps_heartbeat(&self) -> bool {
+        self.links.iter().flat_map(|link| &link.findings).all(|finding| finding.keeps_heartbeat)
     }
 
     /// The first line of `tocsin check`.
@@ -119,6 +138,16 @@ pub(super) fn ago(now: Timestamp, at: Timestamp) -> String {
     let seconds = now.since(at).as_secs();
     let unit = [86_400, 3_600, 60].into_iter().find(|unit| seconds >= *unit).unwrap_or(1);
     format!("{} ago", format_duration(Duration::from_secs(seconds / unit * unit)))
+}
+
+/// Such as `1 rule` or `2 rules`.
+pub(super) fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Such as `oncall (pagerduty)`.
+pub(super) fn integration_name(id: &IntegrationId) -> String {
+    ConfirmationSubject::Integration(id.clone()).to_string()
 }
 
 /// Joins the first few items, and counts the rest.

@@ -100,7 +100,7 @@ impl Handle {
         lines
     }
 
-    fn fallback_name_warning(&self) -> Option<&'static str> {
+    pub(crate) fn fallback_name_warning(&self) -> Option<&'static str> {
         let prepared = self.prepared.borrow();
         fallback_name::warning(prepared.plan.as_ref()?.definition().options.fallback_name.as_ref()?)
     }
@@ -197,14 +197,21 @@ impl Handle {
     }
 
     fn escalations_state(&self) -> Option<String> {
+        let plan = self.prepared.borrow().plan.clone()?;
+        if plan.definition().escalations.is_empty() {
+            return None;
+        }
+        let broken = self.broken_escalations().join("; ");
+        Some(if broken.is_empty() { "no rule is broken".to_owned() } else { broken })
+    }
+
+    pub(crate) fn broken_escalations(&self) -> Vec<String> {
         let prepared = self.prepared.borrow();
-        let plan =
-            prepared.plan.as_ref().filter(|plan| !plan.definition().escalations.is_empty())?;
-        let broken = plan.broken_escalations().map(|(rule, name)| {
+        let broken = prepared.plan.iter().flat_map(|plan| plan.broken_escalations());
+        let lines = broken.map(|(rule, name)| {
             format!("the rule at {}:{} names the unknown receiver {name:?}", rule.file, rule.line)
         });
-        let broken = broken.collect::<Vec<_>>().join("; ");
-        Some(if broken.is_empty() { "no rule is broken".to_owned() } else { broken })
+        lines.collect()
     }
 
     fn history_state(&self) -> String {

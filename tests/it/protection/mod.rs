@@ -1,9 +1,11 @@
 //! `--prometheus.url` and `tocsin check`.
 
 mod changes;
+mod heartbeat;
 mod mistakes;
 mod modes;
 mod recipe;
+mod setup;
 
 use std::time::Duration;
 

@@ -1,0 +1,119 @@
+//! The links about tocsin itself: its mode, configuration, peers and storage.
+//!
+//! `/-/ready?verbose` describes each component. Every problem that it shows there is a finding here.
+
+use std::path::Path;
+
+use rustix::fs::{Access, access};
+use rustix::io::Errno;
+
+use super::flags;
+use super::verdict::Finding;
+use crate::daemon::reload::delivery::PreparedDelivery;
+use crate::daemon::{Handle, Options};
+use crate::forward::QueueView;
+
+/// Fails in the modes that never notify.
+pub(super) fn mode(prepared: &PreparedDelivery) -> Vec<Finding> {
+    if prepared.is_shadow() {
+        let fix = "Remove --delivery.local=shadow when the trial is over.";
+        vec![Finding::failed("a shadow sends no notifications", fix)]
+    } else if prepared.plan.is_none() {
+        let fix = "Pass an alertmanager.yml with a pager in --config.file.";
+        vec![Finding::failed("a sidecar without a fallback pages no one", fix)]
+    } else {
+        Vec::new()
+    }
+}
+
+pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for mistake in flags::mistakes(options) {
+        findings.push(Finding::failed(mistake, "Correct the flag, and restart tocsin."));
+    }
+    if daemon.has_failed_reload() {
+        let message = "the last reload failed, so tocsin would not start with the present files";
+        findings.push(Finding::warning(message, "Run `tocsin check-config`."));
+    }
+    if let Some(warning) = daemon.fallback_name_warning() {
+        findings.push(Finding::warning(warning, ""));
+    }
+    for problem in daemon.broken_escalations() {
+        findings.push(Finding::warning(problem, "Correct the escalation rule."));
+    }
+    findings
+}
+
+/// The problems of the Alertmanagers that make no request fail.
+pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for queue in queues {
+        for warning in &queue.warnings {
+            findings.push(Finding::warning(format!("{}: {warning}", queue.alertmanager), ""));
+        }
+    }
+    for failure in daemon.discovery_failures.current() {
+        let message = format!("discovery fails: {}: {}", failure.source, failure.error);
+        findings.push(Finding::warning(message, ""));
+    }
+    for warning in daemon.upstream.warnings() {
+        findings.push(Finding::warning(format!("silences: {warning}"), ""));
+    }
+    findings
+}
+
+pub(super) fn peers(daemon: &Handle, options: &Options) -> Vec<Finding> {
+    let Some(cluster) = daemon.cluster() else { return Vec::new() };
+    let count = cluster.members.len();
+    if count == 1 && !options.cluster.peers.is_empty() {
+        return vec![Finding::warning(
+            "no other peer is connected, so notifications may be sent twice",
+            "Check --cluster.peer, and that the peers can reach each other's cluster port.",
+        )];
+    }
+    vec![Finding::ok(format!("{count} in the cluster"))]
+}
+
+/// This blocks on the disk.
+pub(super) fn storage(daemon: &Handle, directory: &Path) -> Vec<Finding> {
+    let state = daemon.journal_state();
+    if !daemon.is_durable() {
+        return vec![Finding::failed(state, &storage_advice(directory))];
+    }
+    let mut findings = vec![Finding::ok(state)];
+    if let Some(error) = daemon.history().and_then(|history| history.health().error) {
+        findings.push(Finding::warning(format!("the history is not recording: {error}"), ""));
+    }
+    if let Some(files) = daemon.unreadable.borrow().describe() {
+        findings.push(Finding::warning(format!("unreadable files: {files}"), ""));
+    }
+    findings
+}
+
+/// Asks the file system why the journal cannot be written.
+fn storage_advice(directory: &Path) -> String {
+    let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
+    // tocsin creates what is missing, so the nearest directory that exists decides.
+    for path in directory.join("journal").ancestors() {
+        let path_text = path.display();
+        match access(path, Access::WRITE_OK | Access::EXEC_OK) {
+            Err(Errno::NOENT) => {}
+            // A path below a closed directory seems closed itself.
+            Err(Errno::ACCESS) if !path.exists() => {}
+            Err(Errno::ACCESS | Errno::PERM) => {
+                let user = rustix::process::getuid().as_raw();
+                return format!(
+                    "Let tocsin's user (UID {user}) write to {path_text}, or change --storage.path."
+                );
+            }
+            Err(Errno::ROFS) => {
+                return format!(
+                    "{path_text} is on a read-only file system. Mount a writable volume at \
+                     --storage.path."
+                );
+            }
+            _ => break,
+        }
+    }
+    "Free space in --storage.path, or repair its disk.".to_owned()
+}
