@@ -58,12 +58,16 @@ impl Checker<'_> {
         for route in file.route.walk() {
             for (name, source) in &route.labels {
                 let key = format!("labels.{name}");
-                match templates
-                    .text(source)
-                    .and_then(|template| template.check().map(|()| template))
-                {
-                    Ok(template) => self.template(&route.position, &key, &template),
-                    Err(error) => self.invalid_template(&route.position, &key, error.to_string()),
+                let template = match templates.text(source) {
+                    Ok(template) => template,
+                    Err(error) => {
+                        self.warn(WarningCode::InvalidTemplate, &route.position, &key, &error);
+                        continue;
+                    }
+                };
+                match template.check() {
+                    Ok(()) => self.template(&route.position, &key, &template),
+                    Err(error) => self.missing_template(&route.position, &key, error.to_string()),
                 }
             }
         }
@@ -102,7 +106,13 @@ impl Checker<'_> {
             self.warn(WarningCode::BrokenIntegration, position, &key, &reason);
         }
         for invalid in integration.broken_templates() {
-            self.invalid_template(position, &key(&invalid.field), invalid.error);
+            let key = key(&invalid.field);
+            // A template that parses is broken only by a call to an undefined one.
+            if integration.templates().any(|(field, _)| field == &*invalid.field) {
+                self.missing_template(position, &key, invalid.error);
+            } else {
+                self.warn(WarningCode::InvalidTemplate, position, &key, &invalid.error);
+            }
         }
         for (field, template) in integration.templates() {
             self.template(position, &key(field), template);
@@ -110,11 +120,9 @@ impl Checker<'_> {
     }
 
     /// A pattern may match nothing, so it is named only when a template is missing.
-    fn invalid_template(&mut self, position: &Position, key: &str, mut error: String) {
-        if error.contains(": template \"") && error.ends_with(" not defined") {
-            let empty = self.patterns.iter().filter(|pattern| glob::files(pattern).is_empty());
-            error.extend(empty.map(|pattern| format!("; {} matches no file", pattern.display())));
-        }
+    fn missing_template(&mut self, position: &Position, key: &str, mut error: String) {
+        let empty = self.patterns.iter().filter(|pattern| glob::files(pattern).is_empty());
+        error.extend(empty.map(|pattern| format!("; {} matches no file", pattern.display())));
         self.warn(WarningCode::InvalidTemplate, position, key, &error);
     }
 
