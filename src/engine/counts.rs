@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::engine::Engine;
-use crate::model::{EscalateWhen, FailureReason, IntegrationId, Suppression, Timestamp};
+use crate::model::{
+    DeliveryOutcome, EscalateWhen, FailureReason, IntegrationId, Suppression, Timestamp,
+};
 
 /// How long an integration stays failing once nothing is pending for it.
 const FAILURE_RETENTION: Duration = Duration::from_hours(1);
@@ -46,6 +48,30 @@ pub struct IntegrationCounts {
     pub succeeded_at: Option<Timestamp>,
     /// The failures since then.
     pub failure_streak: Option<FailureStreak>,
+    /// The latest result, if it is a failure. Unlike the streak, it does not expire.
+    pub last_failure: Option<LastFailure>,
+}
+
+/// A failed request or receiver test.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LastFailure {
+    pub at: Timestamp,
+    pub reason: FailureReason,
+    /// Whether the request was rejected in a way that a retry cannot fix.
+    pub is_permanent: bool,
+    pub error: String,
+}
+
+impl LastFailure {
+    /// `None` for a success.
+    pub(super) fn of(outcome: &DeliveryOutcome, at: Timestamp) -> Option<Self> {
+        Some(Self {
+            at,
+            reason: outcome.reason()?,
+            is_permanent: matches!(outcome, DeliveryOutcome::Failed { .. }),
+            error: outcome.error()?.to_owned(),
+        })
+    }
 }
 
 /// Consecutive failed requests to an integration.
@@ -80,32 +106,38 @@ impl FailureStreak {
 }
 
 impl IntegrationCounts {
-    /// Counts a finished request. `error` is `None` for a success.
-    pub(super) fn add_request(&mut self, error: Option<&str>, now: Timestamp) {
+    /// Counts a finished request. `failure` is `None` for a success.
+    pub(super) fn add_request(&mut self, failure: Option<LastFailure>, now: Timestamp) {
         self.requests += 1;
-        self.requests_failed += u64::from(error.is_some());
-        self.add_result(error, now);
+        self.requests_failed += u64::from(failure.is_some());
+        self.add_result(failure, now);
     }
 
-    fn add_result(&mut self, error: Option<&str>, now: Timestamp) {
-        let Some(error) = error else {
+    fn add_result(&mut self, failure: Option<LastFailure>, now: Timestamp) {
+        if let Some(failure) = &failure {
+            let streak = self.failure_streak.get_or_insert_with(|| FailureStreak::new(now));
+            streak.requests += 1;
+            streak.failed_at = now;
+            streak.error.clone_from(&failure.error);
+        } else {
             self.succeeded_at = Some(now);
             self.failure_streak = None;
-            return;
-        };
-        let streak = self.failure_streak.get_or_insert_with(|| FailureStreak::new(now));
-        streak.requests += 1;
-        streak.failed_at = now;
-        error.clone_into(&mut streak.error);
+        }
+        self.last_failure = failure;
     }
 }
 
 /// No decision depends on whether an integration is failing, so the journal records none of this.
 impl Engine {
     /// Records the result of a receiver test. It does not count as a notification.
-    pub fn count_test(&mut self, now: Timestamp, integration: IntegrationId, error: Option<&str>) {
+    pub fn count_test(
+        &mut self,
+        now: Timestamp,
+        integration: IntegrationId,
+        outcome: &DeliveryOutcome,
+    ) {
         let counts = self.delivery.counts.integrations.entry(integration).or_default();
-        counts.add_result(error, now);
+        counts.add_result(LastFailure::of(outcome, now), now);
         if let Some(streak) = &mut counts.failure_streak {
             streak.has_failed_test = true;
         }
@@ -123,6 +155,16 @@ impl Engine {
         let mut streaks = streak.into_iter().chain(counts.failure_streak.take());
         counts.failure_streak = streaks.find(|streak| Some(streak.failed_at) >= succeeded_at);
         counts.succeeded_at = succeeded_at;
+        counts.last_failure.take_if(|failure| Some(failure.at) < succeeded_at);
+    }
+
+    /// Restores an integration's last failure from before a restart, unless a later result is known.
+    pub fn restore_failure(&mut self, integration: IntegrationId, failure: LastFailure) {
+        let counts = self.delivery.counts.integrations.entry(integration).or_default();
+        let failed_at = counts.last_failure.as_ref().map(|known| known.at);
+        if Some(failure.at) >= counts.succeeded_at.max(failed_at) {
+            counts.last_failure = Some(failure);
+        }
     }
 
     /// Ends the failures of integrations for which nothing has been pending for an hour, because no

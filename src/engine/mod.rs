@@ -41,7 +41,7 @@ pub use confirm::confirmer::{
     ConfirmSettings, ConfirmationCounts, ConfirmationStates, Confirmer, Decision,
 };
 pub use confirm::source::{ListedAlert, Reading};
-pub use counts::{FailureStreak, IntegrationCounts, PipelineCounts};
+pub use counts::{FailureStreak, IntegrationCounts, LastFailure, PipelineCounts};
 pub use decision::{DecisionReason, FiringDecision};
 pub use dispatch::batch::sort_alerts;
 pub use dispatch::fallback::status::DeliveryRole;

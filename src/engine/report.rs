@@ -7,8 +7,9 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::decision::FiringDecision;
 use crate::model::{
-    Alert, Change, Confirmation, DeliveryId, Destination, Fingerprint, IntegrationId, LabelSet,
-    NotificationReason, Outcome, Silence, Suppression, Timestamp, UpstreamNotification,
+    Alert, Change, Confirmation, DeliveryId, Destination, FailureReason, Fingerprint,
+    IntegrationId, LabelSet, NotificationReason, Outcome, Silence, Suppression, Timestamp,
+    UpstreamNotification,
 };
 
 /// How much is reported.
@@ -223,6 +224,7 @@ pub enum RequestStatus {
     Accepted,
     Failed {
         error: String,
+        reason: FailureReason,
         is_retried: bool,
         /// Whether a request may have arrived anyway.
         unconfirmed: bool,

@@ -10,10 +10,10 @@ use tracing::{error, info};
 use super::bisect::Bisector;
 use super::chain::PeerInfo;
 use super::observed::Observed;
-use super::post::PostVerdict;
+use super::post::{ForwardError, PostVerdict};
 use super::queue::Queue;
 use crate::backoff::Backoff;
-use crate::model::{AlertId, Destination, PendingAlerts, Sequence, Timestamp};
+use crate::model::{AlertId, Destination, FailureReason, PendingAlerts, Sequence, Timestamp};
 
 /// Backoff after a failed request. The cap is low so that a recovered Alertmanager gets alerts
 /// soon.
@@ -39,6 +39,20 @@ pub struct LastResponse {
     pub delivered: bool,
     /// Empty if the request was accepted.
     pub error: String,
+    /// `None` if the request was accepted.
+    #[serde(skip)]
+    pub reason: Option<FailureReason>,
+}
+
+impl LastResponse {
+    pub(super) fn new(at: Timestamp, error: Option<&ForwardError>) -> Self {
+        Self {
+            at: at.to_rfc3339_millis(),
+            delivered: error.is_none(),
+            error: error.map(|error| error.message.clone()).unwrap_or_default(),
+            reason: error.map(|error| error.reason),
+        }
+    }
 }
 
 /// The task that is running for an Alertmanager.
@@ -357,17 +371,17 @@ impl Alertmanager {
                 self.bisector.record_success(&batch.ids, instant);
                 return None;
             }
-            PostVerdict::Rejected { reason, permanent } => {
+            PostVerdict::Rejected { error, permanent } => {
                 self.mark_healthy(now);
                 let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
                 if permanent || rejected.is_some() {
                     self.mark_unblocked();
                 } else {
-                    self.mark_blocked(&reason, now, instant);
+                    self.mark_blocked(&error, now, instant);
                 }
-                (reason, rejected)
+                (error.message, rejected)
             }
-            PostVerdict::Failed { reason, is_server_error, retry_after } => {
+            PostVerdict::Failed { error, is_server_error, retry_after } => {
                 let rejected = if is_server_error {
                     self.put_back(batch.ids, now, instant);
                     None
@@ -381,12 +395,12 @@ impl Alertmanager {
                 };
                 let requested = retry_after.unwrap_or_default().min(MAX_RETRY_AFTER);
                 self.mark_failed(
-                    &reason,
+                    &error.message,
                     now,
                     BACKOFF.delay(self.failures, jitter).max(requested),
                     instant,
                 );
-                (reason, rejected)
+                (error.message, rejected)
             }
         };
         rejected.map(|(id, is_repeat)| RejectedAlert { id, sequence, reason, is_repeat })
@@ -409,18 +423,17 @@ impl Alertmanager {
         self.outage_logged_at = None;
     }
 
-    fn mark_blocked(&mut self, reason: &str, now: Timestamp, instant: Instant) {
+    fn mark_blocked(&mut self, error: &ForwardError, now: Timestamp, instant: Instant) {
         if instant < *self.blocked_check_at.get_or_insert(instant + BLOCKED_AFTER) {
             return;
         }
         self.blocked_check_at = Some(instant + OUTAGE_LOG_INTERVAL);
-        let (at, error) = (now.to_rfc3339_millis(), reason.to_owned());
-        self.blocked = Some(LastResponse { at, delivered: false, error });
+        self.blocked = Some(LastResponse::new(now, Some(error)));
         error!(
             component = "notifier",
             alertmanager = %self.destination.url,
             count = self.len(),
-            err = reason,
+            err = error.message,
             "Only empty pushes are accepted; retrying. Check any proxy or firewall in between"
         );
     }

@@ -9,10 +9,12 @@ use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
-use super::post::{Api, BoxFuture, Post, PostError, PostRequest, PostResponse, StatusResponse};
+use super::post::{
+    Api, BoxFuture, ForwardError, Post, PostError, PostRequest, PostResponse, StatusResponse,
+};
 use crate::blocking::run_sized;
 use crate::config::{AlertmanagerConfig, parse_url};
-use crate::model::{GettableAlert, LabelSet, Timestamp};
+use crate::model::{FailureReason, GettableAlert, LabelSet, Timestamp};
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response, SendError};
 
 /// Timeout of a status request. A target that does not respond to it may still accept alerts.
@@ -70,7 +72,9 @@ impl Post for HttpPost {
         let (client, clock, skip_status) =
             (self.client.clone(), self.clock, self.skip_status.clone());
         Box::pin(async move {
-            let failed = |error: &dyn std::fmt::Display| PostError::Failed(error.to_string());
+            let failed = |error: &dyn std::fmt::Display| {
+                PostError::Failed(ForwardError::new(FailureReason::Other, error.to_string()))
+            };
             let url = parse_url(&request.url).map_err(|error| failed(&error))?;
             let path = HeaderValue::from_str(&request.path).map_err(|error| failed(&error))?;
             let mut post = Request::new(Method::POST, url, request.timeout);
@@ -83,7 +87,7 @@ impl Post for HttpPost {
                 SendError::NoConnection => PostError::NoConnection,
                 error => {
                     skip_status.set(request.url, Instant::now());
-                    failed(&error)
+                    PostError::Failed(error.into())
                 }
             })?;
             Ok(PostResponse {
@@ -102,7 +106,7 @@ impl Post for HttpPost {
         &self,
         url: Arc<str>,
         timeout: Duration,
-    ) -> BoxFuture<Result<StatusResponse, String>> {
+    ) -> BoxFuture<Result<StatusResponse, ForwardError>> {
         let (client, clock, skip_status) =
             (self.client.clone(), self.clock, self.skip_status.clone());
         Box::pin(async move {
@@ -120,7 +124,7 @@ impl Post for HttpPost {
                         .date()
                         .map(|date| date.unix_seconds() - clock().unix_seconds()),
                 }),
-                Err(error) if error.is_unreachable() => Err(error.to_string()),
+                Err(error) if error.is_unreachable() => Err(error.into()),
                 Err(_no_response) => {
                     skip_status.set(url, Instant::now() + STATUS_SKIP_PERIOD);
                     Ok(StatusResponse::default())

@@ -22,12 +22,12 @@ use self::state::{Recipient, SendResult, State, TaskResult};
 use super::alertmanager::{Batch, InFlight, Step};
 use super::json::JsonCache;
 use super::metrics::Metrics;
-use super::post::{PostError, PostRequest, PostResponse, PostVerdict};
+use super::post::{ForwardError, PostError, PostRequest, PostResponse, PostVerdict};
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::discovery::TargetSets;
 use crate::model::{
-    Accepted, AlertId, Destination, ForwardOutcome, Outcome, Suppression, Timestamp,
+    Accepted, AlertId, Destination, FailureReason, ForwardOutcome, Outcome, Suppression, Timestamp,
 };
 
 /// How many alerts may wait for the manager's task, which never blocks on an Alertmanager. Any
@@ -420,9 +420,11 @@ impl Manager {
                 interrupted => return interrupted,
             };
         }
-        let response: Result<PostResponse, String> = response.map_err(|error| match error {
-            PostError::NoConnection => "no connection is open".to_owned(),
-            PostError::Failed(reason) => reason,
+        let response: Result<PostResponse, ForwardError> = response.map_err(|error| match error {
+            PostError::NoConnection => {
+                ForwardError::new(FailureReason::Unreachable, "no connection is open")
+            }
+            PostError::Failed(error) => error,
         });
         let verdict = PostVerdict::of(&response, to.observed.trust());
         SendResult::Responded {
@@ -441,7 +443,7 @@ impl Manager {
         path: Arc<str>,
     ) -> SendResult {
         let SendResult::Responded {
-            verdict: PostVerdict::Failed { reason, is_server_error: false, .. },
+            verdict: PostVerdict::Failed { error, is_server_error: false, .. },
             tocsin,
             took,
         } = sent
@@ -455,8 +457,8 @@ impl Manager {
             SendResult::Responded {
                 verdict: PostVerdict::Failed { is_server_error, retry_after, .. },
                 ..
-            } => PostVerdict::Failed { reason, is_server_error, retry_after },
-            SendResult::Responded { .. } => PostVerdict::Rejected { reason, permanent: false },
+            } => PostVerdict::Failed { error, is_server_error, retry_after },
+            SendResult::Responded { .. } => PostVerdict::Rejected { error, permanent: false },
             // The Alertmanager is unreachable or has restarted.
             other => return other,
         };

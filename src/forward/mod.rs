@@ -31,7 +31,7 @@ pub use known_targets::KnownTargets;
 pub use manager::Manager;
 pub use metrics::Metrics;
 #[cfg(test)]
-pub use post::{Api, PostError, PostRequest, PostResponse, StatusResponse};
+pub use post::{Api, ForwardError, PostError, PostRequest, PostResponse, StatusResponse};
 pub use post::{BoxFuture, Post};
 pub use store::{Options, Prepared, Store};
 pub use target::{alertmanagers_from_group, is_own};

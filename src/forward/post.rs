@@ -10,7 +10,8 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::chain::PeerInfo;
-use crate::model::{LabelSet, Timestamp};
+use crate::model::{FailureReason, LabelSet, Timestamp};
+use crate::net::SendError;
 
 /// The return type of async methods in traits that are used as `dyn`.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -80,13 +81,32 @@ pub(super) enum Trust {
     Replaced,
 }
 
+/// A failed request to an Alertmanager.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ForwardError {
+    pub reason: FailureReason,
+    pub message: String,
+}
+
+impl ForwardError {
+    pub fn new(reason: FailureReason, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into() }
+    }
+}
+
+impl From<SendError> for ForwardError {
+    fn from(error: SendError) -> Self {
+        Self::new(error.reason(), error.to_string())
+    }
+}
+
 /// Why a request got no response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PostError {
     /// No connection is open, and the request may not open one. Nothing was sent.
     NoConnection,
     /// Any other error.
-    Failed(String),
+    Failed(ForwardError),
 }
 
 /// The client for the Alertmanagers of a set. Tests replace it with a mock.
@@ -95,8 +115,11 @@ pub trait Post: Send + Sync {
     fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>>;
 
     /// Reads the status of the target behind a push URL. Returns an error if it is unreachable.
-    fn status(&self, url: Arc<str>, timeout: Duration)
-    -> BoxFuture<Result<StatusResponse, String>>;
+    fn status(
+        &self,
+        url: Arc<str>,
+        timeout: Duration,
+    ) -> BoxFuture<Result<StatusResponse, ForwardError>>;
 
     /// Reads the Alertmanager's firing alerts and the `updatedAt` of each. Empty on any error.
     fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>>;
@@ -116,53 +139,51 @@ pub(super) enum PostVerdict {
     /// The target is a tocsin that the alerts came through, so it has them already.
     Looped,
     /// The Alertmanager is up but rejects this batch. `permanent` if the status blames the alerts.
-    Rejected { reason: String, permanent: bool },
+    Rejected { error: ForwardError, permanent: bool },
     /// The request failed. Unless `is_server_error`, the batch may be the cause.
-    Failed { reason: String, is_server_error: bool, retry_after: Option<Duration> },
+    Failed { error: ForwardError, is_server_error: bool, retry_after: Option<Duration> },
 }
 
 impl PostVerdict {
     /// Classifies a response. The client does not follow redirects 301 to 303, which would turn the
     /// POST into a GET without the alerts, so those are failures. So is a 2xx from something
     /// that is not an Alertmanager.
-    pub(super) fn of(response: &Result<PostResponse, String>, trust: Trust) -> Self {
-        let failed = |reason: &str| Self::Failed {
-            reason: reason.to_owned(),
-            is_server_error: false,
-            retry_after: None,
-        };
+    pub(super) fn of(response: &Result<PostResponse, ForwardError>, trust: Trust) -> Self {
+        let failed = |error| Self::Failed { error, is_server_error: false, retry_after: None };
         let response = match response {
             Ok(response) => response,
-            Err(reason) => return failed(reason),
+            Err(error) => return failed(error.clone()),
         };
-        let mut reason = format!("bad response status {}", response.status_text);
+        let mut message = format!("bad response status {}", response.status_text);
         // The body of a 404, like a proxy's error page, only repeats the status.
         if response.status == 404 {
-            reason.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
+            message.push_str("; if the Alertmanager has a route prefix, set path_prefix to it");
         } else if !response.is_web_page && !response.body.trim().is_empty() {
-            reason.push_str(": ");
-            reason.extend(response.body.trim().chars().take(500));
+            message.push_str(": ");
+            message.extend(response.body.trim().chars().take(500));
         }
+        let reason = FailureReason::of_status(response.status, response.retry_after.is_some());
+        let error = ForwardError::new(reason, message);
         // A proxy may add a default type to an Alertmanager's empty response. A 204 has no content
         // for the type to describe.
         let is_web_page = response.is_web_page
             || (response.has_html_type && response.status != 204 && trust == Trust::Unverified);
         match response.status {
             200..300 if is_web_page || trust == Trust::Replaced => {
-                let reason = if is_web_page {
+                let message = if is_web_page {
                     "the response is a web page; is a proxy asking for a login?"
                 } else {
                     "the target has stopped serving /api/v2/status; is a proxy responding in its \
                      place? If you replaced the Alertmanager, stop tocsin and delete targets.json \
                      in --storage.path"
                 };
-                failed(reason)
+                failed(ForwardError::new(FailureReason::Unrecognized, message))
             }
             200..300 => Self::Delivered,
             508 if response.tocsin.is_some() => Self::Looped,
-            400 | 413 | 422 => Self::Rejected { reason, permanent: true },
+            400 | 413 | 422 => Self::Rejected { error, permanent: true },
             status => Self::Failed {
-                reason,
+                error,
                 is_server_error: status == 429 || response.retry_after.is_some(),
                 retry_after: response.retry_after,
             },

@@ -23,8 +23,9 @@ use crate::engine::{
 };
 use crate::model::{
     Alert, Change, Confirmation, ConfirmationState, ConfirmationSubject, DeliveryId, Destination,
-    IntegrationId, LabelSet, MatcherMode, NotificationReason, Outcome, Receipt, Silence,
-    SilenceMatcher, Suppression, Timestamp, UpstreamMute, UpstreamNotification, hash_labels,
+    FailureReason, IntegrationId, LabelSet, MatcherMode, NotificationReason, Outcome, Receipt,
+    Silence, SilenceMatcher, Suppression, Timestamp, UpstreamMute, UpstreamNotification,
+    hash_labels,
 };
 
 const NOW: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
@@ -250,8 +251,12 @@ fn an_in_flight_request_is_pending_and_fails_at_restart() {
     let history = start(directory.path());
     history.record([notified(1, 30, "Disk", RequestStatus::InFlight)]);
     assert_eq!(outcomes(&history, &Search::default(), 1), [entry("pending", "on its way")]);
-    let failed =
-        RequestStatus::Failed { error: "503".to_owned(), is_retried: true, unconfirmed: false };
+    let failed = RequestStatus::Failed {
+        error: "503".to_owned(),
+        reason: FailureReason::ServerError,
+        is_retried: true,
+        unconfirmed: false,
+    };
     history.record([notified(1, 31, "Disk", failed)]);
     history.record([notified(2, 31, "Other", RequestStatus::InFlight)]);
     assert_eq!(outcomes(&history, &Search::default(), 2)[1], entry("failed", "503"));
@@ -415,6 +420,7 @@ fn simultaneous_failures_keep_separate_reasons() {
             "Disk",
             RequestStatus::Failed {
                 error: error.to_owned(),
+                reason: FailureReason::ServerError,
                 is_retried: false,
                 unconfirmed: false,
             },

@@ -11,6 +11,7 @@ mod duration;
 mod encoding;
 mod endpoint;
 mod escalation;
+mod failure;
 mod fingerprint;
 mod group_by;
 mod hashed;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::{Alert, Fingerprint, IntegrationId, LabelSet, ReceiverData, Timestamp};
+use super::{Alert, FailureReason, Fingerprint, IntegrationId, LabelSet, ReceiverData, Timestamp};
 
 /// Identifies all attempts to send one notification to one integration. Never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -105,51 +105,6 @@ impl Notification {
     }
 }
 
-/// Why a delivery failed: the label `reason` of `alertmanager_notifications_failed_total`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum FailureReason {
-    /// Anything else, such as a refused connection.
-    Other,
-    /// A 4xx response other than those below.
-    ClientError,
-    /// A 5xx response.
-    ServerError,
-    /// tocsin shut down or reloaded.
-    ContextCanceled,
-    /// The flush timed out before any attempt failed.
-    ContextDeadlineExceeded,
-    /// 401 or 403.
-    AuthError,
-    /// 429.
-    RateLimited,
-}
-
-impl FailureReason {
-    /// All reasons, for initializing metrics.
-    pub const ALL: [Self; 7] = [
-        Self::Other,
-        Self::ClientError,
-        Self::ServerError,
-        Self::ContextCanceled,
-        Self::ContextDeadlineExceeded,
-        Self::AuthError,
-        Self::RateLimited,
-    ];
-
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Other => "other",
-            Self::ClientError => "clientError",
-            Self::ServerError => "serverError",
-            Self::ContextCanceled => "contextCanceled",
-            Self::ContextDeadlineExceeded => "contextDeadlineExceeded",
-            Self::AuthError => "authError",
-            Self::RateLimited => "rateLimited",
-        }
-    }
-}
-
 /// The service's response to an attempt, for display only.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receipt {
@@ -206,21 +161,21 @@ pub enum DeliveryOutcome {
 }
 
 impl DeliveryOutcome {
-    /// Starts the error of a 2xx response that is not in the service's format.
-    pub(crate) const UNRECOGNIZED: &str = "unrecognized response: ";
-
-    /// Returns true for such a response. The service may have delivered the message.
-    pub(crate) fn is_unrecognized(&self) -> bool {
-        self.error().is_some_and(|error| error.starts_with(Self::UNRECOGNIZED))
+    /// Why the attempt failed.
+    #[must_use]
+    pub fn reason(&self) -> Option<FailureReason> {
+        match self {
+            Self::Delivered(_) => None,
+            Self::Retry { reason, .. } | Self::Failed { reason, .. } => Some(*reason),
+        }
     }
 
-    /// For a 429, or a 503 with `Retry-After`, how long the service asks to wait.
+    /// For a rate limit, how long the service asks to wait.
     pub(crate) fn rate_limit(&self) -> Option<Duration> {
         match self {
-            Self::Retry { reason: FailureReason::RateLimited, after, .. } => {
+            Self::Retry { reason, after, .. } if reason.is_rate_limit() => {
                 Some(after.unwrap_or_default())
             }
-            Self::Retry { error, after, .. } if error.contains("status code 503") => *after,
             _ => None,
         }
     }

@@ -8,7 +8,6 @@ use crate::model::{DeliveryOutcome, FailureReason, quote};
 pub struct Failure {
     /// Whether the attempt should be retried.
     pub retry: bool,
-    /// The `reason` label in metrics.
     pub reason: FailureReason,
     /// Whether the service may have received the message: it was sent, but no response arrived.
     pub unconfirmed: bool,
@@ -88,7 +87,8 @@ impl Failure {
 impl From<Failure> for DeliveryOutcome {
     fn from(mut failure: Failure) -> Self {
         if failure.cause == Cause::Unreadable {
-            failure = failure.prefixed(Self::UNRECOGNIZED);
+            failure = failure.prefixed("unrecognized response: ");
+            failure.reason = FailureReason::Unrecognized;
         }
         let Failure { retry, reason, unconfirmed, error, retry_after: after, .. } = failure;
         if retry {

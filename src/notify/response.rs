@@ -18,7 +18,7 @@ pub(super) struct ResponsePolicy {
     /// Extracts the error details from a response whose status is not 2xx.
     pub(super) details: fn(&Response) -> String,
     /// Finds an error in the body. It turns a 2xx into a failure. With another status, it can only
-    /// make the failure retryable.
+    /// make the failure retryable, or a rate limit.
     pub(super) check_body: fn(&Response) -> Result<(), Failure>,
     /// Whether the receiver itself may respond with a web page. Otherwise that is a proxy's page.
     pub(super) allows_web_page: bool,
@@ -44,14 +44,19 @@ impl ResponsePolicy {
             error.push_str(": ");
             error.push_str(&details);
         }
-        let failure = status_failure(response.status, error);
-        let transient =
-            reported.err().filter(|reported| reported.retry && reported.cause != Cause::Unreadable);
-        Err(Failure {
-            retry: failure.retry || transient.is_some() || self.retried.contains(&code),
-            retry_after: transient.and_then(|transient| transient.retry_after),
-            ..failure
-        })
+        let mut failure = status_failure(response.status, error);
+        failure.retry |= self.retried.contains(&code);
+        if let Err(reported) = reported
+            && reported.retry
+            && reported.cause != Cause::Unreadable
+        {
+            failure.retry = true;
+            failure.retry_after = reported.retry_after;
+            if reported.reason.is_rate_limit() {
+                failure.reason = reported.reason;
+            }
+        }
+        Err(failure)
     }
 
     fn check_success(&self, response: &Response) -> Result<(), Failure> {
@@ -83,13 +88,6 @@ fn is_incomplete(response: &Response) -> bool {
 /// Classifies an error status, whether it comes from the status line or from a body.
 pub(super) fn status_failure(status: StatusCode, error: String) -> Failure {
     let code = status.as_u16();
-    let reason = match code {
-        401 | 403 => FailureReason::AuthError,
-        429 => FailureReason::RateLimited,
-        400..=499 => FailureReason::ClientError,
-        500..=599 => FailureReason::ServerError,
-        _ => FailureReason::Other,
-    };
     let failure = match code {
         // On 504, the proxy has already forwarded the request.
         504 => Failure::retryable(error).unconfirmed(),
@@ -97,7 +95,7 @@ pub(super) fn status_failure(status: StatusCode, error: String) -> Failure {
         _ if CONTENT_STATUSES.contains(&code) => Failure::permanent(error).content_rejected(),
         _ => Failure::permanent(error),
     };
-    failure.with_reason(reason)
+    failure.with_reason(FailureReason::of_status(code, false))
 }
 
 pub(super) fn body_text(response: &Response) -> String {
@@ -120,15 +118,18 @@ mod tests {
             let result = ResponsePolicy { retried, ..ResponsePolicy::default() }.check(&response);
             result.map_err(|failure| (failure.retry, failure.reason, failure.error))
         };
-        use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
+        use FailureReason::{
+            AuthError, ClientError, RateLimited, Redirected, ServerError, TooLarge,
+        };
         assert_eq!(policy(200, &[]), Ok(()));
         assert_eq!(policy(299, &[]), Ok(()));
         for (status, retried, retry, reason) in [
-            (301, &[][..], false, Other),
+            (301, &[][..], false, Redirected),
             (400, &[], false, ClientError),
             (401, &[], false, AuthError),
             (403, &[403], true, AuthError),
             (408, &[], true, ClientError),
+            (413, &[], false, TooLarge),
             (429, &[], true, RateLimited),
             (500, &[], true, ServerError),
             (599, &[], true, ServerError),

@@ -53,11 +53,14 @@ impl Service {
 
     /// Checks the response and reads `Retry-After`.
     pub(super) fn check(&self, attempt: &Attempt, response: &Response) -> Result<(), Failure> {
-        let checked = self.policy.check(response);
-        checked.map_err(|failure| Failure {
-            retry_after: failure.retry_after.or_else(|| response.retry_after(attempt.now())),
-            ..failure
-        })
+        let Err(mut failure) = self.policy.check(response) else { return Ok(()) };
+        let retry_after = response.retry_after(attempt.now());
+        failure.retry_after = failure.retry_after.or(retry_after);
+        if failure.reason == FailureReason::ServerError && response.status.is_server_error() {
+            let status = response.status.as_u16();
+            failure.reason = FailureReason::of_status(status, retry_after.is_some());
+        }
+        Err(failure)
     }
 
     /// Sends a request within the attempt's deadline and the configured `timeout`. Returns a
@@ -89,10 +92,8 @@ impl Service {
                     "{text}: configured {name} timeout reached ({})",
                     format_duration(timeout)
                 ))
-            } else if timed_out {
-                Failure::retryable(text).with_reason(FailureReason::ContextDeadlineExceeded)
             } else {
-                Failure::retryable(text)
+                Failure::retryable(text).with_reason(error.reason())
             };
             if unconfirmed { failure.unconfirmed() } else { failure }
         })

@@ -225,11 +225,13 @@ pub(crate) async fn send_to_unresponsive(
 }
 
 /// Asserts that only 408, 429, 5xx, `retried` and a refused connection are retried, and checks each
-/// failure's metric reason.
+/// failure's reason.
 pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
-    use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
+    use FailureReason::{
+        AuthError, ClientError, Overloaded, RateLimited, Redirected, ServerError, Unreachable,
+    };
     for (status, reason) in [
-        (300, Other),
+        (300, Redirected),
         (400, ClientError),
         (401, AuthError),
         (403, AuthError),
@@ -237,7 +239,7 @@ pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
         (408, ClientError),
         (429, RateLimited),
         (500, ServerError),
-        (503, ServerError),
+        (503, Overloaded),
     ] {
         let headers = vec![("retry-after", "7".to_owned())];
         let sent = send_with_handler(yaml, firing(), move |_| {
@@ -253,7 +255,7 @@ pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
         assert_eq!(failure.retry_after, Some(Duration::from_secs(7)));
     }
     let failure = send_to_closed_port(yaml).await;
-    assert!(failure.retry && failure.reason == Other, "{failure:?}");
+    assert!(failure.retry && failure.reason == Unreachable, "{failure:?}");
 }
 
 /// Makes one attempt against a closed port.

@@ -63,6 +63,7 @@ impl LocalDelivery {
             // A removed integration is never retried, so its failures would stay forever.
             if !plan.has_integration(id) {
                 counts.failure_streak = None;
+                counts.last_failure = None;
             }
         }
         let slots = self.dispatcher.slots();

@@ -23,7 +23,7 @@ use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
 };
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4};
+use super::legacy::{v2, v3, v4, v5};
 use super::record_kind::{
     ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, begin_record,
 };
@@ -32,7 +32,7 @@ use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, Destination, Outcome, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
-pub(super) const READABLE: [u8; 4] = [v2::VERSION, v3::VERSION, v4::VERSION, VERSION];
+pub(super) const READABLE: [u8; 5] = [v2::VERSION, v3::VERSION, v4::VERSION, v5::VERSION, VERSION];
 
 /// A decoded record.
 #[derive(Debug, Clone, PartialEq)]
@@ -176,8 +176,9 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
             Record::Rejected { destination, id, reason: reader.shared_text("reason")? }
         }
         DELIVERY if version == v2::VERSION => {
-            Record::Delivery(reader.value::<v2::StoredRecord>("event")?.into())
+            Record::Delivery(v5::upgrade(reader.value::<v2::StoredRecord>("event")?.into()))
         }
+        DELIVERY if version <= v5::VERSION => Record::Delivery(v5::upgrade(reader.value("event")?)),
         DELIVERY => Record::Delivery(reader.value("event")?),
         kind => return Err(DecodeError::Kind(kind)),
     };

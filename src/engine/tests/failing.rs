@@ -2,11 +2,16 @@
 
 use super::sim::{Answer, Sim, plan, root, secs};
 use super::stages::silence;
-use crate::engine::{Event, FailureStreak, IntegrationCounts, RouteDefinition};
-use crate::model::IntegrationId;
+use crate::engine::{Event, FailureStreak, IntegrationCounts, LastFailure, RouteDefinition};
+use crate::model::{DeliveryOutcome, FailureReason, IntegrationId};
 
 fn webhook() -> IntegrationId {
     IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 }
+}
+
+fn not_found() -> DeliveryOutcome {
+    let reason = FailureReason::ClientError;
+    DeliveryOutcome::Failed { error: "404".to_owned(), reason, unconfirmed: false }
 }
 
 fn counts(sim: &Sim) -> &IntegrationCounts {
@@ -41,6 +46,23 @@ fn a_failure_ends_an_hour_after_the_last_pending_notification() {
 }
 
 #[test]
+fn the_last_failure_outlasts_the_streak_until_a_later_success() {
+    let mut sim = rejected(300);
+    let failure = counts(&sim).last_failure.clone().unwrap();
+    assert_eq!((failure.reason, failure.is_permanent), (FailureReason::ClientError, true));
+    sim.resolve(&[("name", "a")]);
+    assert!(failing_minutes(&mut sim, 120).is_some());
+    assert_eq!(counts(&sim).last_failure.as_ref(), Some(&failure));
+
+    sim.engine.count_test(sim.now, webhook(), &DeliveryOutcome::Delivered(None));
+    sim.engine.restore_failure(webhook(), failure.clone());
+    assert_eq!(counts(&sim).last_failure, None);
+    let later = LastFailure { at: sim.now + secs(1), ..failure };
+    sim.engine.restore_failure(webhook(), later.clone());
+    assert_eq!(counts(&sim).last_failure, Some(later));
+}
+
+#[test]
 fn a_failure_lasts_while_a_retry_is_pending() {
     let mut sim = rejected(3 * 3600);
     assert_eq!(failing_minutes(&mut sim, 500), None);
@@ -59,7 +81,7 @@ fn a_silenced_notification_is_not_pending() {
 #[test]
 fn a_successful_test_ends_a_failure_and_is_no_notification() {
     let mut sim = rejected(300);
-    sim.engine.count_test(sim.now, webhook(), None);
+    sim.engine.count_test(sim.now, webhook(), &DeliveryOutcome::Delivered(None));
     let counts = counts(&sim);
     assert_eq!((&counts.failure_streak, counts.succeeded_at), (&None, Some(sim.now)));
     assert_eq!((counts.requests, counts.requests_failed), (1, 1));
@@ -68,12 +90,12 @@ fn a_successful_test_ends_a_failure_and_is_no_notification() {
 #[test]
 fn a_failed_test_lasts_until_a_success_or_until_its_entry_is_removed() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
-    sim.engine.count_test(sim.now, webhook(), Some("404"));
+    sim.engine.count_test(sim.now, webhook(), &not_found());
     assert_eq!(failing_minutes(&mut sim, 600), None);
     sim.fire(&[("name", "a")]);
     assert_eq!(failing_minutes(&mut sim, 600), Some(0));
 
-    sim.engine.count_test(sim.now, webhook(), Some("404"));
+    sim.engine.count_test(sim.now, webhook(), &not_found());
     sim.engine.expire_failures(sim.now + secs(3600), |_| false);
     assert_eq!(counts(&sim).failure_streak, None);
 }
@@ -82,7 +104,7 @@ fn a_failed_test_lasts_until_a_success_or_until_its_entry_is_removed() {
 fn the_latest_result_wins_after_a_restart() {
     for (failed_ago, is_failing) in [(10, true), (30, false)] {
         let mut sim = Sim::new(plan(vec![root(&[])]));
-        sim.engine.count_test(sim.now - secs(20), webhook(), None);
+        sim.engine.count_test(sim.now - secs(20), webhook(), &DeliveryOutcome::Delivered(None));
         let streak = FailureStreak::new(sim.now - secs(failed_ago));
         sim.engine.restore_results(webhook(), Some(sim.now - secs(40)), Some(streak));
         assert_eq!(counts(&sim).failure_streak.is_some(), is_failing);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::live_alert::LiveAlert;
+use crate::engine::counts::IntegrationCounts;
 use crate::engine::decision::DecisionReason;
 use crate::engine::dispatch::firing::GroupFiring;
 use crate::engine::dispatch::flush::{IntegrationRun, Phase, RunState};
@@ -15,7 +16,7 @@ use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{AlertId, IntegrationId, LabelSet, NotifiedBy, Timestamp};
+use crate::model::{AlertId, FailureReason, IntegrationId, LabelSet, NotifiedBy, Timestamp};
 
 /// An aggregation group and the state of its integrations.
 #[derive(Debug, Clone)]
@@ -52,7 +53,7 @@ struct LiveIntegration {
     notified_by: Option<NotifiedBy>,
     is_failing: bool,
     attempts: u32,
-    error: Option<Arc<str>>,
+    error: Option<(Arc<str>, FailureReason)>,
     /// When the next attempt is due. The current time if one is queued.
     attempt_at: Option<Timestamp>,
     /// Whether the flush is waiting for the peers that come first.
@@ -77,7 +78,12 @@ pub enum NotifyStatus {
     /// Waiting for the scheduler.
     Queued,
     /// The notification failed, and is retried at `next`.
-    Failed { next: Option<Timestamp>, attempts: u32, error: Option<Arc<str>> },
+    Failed {
+        next: Option<Timestamp>,
+        attempts: u32,
+        error: Option<Arc<str>>,
+        reason: Option<FailureReason>,
+    },
     /// Left to the Alertmanagers.
     Forwarded,
 }
@@ -188,10 +194,10 @@ impl LocalDelivery {
         let flush = group.flush.as_deref();
         let run = flush.and_then(|flush| flush.runs.iter().find(|run| run.integration == *id));
         // An earlier flush's error stays visible until a notification succeeds.
-        let error = run.and_then(error_of).or_else(|| {
-            let counts = self.counts.integrations.get(id).filter(|_| group.failing.contains(bit));
-            Some(Arc::from(counts?.failure_streak.as_ref()?.error.as_str()))
-        });
+        let mut error = run.and_then(error_of);
+        if error.is_none() && group.failing.contains(bit) {
+            error = self.counts.integrations.get(id).and_then(ongoing_error);
+        }
         let wait_ends_at = flush.and_then(|flush| match flush.phase {
             Phase::Waiting(until) => Some(until),
             _ => None,
@@ -230,15 +236,23 @@ fn firing(
         .filter(move |member| !member.orphaned && grace.is_firing(&member.alert, now))
 }
 
-fn error_of(run: &IntegrationRun) -> Option<Arc<str>> {
-    run.last_error.as_ref().map(|(error, _)| Arc::from(error.as_str()))
+fn error_of(run: &IntegrationRun) -> Option<(Arc<str>, FailureReason)> {
+    let (error, reason) = run.last_error.as_ref()?;
+    Some((Arc::from(error.as_str()), *reason))
+}
+
+/// The integration's latest error, while it counts as failing.
+fn ongoing_error(counts: &IntegrationCounts) -> Option<(Arc<str>, FailureReason)> {
+    let streak = counts.failure_streak.as_ref()?;
+    let reason = counts.last_failure.as_ref().map_or(FailureReason::Other, |last| last.reason);
+    Some((Arc::from(streak.error.as_str()), reason))
 }
 
 impl LiveIntegration {
     fn running(
         run: &IntegrationRun,
         notified_at: Option<Timestamp>,
-        error: Option<Arc<str>>,
+        error: Option<(Arc<str>, FailureReason)>,
         (now, abandoned_at): (Timestamp, Timestamp),
     ) -> Self {
         let attempt_at = match run.state {
@@ -298,8 +312,8 @@ impl LiveGroup {
         let next = integration.attempt_at.or(self.next_flush);
         if integration.is_failing {
             let attempts = integration.attempts;
-            let error = integration.error.clone();
-            return NotifyStatus::Failed { next, attempts, error };
+            let (error, reason) = integration.error.clone().unzip();
+            return NotifyStatus::Failed { next, attempts, error, reason };
         }
         if !member.delivered.contains(bit) && integration.is_waiting_for_peers {
             return NotifyStatus::PeersFirst { next };

@@ -80,8 +80,7 @@ fn current_failure(found: &IntegrationStatus) -> Option<Failure<'_>> {
     })
 }
 
-/// The status has only the text of the error.
 fn is_rate_limited(found: &IntegrationStatus) -> bool {
-    let NotifyStatus::Failed { error: Some(error), .. } = &found.status else { return false };
-    error.contains("unexpected status code 429")
+    let NotifyStatus::Failed { reason: Some(reason), .. } = &found.status else { return false };
+    reason.is_rate_limit()
 }

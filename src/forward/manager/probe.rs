@@ -30,9 +30,9 @@ impl Manager {
         // No alert is to blame for the failure of an empty list.
         if let SendResult::Responded { verdict, .. } = &mut sent {
             match verdict {
-                PostVerdict::Rejected { reason, .. } => {
+                PostVerdict::Rejected { error, .. } => {
                     *verdict = PostVerdict::Failed {
-                        reason: reason.clone(),
+                        error: error.clone(),
                         is_server_error: true,
                         retry_after: None,
                     };

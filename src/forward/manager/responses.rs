@@ -91,9 +91,9 @@ impl Manager {
                 alertmanager.put_back(batch.ids, now, instant);
             }
             SendResult::Restarted(at) => alertmanager.restarted(at, now),
-            SendResult::Unreachable(reason) => {
+            SendResult::Unreachable(error) => {
                 let verdict =
-                    PostVerdict::Failed { reason, is_server_error: true, retry_after: None };
+                    PostVerdict::Failed { error, is_server_error: true, retry_after: None };
                 // Count the alerts that the request would have carried.
                 let count =
                     alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
@@ -127,20 +127,19 @@ impl Manager {
         took: Duration,
     ) -> LastResponse {
         let (metrics, url) = (&self.0.metrics, &*destination.url);
-        let reason = match verdict {
+        let error = match verdict {
             PostVerdict::Delivered if count > 0 => {
                 metrics.sent.with_label_values(&[url]).inc_by(count as f64);
                 metrics.observe(url, took.as_secs_f64());
-                ""
+                None
             }
-            PostVerdict::Delivered | PostVerdict::Looped => "",
-            PostVerdict::Rejected { reason, .. } | PostVerdict::Failed { reason, .. } => {
+            PostVerdict::Delivered | PostVerdict::Looped => None,
+            PostVerdict::Rejected { error, .. } | PostVerdict::Failed { error, .. } => {
                 metrics.errors.with_label_values(&[url]).inc_by(count as f64);
-                reason
+                Some(error)
             }
         };
-        let at = (self.0.options.clock)().to_rfc3339_millis();
-        LastResponse { at, delivered: reason.is_empty(), error: reason.to_owned() }
+        LastResponse::new((self.0.options.clock)(), error)
     }
 
     /// Counts, logs and stores a permanent rejection.

@@ -14,7 +14,7 @@ use crate::forward::alertmanager::{Alertmanager, Batch};
 use crate::forward::chain::PeerInfo;
 use crate::forward::known_targets::KnownTargets;
 use crate::forward::observed::Observed;
-use crate::forward::post::{Api, PostVerdict};
+use crate::forward::post::{Api, ForwardError, PostVerdict};
 use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
 use crate::forward::view::QueueView;
@@ -52,7 +52,7 @@ pub(super) struct Recipient {
 
 impl Recipient {
     /// Opens a connection. Returns the process's start time if it is later than the known one.
-    async fn has_restarted(&self) -> Result<Option<Timestamp>, String> {
+    async fn has_restarted(&self) -> Result<Option<Timestamp>, ForwardError> {
         let url = Arc::clone(&self.destination.url);
         let status = self.entry.client.status(url, self.entry.config.timeout).await?;
         self.observed.record(&self.destination.url, status);
@@ -70,7 +70,7 @@ impl Recipient {
         match has_restarted {
             Ok(Some(at)) => SendResult::Restarted(at),
             Ok(None) => SendResult::Connected,
-            Err(reason) => SendResult::Unreachable(reason),
+            Err(error) => SendResult::Unreachable(error),
         }
     }
 
@@ -131,7 +131,7 @@ pub(super) enum SendResult {
     /// The handshake succeeded and found no restart.
     Connected,
     /// Not sent: the connection failed.
-    Unreachable(String),
+    Unreachable(ForwardError),
     Responded {
         verdict: PostVerdict,
         tocsin: Option<PeerInfo>,

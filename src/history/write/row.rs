@@ -119,7 +119,7 @@ impl<'a> NotificationRow<'a> {
                     ..row
                 }
             }
-            RequestStatus::Failed { error, is_retried, unconfirmed } => {
+            RequestStatus::Failed { error, is_retried, unconfirmed, .. } => {
                 // A cancelled request has no duration, so it may have started with the flush.
                 let took = duration.filter(|took| *took > 0);
                 let started =

@@ -10,6 +10,7 @@ use url::Url;
 use super::connect_guard::NoOpenConnection;
 use super::tls_error::describe_tls_error;
 use super::transport::authority;
+use crate::model::FailureReason;
 
 /// Why a request got no response. Messages omit the URL; the caller adds it if it is safe to log.
 #[derive(Debug, thiserror::Error)]
@@ -66,6 +67,18 @@ impl SendError {
     #[must_use]
     pub fn is_unreachable(&self) -> bool {
         matches!(self, Self::Refused | Self::Resolve(_) | Self::Tls(_) | Self::Connect(_))
+    }
+
+    /// The kind of failure.
+    #[must_use]
+    pub fn reason(&self) -> FailureReason {
+        match self {
+            Self::Timeout(_) => FailureReason::ContextDeadlineExceeded,
+            Self::Tls(_) => FailureReason::Tls,
+            Self::Refused | Self::Resolve(_) | Self::Connect(_) => FailureReason::Unreachable,
+            Self::TooManyRedirects | Self::BadRedirect(_) => FailureReason::Redirected,
+            _ => FailureReason::Other,
+        }
     }
 
     /// Blames the proxy for a failure to connect through it. `setting` is the key that selects it.

@@ -213,7 +213,8 @@ impl Jira {
         let body = attempt.fit(|attempt| self.issue(attempt, project, true))?;
         let created = self.call(attempt, Method::POST, &self.url(&["issue"]), Some(&body)).await;
         let response = created.map_err(|failure| {
-            let may_exist = failure.unconfirmed || failure.reason == FailureReason::ServerError;
+            let may_exist =
+                failure.unconfirmed || failure.reason.counted_as() == FailureReason::ServerError;
             let retry_after = failure.retry_after.max(may_exist.then_some(INDEX_DELAY));
             Failure { retry_after, ..failure.prefixed("failed to create the issue: ") }
         })?;

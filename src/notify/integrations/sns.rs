@@ -6,7 +6,7 @@ use ::http::{HeaderValue, Method, header};
 
 use crate::config::alertmanager::SnsConfig;
 use crate::config::{HttpClientConfig, SigV4Config, Source};
-use crate::model::query_escape;
+use crate::model::{FailureReason, query_escape};
 use crate::net::{ClientOptions, HttpClient, Response, xml_element};
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
@@ -192,7 +192,7 @@ fn check_body(response: &Response) -> Result<(), Failure> {
     let body = String::from_utf8_lossy(&response.body);
     let code = xml_element(&body, "Code").unwrap_or_default();
     if code.contains("Throttl") || code == "RequestLimitExceeded" {
-        Err(Failure::retryable(code))
+        Err(Failure::retryable(code).with_reason(FailureReason::RateLimited))
     } else if !body.is_empty() && xml_element(&body, "MessageId").is_none() {
         Err(Failure::unreadable("the response has no MessageId"))
     } else {

@@ -17,6 +17,7 @@ use self::payload::Payload;
 use self::preset::{Draft, Preset};
 use crate::config::alertmanager::{WebhookBody, WebhookConfig, WebhookRequest};
 use crate::config::{Secret, Source, parse_url};
+use crate::model::FailureReason;
 use crate::net::Request;
 use crate::notify::attempt::{Attempt, Part};
 use crate::notify::failure::Failure;
@@ -308,7 +309,7 @@ impl Notifier for Webhook {
             }
             Err(failure) if self.body.is_preset() => Err(failure),
             Err(mut failure) => {
-                if failure.error.starts_with("unexpected status code 413") {
+                if failure.reason == FailureReason::TooLarge {
                     // In front, because a long error is truncated.
                     let hint = "message too large; set max_alerts, or raise the server's limit: ";
                     failure = failure.prefixed(hint);

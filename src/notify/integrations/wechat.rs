@@ -11,6 +11,7 @@ use url::Url;
 
 use crate::config::Secret;
 use crate::config::alertmanager::WechatConfig;
+use crate::model::FailureReason;
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
 use crate::notify::failure::{Cause, Failure};
@@ -24,8 +25,8 @@ use crate::notify::service::{self, Service};
 const TOKEN_LIFETIME: Duration = Duration::from_hours(2);
 /// Error codes for an invalid or expired token. The next attempt fetches a new one.
 const INVALID_TOKEN_CODES: [i64; 2] = [40014, 42001];
-/// Error codes for a busy or rate-limited API.
-const TRANSIENT_CODES: [i64; 2] = [-1, 45009];
+const BUSY_CODE: i64 = -1;
+const RATE_LIMIT_CODE: i64 = 45009;
 const TEXT_LIMIT: Limit = Limit::Bytes(2048);
 const MARKDOWN_LIMIT: Limit = Limit::Bytes(4096);
 
@@ -175,7 +176,9 @@ fn check_body(response: &Response) -> Result<(), Failure> {
         .map_err(|error| Failure::unreadable(format!("unexpected response: {error}")))?;
     if errcode == 0 {
         Ok(())
-    } else if INVALID_TOKEN_CODES.contains(&errcode) || TRANSIENT_CODES.contains(&errcode) {
+    } else if errcode == RATE_LIMIT_CODE {
+        Err(Failure::retryable(errmsg).with_reason(FailureReason::RateLimited))
+    } else if errcode == BUSY_CODE || INVALID_TOKEN_CODES.contains(&errcode) {
         Err(Failure::retryable(errmsg))
     } else {
         Err(Failure::permanent(errmsg).content_rejected())

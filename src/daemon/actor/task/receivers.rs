@@ -26,15 +26,15 @@ impl EngineTask {
 
     fn record_test(&mut self, now: Timestamp, result: TestResult) {
         let TestResult { notification, outcome, receipt } = result;
-        self.deps.engine.count_test(now, notification.integration.clone(), outcome.error());
+        self.deps.engine.count_test(now, notification.integration.clone(), &outcome);
         // The history resumes from the time of its last event, so earlier decisions must come first.
         self.run_actions();
         let Some(history) = &self.deps.history else { return };
         let answer = match outcome {
             DeliveryOutcome::Delivered(_) => RequestStatus::Accepted,
-            DeliveryOutcome::Retry { error, unconfirmed, .. }
-            | DeliveryOutcome::Failed { error, unconfirmed, .. } => {
-                RequestStatus::Failed { error, is_retried: false, unconfirmed }
+            DeliveryOutcome::Retry { error, reason, unconfirmed, .. }
+            | DeliveryOutcome::Failed { error, reason, unconfirmed } => {
+                RequestStatus::Failed { error, reason, is_retried: false, unconfirmed }
             }
         };
         let request = Box::new(request_of(notification));

@@ -9,6 +9,7 @@ use super::decisions::{is_after_acknowledgement, report_sent};
 use super::escalation::{count_escalated, mark_attempted};
 use super::set_notifies::set_notifies;
 use crate::engine::action::{Action, Notice};
+use crate::engine::counts::LastFailure;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, Phase, RunState, flush_timeout};
 use crate::engine::dispatch::scheduler::shuffle;
@@ -159,7 +160,7 @@ pub(super) fn attempt_ended(
     context: &mut FlushContext<'_>,
 ) {
     let now = context.now;
-    context.counts_of(&run.integration).add_request(outcome.error(), now);
+    context.counts_of(&run.integration).add_request(LastFailure::of(&outcome, now), now);
     context.scheduler.ended(run, &outcome, now);
     run.ticket.is_limited = outcome.rate_limit().is_some() && !context.scheduler.is_suspended;
     let retry_at = run.back_off(&outcome, now);
@@ -179,6 +180,7 @@ pub(super) fn attempt_ended(
     let retry_at = retry_at.filter(|_| may_retry && !is_abandoned);
     let status = RequestStatus::Failed {
         error: error.clone(),
+        reason,
         is_retried: retry_at.is_some(),
         unconfirmed: run.unconfirmed,
     };
@@ -220,7 +222,7 @@ fn fail(run: &mut IntegrationRun, context: &mut FlushContext<'_>) {
         .last_error
         .as_ref()
         .map_or(FailureReason::ContextDeadlineExceeded, |(_, reason)| *reason);
-    *context.counts_of(&run.integration).failed.entry(reason).or_default() += 1;
+    *context.counts_of(&run.integration).failed.entry(reason.counted_as()).or_default() += 1;
 }
 
 /// Handles the flush's deadline. The first call cancels the requests in flight and fails the other
@@ -236,8 +238,12 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
             context.outbox.forget(run.delivery);
             run.set_unconfirmed();
             let error = "no response in time".to_owned();
-            context.counts_of(&run.integration).add_request(Some(&error), now);
-            let status = RequestStatus::Failed { error, is_retried: false, unconfirmed: true };
+            let reason = FailureReason::ContextDeadlineExceeded;
+            let failure =
+                LastFailure { at: now, reason, is_permanent: false, error: error.clone() };
+            context.counts_of(&run.integration).add_request(Some(failure), now);
+            let status =
+                RequestStatus::Failed { error, reason, is_retried: false, unconfirmed: true };
             report(run, status, &flush.batch, context);
         }
         if matches!(run.state, RunState::Queued(_)) {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::mix;
 use super::pace::{INITIAL_GAP, MAX_GAP};
 use crate::engine::dispatch::flush::IntegrationRun;
-use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
+use crate::model::{DeliveryId, DeliveryOutcome, FailureReason, Timestamp};
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_mins(1);
@@ -67,9 +67,9 @@ impl IntegrationRun {
         outcome: &DeliveryOutcome,
         now: Timestamp,
     ) -> Option<Timestamp> {
-        let DeliveryOutcome::Retry { after, .. } = outcome else { return None };
+        let DeliveryOutcome::Retry { reason, after, .. } = outcome else { return None };
         let earliest = now + after.unwrap_or_default().min(MAX_GAP);
-        if outcome.is_unrecognized() {
+        if *reason == FailureReason::Unrecognized {
             let count = self.ticket.unrecognized;
             self.ticket.unrecognized = count.saturating_add(1);
             return Some(now + *UNRECOGNIZED_DELAYS.get(usize::from(count))?);
@@ -102,7 +102,7 @@ fn backoff(delivery: DeliveryId, attempt: u32) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{FailureReason, IntegrationId};
+    use crate::model::IntegrationId;
 
     #[test]
     fn backoff_grows_exponentially_with_jitter() {

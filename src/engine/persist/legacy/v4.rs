@@ -1,4 +1,4 @@
-//! Journal version 4 differs from the current version only in having no scheduler: each group retried
+//! Journal version 4 differs from version 5 only in having no scheduler: each group retried
 //! alone, and a waiting request was not checked against new silences.
 //!
 //! A replay repeats the decisions of the timers. Records up to this version are therefore replayed

@@ -58,7 +58,8 @@ pub(super) fn cluster() -> Cluster {
 
 pub(super) fn failure_reasons() -> Named<FailureReason> {
     variants!(FailureReason:
-        Other, ClientError, ServerError, ContextCanceled, ContextDeadlineExceeded, AuthError, RateLimited)
+        Other, ClientError, ServerError, ContextCanceled, ContextDeadlineExceeded, AuthError, RateLimited,
+        Overloaded, TooLarge, Unrecognized, Redirected, Tls, Unreachable)
 }
 
 pub(super) fn suppressions() -> Named<Suppression> {

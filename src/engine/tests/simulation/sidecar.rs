@@ -12,8 +12,12 @@ use super::definition;
 use super::notifier::{Downtime, Message, Notifier, name};
 use super::process::{Daemon, Process, Time, set_config};
 use crate::engine::{Cluster, Event, Options, PlanDefinition};
-use crate::forward::{self, Api, BoxFuture, Post, PostError, PostRequest, StatusResponse};
-use crate::model::{Alert, LabelSet, LogEntry, LogKey, MatcherMode, Timestamp, decode_alerts};
+use crate::forward::{
+    self, Api, BoxFuture, ForwardError, Post, PostError, PostRequest, StatusResponse,
+};
+use crate::model::{
+    Alert, FailureReason, LabelSet, LogEntry, LogKey, MatcherMode, Timestamp, decode_alerts,
+};
 
 /// The upstream Alertmanager, as seen from the network.
 pub(super) struct Upstream {
@@ -125,7 +129,10 @@ impl Post for Client {
                 this.process.runs().await;
             }
             this.upstream.lock().unwrap().connected.remove(&this.number);
-            Err(PostError::Failed("no response".to_owned()))
+            Err(PostError::Failed(ForwardError::new(
+                FailureReason::ContextDeadlineExceeded,
+                "no response",
+            )))
         })
     }
 
@@ -133,14 +140,17 @@ impl Post for Client {
         &self,
         _url: Arc<str>,
         timeout: Duration,
-    ) -> BoxFuture<Result<StatusResponse, String>> {
+    ) -> BoxFuture<Result<StatusResponse, ForwardError>> {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
             let (is_silent, started_at) = {
                 let mut upstream = this.upstream.lock().unwrap();
                 if upstream.down.is_some_and(|(how, _)| how != Downtime::Frozen) {
-                    return Err("connection refused".to_owned());
+                    return Err(ForwardError::new(
+                        FailureReason::Unreachable,
+                        "connection refused",
+                    ));
                 }
                 upstream.connected.insert(this.number);
                 (upstream.down.is_some() || upstream.answer == Answer::Never, upstream.started_at)

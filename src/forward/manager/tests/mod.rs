@@ -23,8 +23,8 @@ use crate::forward::config::SetConfig;
 use crate::forward::post::{Api, BoxFuture, Post, StatusResponse};
 use crate::forward::store::Clock;
 use crate::model::{
-    Alert, Destination, LabelSet, NameValidation, PendingAlerts, RelabelAction, RelabelConfig,
-    RelabelRule, Timestamp,
+    Alert, Destination, FailureReason, LabelSet, NameValidation, PendingAlerts, RelabelAction,
+    RelabelConfig, RelabelRule, Timestamp,
 };
 
 /// How a mock Alertmanager responds.
@@ -136,7 +136,8 @@ impl Post for Client {
     fn post(&self, request: PostRequest) -> BoxFuture<Result<PostResponse, PostError>> {
         let network = Arc::clone(&self.0);
         Box::pin(async move {
-            let failed = |reason: &str| PostError::Failed(reason.to_owned());
+            let failed =
+                |message: &str| PostError::Failed(ForwardError::new(FailureReason::Other, message));
             if !request.may_connect
                 && !network.open.lock().expect("lock is not poisoned").contains(&*request.url)
             {
@@ -209,11 +210,14 @@ impl Post for Client {
         &self,
         url: Arc<str>,
         _timeout: Duration,
-    ) -> BoxFuture<Result<StatusResponse, String>> {
+    ) -> BoxFuture<Result<StatusResponse, ForwardError>> {
         let network = Arc::clone(&self.0);
         network.status_requests.lock().expect("lock is not poisoned").push(url.to_string());
         if network.behavior(&url) == Behavior::Down {
-            return Box::pin(std::future::ready(Err("connection refused".to_owned())));
+            return Box::pin(std::future::ready(Err(ForwardError::new(
+                FailureReason::Unreachable,
+                "connection refused",
+            ))));
         }
         network.open.lock().expect("lock is not poisoned").insert(url.to_string());
         let started = network.started.lock().expect("lock is not poisoned");

@@ -152,7 +152,7 @@ async fn a_failing_alert_stays_pending_while_nothing_else_is_accepted() {
 
 #[tokio::test(start_paused = true)]
 async fn an_alertmanager_that_accepts_only_empty_pushes_is_failing() {
-    for code in [403, 502] {
+    for (code, reason) in [(403, FailureReason::AuthError), (502, FailureReason::ServerError)] {
         let rig = Rig::with(&["am"], |_| {}).await;
         rig.network.set("am", Behavior::FailsOn("alert", code));
         rig.push(rig.firing(numbered(0..3)));
@@ -161,7 +161,9 @@ async fn an_alertmanager_that_accepts_only_empty_pushes_is_failing() {
             assert_eq!(rig.metric("tocsin_alertmanager_failing", "am"), Some(failing), "{code}");
         }
         let queue = rig.manager.queues().await.remove(0);
-        assert!(queue.failing && queue.last_response.unwrap().error.contains(&code.to_string()));
+        let last = queue.last_response.unwrap();
+        assert!(queue.failing && last.error.contains(&code.to_string()));
+        assert_eq!(last.reason, Some(reason));
         rig.network.set("am", Behavior::Up);
         tokio::time::sleep(Duration::from_secs(31)).await;
         assert_eq!(rig.metric("tocsin_alertmanager_failing", "am"), Some(0.0), "{code}");
@@ -176,9 +178,9 @@ async fn a_login_page_is_not_a_delivery() {
     rig.push(rig.firing(numbered(0..3)));
     tokio::time::sleep(Duration::from_secs(30)).await;
     assert_eq!(rig.manager.alertmanagers().failing(), 1);
-    assert!(
-        rig.manager.queues().await[0].last_response.as_ref().unwrap().error.contains("web page")
-    );
+    let last = rig.manager.queues().await.remove(0).last_response.unwrap();
+    assert!(last.error.contains("web page"));
+    assert_eq!(last.reason, Some(FailureReason::Unrecognized));
     rig.network.set("am", Behavior::Up);
     tokio::time::sleep(Duration::from_secs(10)).await;
     let mut names = rig.network.names("am");

@@ -151,7 +151,7 @@ async fn aws_errors_are_parsed() {
     for (status, code, retry, reason) in [
         (400, "InvalidParameter", false, FailureReason::ClientError),
         (403, "AuthorizationError", false, FailureReason::AuthError),
-        (400, "Throttling", true, FailureReason::ClientError),
+        (400, "Throttling", true, FailureReason::RateLimited),
         (429, "Throttled", true, FailureReason::RateLimited),
         (500, "InternalError", true, FailureReason::ServerError),
     ] {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use serde_json::Value;
 
 use super::services::{SERVICES, Service, json};
-use crate::model::{DeliveryOutcome, Notification};
+use crate::model::{DeliveryOutcome, FailureReason, Notification};
 use crate::net::Response;
 use crate::notify::failure::{Cause, Failure};
 use crate::notify::response::ResponsePolicy;
@@ -112,6 +112,39 @@ async fn transient_errors_are_retried() {
         let sent = service.send(Notification { attempt: 2, ..firing() }).await;
         assert!(matches!(sent.outcome, DeliveryOutcome::Retry { .. }), "{name}: {sent:?}");
         assert_eq!(sent.log.rejected.len(), 1, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_rate_limit_is_recognized_in_each_services_own_form() {
+    let teams = "Microsoft Teams endpoint returned HTTP error 429 with ContextId";
+    for (name, status, body, is_rate_limit) in [
+        ("sns", 400, "<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>", true),
+        ("wechat", 200, r#"{"errcode":45009}"#, true),
+        ("feishu", 400, r#"{"code":9499,"msg":"too many requests"}"#, true),
+        ("dingtalk", 200, r#"{"errcode":130101}"#, true),
+        ("msteams", 200, teams, true),
+        ("wechat", 200, r#"{"errcode":-1}"#, false),
+        ("webhook", 400, "upstream: unexpected status code 429", false),
+        ("webhook", 503, "", false),
+    ] {
+        let service = Service::intercepted(name, "", move |_| Some(json(status, body))).await;
+        let outcome = service.send(firing()).await.outcome;
+        assert_eq!(outcome.rate_limit().is_some(), is_rate_limit, "{name}: {outcome:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_reason_does_not_depend_on_what_the_body_quotes() {
+    for (status, body, reason) in [
+        (502, "unexpected status code 503", FailureReason::ServerError),
+        (503, "unexpected status code 502", FailureReason::Overloaded),
+        (200, "<html>unexpected status code 429</html>", FailureReason::Unrecognized),
+    ] {
+        let headers = vec![("retry-after", "3".to_owned())];
+        let respond = move |_: &Value| Some((status, headers.clone(), body.to_owned()));
+        let service = Service::intercepted("slack", "", respond).await;
+        assert_eq!(service.send(firing()).await.outcome.reason(), Some(reason), "{status}");
     }
 }
 

@@ -11,8 +11,10 @@ use super::super::notifier::{Downtime, Notifier};
 use super::super::process::Process;
 use super::{ALERTS, Observation, Push};
 use crate::engine::tests::sim::{START, secs};
-use crate::forward::{Api, BoxFuture, Post, PostError, PostRequest, PostResponse, StatusResponse};
-use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, decode_alerts};
+use crate::forward::{
+    Api, BoxFuture, ForwardError, Post, PostError, PostRequest, PostResponse, StatusResponse,
+};
+use crate::model::{Alert, FailureReason, LabelSet, MatcherMode, Timestamp, decode_alerts};
 
 /// What is wrong with a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -164,12 +166,20 @@ impl Client {
                     ..PostResponse::default()
                 });
             }
-            (_, None) => return Err(PostError::Failed("connection refused".to_owned())),
+            (_, None) => {
+                return Err(PostError::Failed(ForwardError::new(
+                    FailureReason::Unreachable,
+                    "connection refused",
+                )));
+            }
             _ => Some(self.network.lock().unwrap().receive(index, alerts, now)),
         };
         let Some(status) = status.filter(|_| condition != Some(Condition::LosesResponses)) else {
             self.wait(request.timeout).await;
-            return Err(PostError::Failed("timeout".to_owned()));
+            return Err(PostError::Failed(ForwardError::new(
+                FailureReason::ContextDeadlineExceeded,
+                "timeout",
+            )));
         };
         if condition == Some(Condition::Slow) {
             self.wait(secs(2)).await;
@@ -193,7 +203,7 @@ impl Post for Client {
         &self,
         url: Arc<str>,
         timeout: Duration,
-    ) -> BoxFuture<Result<StatusResponse, String>> {
+    ) -> BoxFuture<Result<StatusResponse, ForwardError>> {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
@@ -204,7 +214,12 @@ impl Post for Client {
                 }
                 (Some(Condition::Unavailable), _) => Api::Unknown,
                 (Some(Condition::LoginPage), _) => Api::Other,
-                (_, None) => return Err("connection refused".to_owned()),
+                (_, None) => {
+                    return Err(ForwardError::new(
+                        FailureReason::Unreachable,
+                        "connection refused",
+                    ));
+                }
                 (_, Some(started_at)) => Api::V2 { started_at },
             };
             this.note_status(index_of(&url), api);

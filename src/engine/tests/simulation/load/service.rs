@@ -63,10 +63,9 @@ impl Service {
                 failure("500", FailureReason::ServerError, None)
             }
             Self::HangsUntil(_) | Self::FailsUntil(_) => ok(now + LATENCY),
-            Self::Foreign => Response {
-                is_delivered: true,
-                ..failure(DeliveryOutcome::UNRECOGNIZED, FailureReason::Other, None)
-            },
+            Self::Foreign => {
+                Response { is_delivered: true, ..failure("200", FailureReason::Unrecognized, None) }
+            }
         })
     }
 }
