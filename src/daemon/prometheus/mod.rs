@@ -2,18 +2,19 @@
 //! raises `RuleEngineSilent` when it is down.
 
 mod client;
+mod own_alert;
 mod pushes;
 mod settings;
-mod silence;
+
 mod targets;
 mod task;
 
 use std::path::Path;
 use std::sync::Arc;
 
+pub(crate) use self::own_alert::{ALERT_NAME as SILENT_ALERT, labels as silent_labels};
 pub(crate) use self::pushes::Pushes;
 pub(crate) use self::settings::Rule;
-pub(crate) use self::silence::{ALERT_NAME as SILENT_ALERT, labels as silent_labels};
 pub(crate) use self::task::{Observation, PrometheusHandle, PrometheusTask};
 use crate::config::{Config, ConfigError, FileKind, PrometheusConfig};
 use crate::engine::EntryDefinition;

@@ -10,8 +10,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::client::{Client, NotReady};
+use super::own_alert::{self, Raised};
 use super::settings::{Rule, RuleGroups, Settings};
-use super::silence::{self, Raised};
 use super::targets::{Identity, Targets};
 use super::{is_implied, needs_credentials, origin};
 use crate::daemon::reload::delivery::DeliverySwitch;
@@ -369,7 +369,7 @@ impl PrometheusTask {
         if state.silent_for < limit || !is_due || daemon.prepared.borrow().is_shadow() {
             return;
         }
-        let labels = silence::labels(self.current.name(), &self.own_rules.borrow());
+        let labels = own_alert::labels(self.current.name(), &self.own_rules.borrow());
         let raised = self.current.state.raised.get_or_insert_with(|| Raised::new(&labels));
         raised.send(&daemon.engine, &self.client.base, limit, why).await;
     }
