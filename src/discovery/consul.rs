@@ -137,6 +137,8 @@ impl ConsulDiscovery {
             });
             let gone = gone.collect();
             updates.send(gone).await;
+            // The set keeps an aborted task until it is joined.
+            while tasks.try_join_next().is_some() {}
             for service in wanted {
                 watched
                     .entry(service)
