@@ -52,6 +52,7 @@ pub use http::{
 pub use kind::FileKind;
 pub use position::Position;
 pub use prometheus::PrometheusConfig;
+pub(crate) use relabel::RelabelConfigs;
 pub use secret::Secret;
 pub use tocsin::{EscalationConfig, ExpectedAlertConfig, ReceiverTestConfig, TocsinFile};
 pub(crate) use url::{NUMERIC_HOST_SUFFIX, parse_url};

@@ -20,6 +20,7 @@ mod telemetry;
 mod ui_folder;
 mod upstream;
 
+pub(crate) use self::prometheus::{PolledRules, Rule, RuleHealth, RuleState};
 pub use check::{DrillError, DrillResult, LinkStatus, Verdict};
 #[cfg(feature = "internals")]
 pub use confirm::DeliveryStatus;

@@ -104,6 +104,21 @@ pub(super) fn unusable_list(observed: &Observation) -> Option<Finding> {
     }
 }
 
+/// The Alertmanagers link.
+pub(super) fn alertmanager_findings(
+    observed: Option<&Observation>,
+    forwarding: &Forwarding,
+    config: &Config,
+    is_fallback: bool,
+) -> Vec<Finding> {
+    if is_implied(config)
+        && let Some(finding) = observed.and_then(unusable_list)
+    {
+        return vec![finding];
+    }
+    forwarding.findings(config, is_fallback)
+}
+
 /// The state of forwarding.
 pub(super) struct Forwarding {
     pub(super) active: Vec<Destination>,

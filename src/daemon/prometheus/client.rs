@@ -1,6 +1,8 @@
 //! Requests to Prometheus and to the Alertmanagers that it lists.
 
+use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::{Method, StatusCode};
@@ -8,9 +10,11 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::task::spawn_blocking;
-use url::Url;
+use url::{Url, form_urlencoded};
 
 use super::origin;
+use super::rules::{Rule, RuleGroups};
+use super::settings::Settings;
 use super::targets::Identity;
 use crate::config::HttpClientConfig;
 use crate::forward::PeerInfo;
@@ -94,6 +98,40 @@ impl Client {
         let urls =
             |list: List| Ok(list.active_alertmanagers.into_iter().map(|it| it.url).collect());
         self.data("alertmanagers", urls).await
+    }
+
+    /// All alerting rules, without their alerts. `previous` are those of the previous read.
+    pub(super) async fn rules(
+        &self,
+        settings: Arc<Settings>,
+        previous: Arc<[Rule]>,
+    ) -> Result<Arc<[Rule]>, String> {
+        self.query_rules("exclude_alerts=true", settings, previous).await
+    }
+
+    /// The rules that are called `name` or like one of `previous`. Prometheus before 2.44 returns
+    /// all rules.
+    pub(super) async fn rules_named(
+        &self,
+        name: &str,
+        settings: Arc<Settings>,
+        previous: Arc<[Rule]>,
+    ) -> Result<Arc<[Rule]>, String> {
+        let names: BTreeSet<&str> = previous.iter().map(|rule| &*rule.name).chain([name]).collect();
+        let query = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(names.into_iter().map(|name| ("rule_name[]", name)))
+            .finish();
+        self.query_rules(&query, settings, previous).await
+    }
+
+    async fn query_rules(
+        &self,
+        query: &str,
+        settings: Arc<Settings>,
+        previous: Arc<[Rule]>,
+    ) -> Result<Arc<[Rule]>, String> {
+        let convert = move |groups: RuleGroups| Ok(groups.into_rules(&settings, &previous).into());
+        self.data(&format!("rules?type=alert&{query}"), convert).await
     }
 
     /// How the origin of this Prometheus's `generatorURL` ends, which tells its pushes from those of

@@ -4,17 +4,21 @@
 mod client;
 mod own_alert;
 mod pushes;
+mod queries;
+mod rule_labels;
+mod rules;
 mod settings;
-
 mod targets;
 mod task;
 
 use std::path::Path;
 use std::sync::Arc;
 
-pub(crate) use self::own_alert::{ALERT_NAME as SILENT_ALERT, labels as silent_labels};
+pub(crate) use self::own_alert::{Raised, SILENT_ALERT, silent_labels};
 pub(crate) use self::pushes::Pushes;
-pub(crate) use self::settings::Rule;
+pub(crate) use self::queries::{PolledRules, own_labels};
+pub(crate) use self::rule_labels::RuleLabels;
+pub(crate) use self::rules::{Rule, RuleHealth, RuleState};
 pub(crate) use self::task::{Observation, PrometheusHandle, PrometheusTask};
 use crate::config::{Config, ConfigError, FileKind, PrometheusConfig};
 use crate::engine::EntryDefinition;

@@ -1,10 +1,7 @@
-//! Raises `RuleEngineSilent` for a Prometheus that is neither ready nor pushing.
-//!
-//! The engine raises the same alert for a rule engine whose alerts time out. Both have the same
-//! labels, so one outage is one alert.
+//! The alerts that tocsin raises about its own setup, such as `RuleEngineSilent`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -12,16 +9,38 @@ use serde::{Deserialize, Serialize};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::{IntakeRules, clock};
 use crate::history::PushOrigin;
-use crate::model::{Alert, LabelSet, Timestamp, format_duration};
+use crate::model::{Alert, LabelSet, Timestamp};
+use crate::net::host_name;
 
-pub(crate) const ALERT_NAME: &str = "RuleEngineSilent";
+pub(crate) const SILENT_ALERT: &str = "RuleEngineSilent";
 /// Long, so that the alert does not look resolved while tocsin is down.
 const VALIDITY: Duration = Duration::from_hours(24);
 
-/// The alert's labels. It keeps those from before a rule that would drop it.
-pub(crate) fn labels(rule_engine: &str, rules: &IntakeRules) -> LabelSet {
-    let own = [("alertname", ALERT_NAME), ("rule_engine", rule_engine), ("severity", "critical")];
-    let mut labels = LabelSet::from_iter(own);
+/// The name of tocsin's host. Empty if it has none.
+pub(super) static HOST: LazyLock<String> = LazyLock::new(|| host_name().unwrap_or_default());
+
+/// The labels of `RuleEngineSilent` for the polled Prometheus.
+pub(crate) fn silent_labels(rule_engine: &str, rules: &IntakeRules) -> LabelSet {
+    labels(SILENT_ALERT, "critical", rule_engine, rules)
+}
+
+/// Labels an alert as Prometheus would, and keeps the labels from before a rule that would drop it.
+///
+/// The replicas of a pair may share their external URL and their external labels. Without the host,
+/// the return of one replica would resolve the other's alert.
+pub(super) fn labels(
+    name: &str,
+    severity: &str,
+    rule_engine: &str,
+    rules: &IntakeRules,
+) -> LabelSet {
+    let own = [
+        ("alertname", name),
+        ("rule_engine", rule_engine),
+        ("severity", severity),
+        ("tocsin_host", HOST.as_str()),
+    ];
+    let mut labels: LabelSet = own.into_iter().filter(|(_, value)| !value.is_empty()).collect();
     rules.relabel(&mut labels);
     labels
 }
@@ -29,40 +48,35 @@ pub(crate) fn labels(rule_engine: &str, rules: &IntakeRules) -> LabelSet {
 /// A firing alert. This is a stored format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Raised {
+pub(crate) struct Raised {
     labels: BTreeMap<String, String>,
     /// Unix seconds.
     starts_at: i64,
 }
 
 impl Raised {
-    pub(super) fn new(labels: &LabelSet) -> Self {
+    pub(crate) fn new(labels: &LabelSet) -> Self {
         let labels = labels.iter().map(|(name, value)| (name.into(), value.into())).collect();
         Self { labels, starts_at: clock::now().unix_seconds() }
     }
 
-    pub(super) async fn send(&self, engine: &EngineHandle, url: &str, after: Duration, why: &str) {
-        let summary = format!("Prometheus at {url} is down");
-        let description = format!(
-            "It has been neither ready nor sending alerts for over {} ({why}), so new problems go \
-             unnoticed.",
-            format_duration(after)
-        );
-        let annotations = LabelSet::from_iter([("summary", summary), ("description", description)]);
+    /// Fires or resends the alert.
+    pub(crate) async fn send(&self, engine: &EngineHandle, annotations: LabelSet) {
         self.push(engine, VALIDITY, annotations).await;
     }
 
-    pub(super) async fn resolve(self, engine: &EngineHandle) {
+    pub(crate) async fn resolve(self, engine: &EngineHandle) {
         self.push(engine, Duration::ZERO, LabelSet::default()).await;
     }
 
     async fn push(&self, engine: &EngineHandle, validity: Duration, annotations: LabelSet) {
-        let (labels, starts_at) = (self.labels.iter().collect(), self.starts_at);
+        let labels = self.labels.iter().collect();
+        let starts_at = Timestamp::from_unix(self.starts_at, 0);
         let raised = engine.read(move |state| {
             let alert = Alert {
                 labels,
                 annotations,
-                starts_at: Timestamp::from_unix(starts_at, 0).min(state.now),
+                starts_at: starts_at.min(state.now),
                 ends_at: state.now + validity,
                 updated_at: state.now,
                 generator_url: "".into(),

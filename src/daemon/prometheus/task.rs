@@ -11,7 +11,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::client::{Client, NotReady};
 use super::own_alert::{self, Raised};
-use super::settings::{Rule, RuleGroups, Settings};
+use super::rules::{Rule, RuleState};
+use super::settings::Settings;
 use super::targets::{Identity, Targets};
 use super::{is_implied, needs_credentials, origin};
 use crate::daemon::reload::delivery::DeliverySwitch;
@@ -19,7 +20,7 @@ use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, IntakeRules, Options, clock};
 use crate::discovery::TargetSets;
 use crate::forward::is_own;
-use crate::model::Timestamp;
+use crate::model::{LabelSet, Timestamp, format_duration};
 
 // Periods in polls. At the default interval they are 1m, 1m, 5m, 5m and 12m.
 const SETTINGS_PERIOD: u32 = 4;
@@ -65,7 +66,12 @@ pub(crate) struct Observation {
     /// Whether its list has this tocsin, or why the list is unknown.
     pub(crate) lists_tocsin: Result<bool, String>,
     pub(crate) settings: Result<Arc<Settings>, String>,
+    /// The last settings that were read, even before a restart.
+    pub(super) last_settings: Arc<Settings>,
     pub(crate) rules: Result<Arc<[Rule]>, String>,
+    pub(crate) rules_read_at: Option<Timestamp>,
+    /// Changes with the rules' names, labels and health, but not with their state.
+    pub(crate) rules_version: u64,
     /// A rule that has been firing for long enough to expect a push, and when that was last seen.
     pub(crate) overdue_push: Option<(String, Timestamp)>,
     /// Two listed Alertmanagers that have long been in separate clusters.
@@ -84,7 +90,17 @@ impl Observation {
     }
 
     pub(crate) fn has_firing_rule(&self) -> bool {
-        self.rules.iter().flat_map(|rules| rules.iter()).any(|rule| rule.firing_every.is_some())
+        self.rules.iter().flat_map(|rules| rules.iter()).any(|rule| rule.state == RuleState::Firing)
+    }
+
+    /// Returns true if an entry of its `alertmanagers` has `alert_relabel_configs` of its own.
+    pub(crate) fn relabels_per_entry(&self) -> bool {
+        self.last_settings.relabels_per_entry
+    }
+
+    /// Returns true while its `RuleEngineSilent` fires.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.state.raised.is_some()
     }
 
     /// The value of the label `rule_engine`.
@@ -99,6 +115,7 @@ pub(crate) struct PrometheusHandle {
     pub(crate) observed: watch::Receiver<Observation>,
     /// The rules that label the alerts that tocsin raises itself.
     pub(crate) own_rules: watch::Receiver<Arc<IntakeRules>>,
+    pub(super) client: Client,
     wake: Arc<Notify>,
 }
 
@@ -118,8 +135,6 @@ pub(crate) struct PrometheusTask {
     listeners: Vec<SocketAddr>,
     file: JsonFile,
     current: Observation,
-    /// The last settings that were read, even before a restart.
-    settings: Arc<Settings>,
     /// Since when each read of the rules has shown one that causes pushes.
     firing_since: Option<Timestamp>,
     separate_since: Option<Instant>,
@@ -146,7 +161,10 @@ impl PrometheusTask {
             ready: Err(NotReady::Down("no response yet".to_owned())),
             lists_tocsin: Err(UNREAD.to_owned()),
             settings: Err(UNREAD.to_owned()),
+            last_settings: settings,
             rules: Err(UNREAD.to_owned()),
+            rules_read_at: None,
+            rules_version: 0,
             overdue_push: None,
             separate_pair: None,
             refreshed_at: None,
@@ -159,7 +177,6 @@ impl PrometheusTask {
             observed: watch::Sender::new(current.clone()),
             current,
             own_rules: watch::Sender::default(),
-            settings,
             firing_since: None,
             separate_since: None,
             wake: Arc::default(),
@@ -177,6 +194,7 @@ impl PrometheusTask {
         PrometheusHandle {
             observed: self.observed.subscribe(),
             own_rules: self.own_rules.subscribe(),
+            client: self.client.clone(),
             wake: Arc::clone(&self.wake),
         }
     }
@@ -230,7 +248,7 @@ impl PrometheusTask {
         self.own_rules.send_replace(if file_rules.changes_labels() {
             Arc::clone(file_rules)
         } else {
-            Arc::new(self.settings.intake_rules())
+            Arc::new(self.current.last_settings.intake_rules())
         });
     }
 
@@ -309,7 +327,7 @@ impl PrometheusTask {
     async fn read_settings(&mut self) {
         let read = self.client.data("status/config", Settings::from_status).await.map(Arc::new);
         if let Ok(settings) = &read {
-            self.settings = Arc::clone(settings);
+            self.current.last_settings = Arc::clone(settings);
             self.current.state.settings.clone_from(&settings.text);
         }
         self.current.settings = read;
@@ -320,14 +338,28 @@ impl PrometheusTask {
     }
 
     async fn read_rules(&mut self) {
-        let settings = Arc::clone(&self.settings);
-        let convert = move |groups: RuleGroups| Ok(Arc::from(groups.into_rules(&settings)));
-        self.current.rules =
-            self.client.data("rules?type=alert&exclude_alerts=true", convert).await;
+        let settings = Arc::clone(&self.current.last_settings);
+        let previous = self.current.rules.clone().unwrap_or_default();
+        let read = self.client.rules(settings, previous).await;
+        let is_unchanged = match (&self.current.rules, &read) {
+            (Ok(old), Ok(new)) => {
+                old.len() == new.len() && old.iter().zip(&**new).all(|(old, new)| old.is_like(new))
+            }
+            (Err(old), Err(new)) => old == new,
+            _ => false,
+        };
+        if !is_unchanged {
+            self.current.rules_version += 1;
+        }
+        if read.is_ok() {
+            self.current.rules_read_at = Some(clock::now());
+        }
+        self.current.rules = read;
         let (now, period) = (clock::now(), self.interval * RULES_PERIOD);
         // Prometheus resends an alert only when it evaluates the rule.
         let firing = self.current.rules.iter().flat_map(|rules| rules.iter()).find(|rule| {
-            rule.firing_every.is_some_and(|every| every <= period / 2)
+            rule.state == RuleState::Firing
+                && rule.interval <= period / 2
                 && rule.labels.as_ref().is_some_and(|labels| !labels.may_be_dropped)
         });
         self.firing_since = firing.map(|_| self.firing_since.unwrap_or(now));
@@ -369,8 +401,15 @@ impl PrometheusTask {
         if state.silent_for < limit || !is_due || daemon.prepared.borrow().is_shadow() {
             return;
         }
-        let labels = own_alert::labels(self.current.name(), &self.own_rules.borrow());
+        let labels = own_alert::silent_labels(self.current.name(), &self.own_rules.borrow());
         let raised = self.current.state.raised.get_or_insert_with(|| Raised::new(&labels));
-        raised.send(&daemon.engine, &self.client.base, limit, why).await;
+        let summary = format!("Prometheus at {} is down", self.client.base);
+        let description = format!(
+            "It has been neither ready nor sending alerts for over {} ({why}), so new problems go \
+             unnoticed.",
+            format_duration(limit)
+        );
+        let annotations = LabelSet::from_iter([("summary", summary), ("description", description)]);
+        raised.send(&daemon.engine, annotations).await;
     }
 }

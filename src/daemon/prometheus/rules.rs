@@ -1,0 +1,213 @@
+//! Prometheus's alerting rules, from `/api/v1/rules`.
+
+use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::rule_labels::RuleLabels;
+use super::settings::Settings;
+use crate::model::{LabelSet, Timestamp, truncate_for_display};
+
+/// An alerting rule.
+#[derive(Debug, Clone)]
+pub(crate) struct Rule {
+    pub(crate) name: String,
+    /// Its name and static labels, before relabeling.
+    pub(crate) written: LabelSet,
+    /// As Prometheus sends them. `None` if it drops the rule's alerts.
+    pub(crate) labels: Option<RuleLabels>,
+    /// How often it is evaluated.
+    pub(crate) interval: Duration,
+    /// Its `for`.
+    pub(crate) hold: Duration,
+    pub(crate) state: RuleState,
+    pub(crate) health: RuleHealth,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RuleState {
+    Inactive,
+    Pending {
+        /// When its oldest alert became pending. `None` if the response omits the alerts.
+        since: Option<Timestamp>,
+    },
+    Firing,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum RuleHealth {
+    /// It has not been evaluated yet.
+    Unknown,
+    Ok,
+    Failing {
+        error: String,
+        /// Whether it was failing at the previous read too.
+        is_repeated: bool,
+    },
+}
+
+impl Rule {
+    /// The error of a rule that has failed at two reads in a row.
+    pub(crate) fn repeated_error(&self) -> Option<&str> {
+        match &self.health {
+            RuleHealth::Failing { error, is_repeated: true } => Some(error),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the rule has this name, or relabeling gives it to the rule's alerts.
+    pub(super) fn is_named(&self, name: &str) -> bool {
+        let sent_as = self.labels.as_ref().and_then(|labels| labels.known.get("alertname"));
+        self.name == name || sent_as == Some(name)
+    }
+
+    /// Returns true if the two differ at most in their state and their timing.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        self.written == other.written && self.labels == other.labels && self.health == other.health
+    }
+
+    /// A healthy, inactive rule without relabeling.
+    #[cfg(test)]
+    pub(crate) fn for_test(name: &str, labels: &[(&str, &str)]) -> Self {
+        let labels = RuleLabels::written(name, labels.iter().copied());
+        Self {
+            name: name.to_owned(),
+            written: labels.known.clone(),
+            labels: Some(labels),
+            interval: Duration::from_mins(1),
+            hold: Duration::ZERO,
+            state: RuleState::Inactive,
+            health: RuleHealth::Ok,
+        }
+    }
+}
+
+/// The data of `/api/v1/rules`.
+#[derive(Deserialize)]
+pub(super) struct RuleGroups {
+    groups: Vec<Group>,
+}
+
+#[derive(Deserialize)]
+struct Group {
+    #[serde(default)]
+    interval: f64,
+    rules: Vec<ListedRule>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ListedRule {
+    r#type: String,
+    name: String,
+    state: String,
+    health: String,
+    last_error: String,
+    duration: f64,
+    labels: Option<BTreeMap<String, String>>,
+    alerts: Option<Vec<ListedAlert>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ListedAlert {
+    active_at: Option<String>,
+}
+
+impl RuleGroups {
+    /// `previous` are the rules of the previous read.
+    pub(super) fn into_rules(self, settings: &Settings, previous: &[Rule]) -> Vec<Rule> {
+        let failed =
+            previous.iter().filter(|rule| matches!(rule.health, RuleHealth::Failing { .. }));
+        let failed: HashSet<&str> = failed.map(|rule| rule.written.as_packed()).collect();
+        let mut all = Vec::new();
+        for group in self.groups {
+            for listed in group.rules.into_iter().filter(|rule| rule.r#type == "alerting") {
+                let written = listed.written_labels();
+                all.push(Rule {
+                    state: listed.state(),
+                    health: listed.health(failed.contains(written.known.as_packed())),
+                    written: written.known.clone(),
+                    labels: written.relabel(&settings.config),
+                    interval: seconds(group.interval),
+                    hold: seconds(listed.duration),
+                    name: listed.name,
+                });
+            }
+        }
+        all
+    }
+}
+
+impl ListedRule {
+    fn written_labels(&self) -> RuleLabels {
+        let labels = self.labels.iter().flatten();
+        RuleLabels::written(&self.name, labels.map(|(name, value)| (&**name, &**value)))
+    }
+
+    fn state(&self) -> RuleState {
+        match self.state.as_str() {
+            "firing" => RuleState::Firing,
+            "pending" => {
+                let times = self.alerts.iter().flatten().filter_map(|it| it.active_at.as_deref());
+                RuleState::Pending { since: times.filter_map(|at| Timestamp::parse(at).ok()).min() }
+            }
+            _ => RuleState::Inactive,
+        }
+    }
+
+    fn health(&self, has_failed_before: bool) -> RuleHealth {
+        match self.health.as_str() {
+            "ok" => RuleHealth::Ok,
+            "err" => RuleHealth::Failing {
+                error: truncate_for_display(&self.last_error).into_owned(),
+                is_repeated: has_failed_before,
+            },
+            _ => RuleHealth::Unknown,
+        }
+    }
+}
+
+/// An invalid number counts as very long.
+fn seconds(seconds: f64) -> Duration {
+    Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn read(mut rule: Value, previous: &[Rule]) -> Vec<Rule> {
+        rule["type"] = "alerting".into();
+        let groups = json!({ "groups": [{ "interval": 30, "rules": [rule] }] });
+        let groups: RuleGroups = serde_json::from_value(groups).unwrap();
+        groups.into_rules(&Settings::default(), previous)
+    }
+
+    #[test]
+    fn an_error_counts_from_the_second_read_in_a_row() {
+        let failing = |name| json!({ "name": name, "health": "err", "lastError": "no match" });
+        let first = read(failing("A"), &[]);
+        assert_eq!(first[0].repeated_error(), None);
+        let second = read(failing("A"), &first);
+        assert_eq!(second[0].repeated_error(), Some("no match"));
+        assert!(!second[0].is_like(&first[0]));
+        assert_eq!(read(failing("B"), &second)[0].repeated_error(), None);
+        let healthy = read(json!({ "name": "A", "health": "ok" }), &second);
+        assert_eq!(read(failing("A"), &healthy)[0].repeated_error(), None);
+    }
+
+    #[test]
+    fn a_rule_is_pending_since_its_oldest_alert() {
+        let alerts =
+            ["1970-01-01T00:02:00Z", "1970-01-01T00:01:00Z"].map(|at| json!({ "activeAt": at }));
+        let rule = json!({ "name": "A", "state": "pending", "duration": 300, "alerts": alerts });
+        let pending = read(rule, &[]).remove(0);
+        assert_eq!(pending.state, RuleState::Pending { since: Some(Timestamp::from_unix(60, 0)) });
+        assert_eq!((pending.interval.as_secs(), pending.hold.as_secs()), (30, 300));
+        assert!(pending.is_like(&read(json!({ "name": "A", "state": "firing" }), &[])[0]));
+    }
+}
