@@ -17,6 +17,9 @@ pub struct Confirmation {
     pub url: Arc<str>,
     pub subject: ConfirmationSubject,
     pub state: ConfirmationState,
+    /// Whether an Alertmanager has reported failed requests of this integration's type since it
+    /// accepted the alert. Only set once the deadline has been missed.
+    pub requests_failed: bool,
 }
 
 impl Confirmation {
@@ -26,7 +29,7 @@ impl Confirmation {
         subject: ConfirmationSubject,
         state: ConfirmationState,
     ) -> Self {
-        Self { url, subject, state }
+        Self { url, subject, state, requests_failed: false }
     }
 }
 
