@@ -57,6 +57,7 @@ pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evide
     near_misses::add(&mut evidence.near_misses, silences.map(|(one, _)| one), &labels, period);
     evidence.fallback_trigger = fallback_trigger(sources, &evidence)?;
     evidence.alertmanagers.inhibitors = past_inhibitors(sources, &evidence)?;
+    evidence.confirmations.opened_group = opened_group(sources, &evidence)?;
     if question.verbose {
         let firing = possible_inhibitors(sources, &evidence)?;
         let is_recorded = evidence.config.is_recorded;
@@ -100,6 +101,9 @@ fn narrow(
     }
     let states = sources.confirmations.as_ref().map(|all| all.of(evidence.labels()).to_vec());
     evidence.add_confirmations(states);
+    if question.at.is_none() {
+        evidence.confirmations.read_at = sources.logs_read_at;
+    }
     Ok(evidence)
 }
 
@@ -134,6 +138,25 @@ fn past_inhibitors(
         _ => None,
     });
     read(sources, |history| history.alert_names(wanted, evidence.began))
+}
+
+/// Returns [`Confirmations::opened_group`]. A group outlives its last alert by up to
+/// `group_interval`.
+fn opened_group(sources: &Sources, evidence: &Evidence) -> Result<bool, HistoryError> {
+    let confirmations = &evidence.confirmations;
+    let is_waiting = confirmations
+        .states
+        .iter()
+        .any(|one| matches!(one.state, ConfirmationState::Waiting { .. }));
+    if !is_waiting || evidence.ended().is_none() || !evidence.missing.is_history_complete() {
+        return Ok(false);
+    }
+    let interval = confirmations.routes().map(|route| route.group_interval).max();
+    let (Some(firing), Some(interval)) = (evidence.firing(), interval) else { return Ok(false) };
+    let arrived = firing.accepted_at;
+    let period = (arrived - interval, arrived - Duration::from_millis(1));
+    let is_mate = |other: &LabelSet| confirmations.routes().any(|it| it.may_group_with(other));
+    Ok(!read(sources, |history| history.has_fired(period, is_mate))?)
 }
 
 /// Runs a query. Without a history, the result is empty.

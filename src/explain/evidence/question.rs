@@ -34,6 +34,8 @@ pub(crate) struct Sources {
     pub(crate) alertmanager_plans: Vec<Arc<Plan>>,
     /// `None` without `--delivery.confirm`.
     pub(crate) confirmations: Option<ConfirmationStates>,
+    /// When the Alertmanagers' notification logs were last read.
+    pub(crate) logs_read_at: Option<Timestamp>,
     /// True if the last reload failed, so that the files differ from `rules`.
     pub(crate) has_failed_reload: bool,
     pub(crate) drops: Vec<RelabelDrop>,

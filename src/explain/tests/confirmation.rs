@@ -295,6 +295,7 @@ fn a_fallback_page_starts_with_what_is_broken() {
         "Alertmanager has not notified oncall (pagerduty). pager was notified by the fallback";
     assert_verdict(&response, "notified", 0, text);
     assert!(response["verdict"]["summary"].as_str().unwrap().starts_with(text), "{response:#}");
+    assert_eq!(response["verdict"]["label"], "FALLBACK");
 }
 
 #[test]
@@ -379,17 +380,35 @@ fn explain_under(tocsin: &Instance, route: &str) -> Value {
 
 #[test]
 fn timers_are_blamed_only_if_the_alert_did_not_outlast_them() {
-    for (end, text) in [
-        (20, "It did not outlast group_wait (30s)."),
-        (200, "may still have been waiting for group_wait or group_interval."),
-        (400, "so the notification may have failed"),
+    let by_name = "{receiver: pager, group_by: [alertname]}";
+    for (route, lasted, text) in [
+        (by_name, 20, "It did not outlast group_wait (30s)."),
+        (by_name, 200, "It outlasted group_wait (30s), and tocsin had no earlier alert of its"),
+        ("{receiver: pager}", 200, "may still have been waiting for group_wait or group_interval."),
+        ("{receiver: pager}", 400, "It outlasted group_wait and group_interval, so"),
     ] {
-        let (mut tocsin, alert) = sidecar();
+        let mut tocsin = Instance::with(None, Some(&["am"]));
+        forward(&mut tocsin, "Load");
+        tocsin.run_until(at(10));
+        let alert = forward(&mut tocsin, "Disk");
         set(&mut tocsin, &alert, "pager", waiting());
-        tocsin.run_until(at(end));
-        tocsin.resolve("Disk", 0);
-        assert_verdict(&explain_under(&tocsin, "{receiver: pager}"), "forwarded", 3, text);
+        tocsin.run_until(at(10 + lasted));
+        tocsin.resolve("Disk", 10);
+        assert_verdict(&explain_under(&tocsin, route), "forwarded", 3, text);
     }
+}
+
+#[test]
+fn a_wait_has_the_age_of_the_last_read_and_the_date_of_a_later_deadline() {
+    let (mut tocsin, alert) = sidecar();
+    let tomorrow = State::Waiting { accepted_at: at(0), deadline: at(13 * 3600) };
+    set(&mut tocsin, &alert, "oncall", tomorrow);
+    tocsin.run_until(at(40));
+    let sources = Sources { logs_read_at: Some(at(12)), ..tocsin.sources() };
+    let response = rendered(&gather(&sources, &question("Disk")).unwrap());
+    let text =
+        "yet, as of the last read of its log 28s ago. The deadline is 2026-01-07 01:00:00 UTC.";
+    assert_verdict(&response, "pending", 3, text);
 }
 
 /// Logs a notification of `[firing, resolved]` alerts to `pager`.

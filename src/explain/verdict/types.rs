@@ -376,6 +376,12 @@ impl Verdict<'_> {
         self.is_notified() && (has_failed || self.is_overdue_upstream())
     }
 
+    /// Returns true if the fallback sent tocsin's first notification.
+    pub(crate) fn is_by_fallback(&self) -> bool {
+        let Cause::Delivered(delivery) = &self.cause else { return false };
+        delivery.first.is_some_and(|first| first.fallback)
+    }
+
     /// Returns true if the Alertmanagers decide, and have muted the alert for an integration.
     pub(crate) fn is_muted_upstream(&self) -> bool {
         let is_muted = |one: &&Confirmation| matches!(one.state, ConfirmationState::Muted(_));

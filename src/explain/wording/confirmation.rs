@@ -86,7 +86,7 @@ impl Sentences<'_> {
             return if was_late && self.verdict.unconfirmed.is_empty() { hint } else { "" }.into();
         };
         let when = |at: Timestamp, unknown: &str| {
-            if at.is_zero() { unknown.to_owned() } else { format!("at {}", self.zone.time(at)) }
+            if at.is_zero() { unknown.to_owned() } else { format!("at {}", self.time(at)) }
         };
         format!(
             "Alertmanager accepted the alert {}, and the deadline passed {}.",
@@ -130,6 +130,11 @@ impl Sentences<'_> {
             Some((wait, interval)) if lasted > wait.max(interval) => "It outlasted group_wait and \
                 group_interval, so the notification may have failed: check Alertmanager's log."
                 .to_owned(),
+            Some((wait, _)) if self.evidence.confirmations.opened_group => format!(
+                "It outlasted group_wait ({}), and tocsin had no earlier alert of its group, so the \
+                 notification may have failed: check Alertmanager's log.",
+                format_duration(wait)
+            ),
             _ => "It may still have been waiting for group_wait or group_interval.".to_owned(),
         }
     }
@@ -150,7 +155,20 @@ impl Sentences<'_> {
         if at < self.evidence.began {
             format!("at {}, before this firing began", self.zone.date_time(at))
         } else {
-            format!("at {}", self.zone.time(at))
+            format!("at {}", self.time(at))
+        }
+    }
+
+    /// Ends a statement about what the logs do not show. They are only read at intervals.
+    pub(super) fn as_of_last_read(&self) -> String {
+        match self.evidence.confirmations.read_at {
+            Some(at) if self.verdict.is_firing_now => {
+                format!(
+                    ", as of the last read of its log {} ago",
+                    seconds(self.evidence.at.since(at))
+                )
+            }
+            _ => String::new(),
         }
     }
 
@@ -172,8 +190,10 @@ impl Sentences<'_> {
                 )
             }
             (State::Waiting { deadline, .. }, None) => format!(
-                "Alertmanager {has} not notified {to} yet. The deadline {is} {}.",
-                self.zone.time(*deadline)
+                "Alertmanager {has} not notified {to} yet{}. The deadline {} {}.",
+                self.as_of_last_read(),
+                if *deadline < self.evidence.at { "was" } else { is },
+                self.time(*deadline)
             ),
             (State::Overdue { .. }, _) if resolve == Some(Resolve::Missing) => format!(
                 "Alertmanager {has} not notified {to} again: it never sent the previous firing's \
@@ -323,7 +343,7 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
                 let by = if deadline.is_zero() {
                     "its deadline".to_owned()
                 } else {
-                    zone.time(*deadline)
+                    zone.time_from(*deadline, *seen_at)
                 };
                 state("failed", "Overdue", &format!("not notified by {by}"))
             }

@@ -9,7 +9,7 @@ use crate::explain::verdict::{
     Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, Verdict,
 };
 use crate::history::NotificationRecord;
-use crate::model::{Escalation, UpstreamMute, quote, truncate_for_display};
+use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display};
 
 /// Further failures are only counted.
 const MAX_FAILURES: usize = 3;
@@ -248,6 +248,11 @@ impl Sentences<'_> {
         }
     }
 
+    /// Formats a time, with its date unless that is the date that is explained.
+    pub(super) fn time(&self, at: Timestamp) -> String {
+        self.zone.time_from(at, self.evidence.at)
+    }
+
     fn is(&self) -> &'static str {
         if self.verdict.is_firing_now { "is" } else { "was" }
     }
@@ -272,7 +277,7 @@ impl Sentences<'_> {
     pub(super) fn not_escalated(&self, NotEscalated { rule, why }: &NotEscalated<'_>) -> String {
         let Escalation { from, to, active_time_intervals, .. } = rule;
         let why = match why {
-            Hold::NotDue(Some(at)) => format!("that is due at {}", self.zone.time(*at)),
+            Hold::NotDue(Some(at)) => format!("that is due at {}", self.time(*at)),
             Hold::NotDue(None) => format!("that {} not due yet", self.is()),
             Hold::Excluded(matcher) => format!("the rule's matcher {matcher} excludes it"),
             Hold::Acknowledged(by) => format!("{by} acknowledged it"),
@@ -417,7 +422,10 @@ impl Sentences<'_> {
             Doubt::Unlogged => String::new(),
             Doubt::Alertmanagers if self.evidence.confirmations.is_enabled => {
                 let is = if self.evidence.ended().is_some() { "was never" } else { "is not yet" };
-                format!("The alert {is} confirmed: no notification by an Alertmanager is recorded.")
+                let as_of = self.as_of_last_read();
+                format!(
+                    "The alert {is} confirmed: no notification by an Alertmanager is recorded{as_of}."
+                )
             }
             Doubt::Alertmanagers if matches!(self.verdict.cause, Cause::Forwarded { .. }) => {
                 "tocsin cannot see which notifications an Alertmanager has sent.".to_owned()

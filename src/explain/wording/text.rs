@@ -33,6 +33,12 @@ impl Zone {
         self.format(at, "%H:%M:%S %Z")
     }
 
+    /// Formats a time, with its date unless that is the date of `now`.
+    pub(super) fn time_from(&self, at: Timestamp, now: Timestamp) -> String {
+        let is_today = self.format(at, "%F") == self.format(now, "%F");
+        if is_today { self.time(at) } else { self.date_time(at) }
+    }
+
     fn format(&self, at: Timestamp, format: &str) -> String {
         match jiff::Timestamp::from_millisecond(at.unix_millis()) {
             Ok(at) => at.to_zoned(self.0.clone()).strftime(format).to_string(),
@@ -47,6 +53,7 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
     let is_waiting = verdict.iter().flat_map(|it| &it.failures).all(|it| it.is_rate_limited);
     match kind {
         Kind::Notified if verdict.is_some_and(Verdict::is_muted_upstream) => "PARTIAL",
+        Kind::Notified if verdict.is_some_and(Verdict::is_by_fallback) => "FALLBACK",
         Kind::Notified => "NOTIFIED",
         Kind::Partial => "PARTIAL",
         Kind::Truncated => "TRUNCATED",

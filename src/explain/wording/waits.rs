@@ -26,7 +26,7 @@ impl Sentences<'_> {
                 format!("Waiting for the cluster peers that notify {names} first.")
             }
             (DecisionReason::GroupWait | DecisionReason::GroupInterval, Some(at)) => {
-                format!("Waiting for {wait}. {names} {will} be notified at {}.", self.zone.time(at))
+                format!("Waiting for {wait}. {names} {will} be notified at {}.", self.time(at))
             }
             _ => format!("Waiting for {wait}. {names} {will} then be notified."),
         }
