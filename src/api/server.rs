@@ -213,6 +213,7 @@ impl Api {
         let words = [
             daemon.alertmanager_config().is_none().then_some("forwards-only"),
             daemon.history().is_some().then_some("history"),
+            daemon.confirmation().is_some().then_some("confirms"),
             user.as_deref(),
         ];
         words.into_iter().flatten().collect::<Vec<_>>().join(" ")

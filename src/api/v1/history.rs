@@ -30,9 +30,12 @@ pub(crate) async fn list(
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let history = daemon.history().cloned();
     let (has_peers, plans) = (has_peers(daemon), daemon.alertmanager_plans());
+    let confirms = daemon.confirmation().is_some();
     let result = run_filter_query(Query::new(query), move |query| {
         let history = history.ok_or_else(history_disabled)?;
-        find(&history, &live, &plans, &query, mode, has_peers)
+        let mut body = find(&history, &live, &plans, &query, mode, has_peers)?;
+        body["confirms"] = json!(confirms);
+        Ok(body.to_string())
     });
     respond(headers, result.await)
 }
@@ -44,7 +47,7 @@ fn find(
     query: &Query,
     mode: MatcherMode,
     has_peers: bool,
-) -> Result<String, Box<Response>> {
+) -> Result<Value, Box<Response>> {
     let text =
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
     let hours = number::<u32>(query, "hours")?.unwrap_or(0).min(MAX_HOURS);
@@ -70,8 +73,8 @@ fn find(
     let mut body = json!({
         "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
     });
-    let has_local_silences = live.is_idle && found.counts.contains_key("silenced");
-    body["notes"] = json!(notes(&gaps, &search, has_peers, has_local_silences));
+    let is_unconfirmed = found.is_unconfirmed && found.counts.is_empty();
+    body["notes"] = json!(notes(&gaps, &search, has_peers, is_unconfirmed));
     if let Some(from) = search.hours_from {
         let hour = |hour| {
             let entries = found.hours.get(&u64::from(hour)).copied().unwrap_or_default();
@@ -79,25 +82,27 @@ fn find(
         };
         body["hours"] = (0..hours).map(hour).collect();
     }
-    Ok(body.to_string())
+    Ok(body)
 }
 
 /// Returns notes on what the list omits and how it could be misread.
-fn notes(gaps: &[Gap], search: &Search, has_peers: bool, has_local_silences: bool) -> Vec<String> {
+fn notes(gaps: &[Gap], search: &Search, has_peers: bool, is_unconfirmed: bool) -> Vec<String> {
     let since = search.since.unwrap_or(Timestamp::ZERO);
     let until = search.until.unwrap_or_else(clock::now);
     // tocsin sends nothing while it is down, so downtime is a gap only if peers may have notified.
     let is_relevant =
         |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Downtime(..)));
-    let peers = "Notifications sent by cluster peers may be missing: each has its own history.";
-    let silences = "The Alertmanagers send the notifications. An alert that is silenced in tocsin \
-        may not be silenced there, because its labels may differ.";
-    let others =
-        [has_peers.then_some(peers), has_local_silences.then_some(silences)].into_iter().flatten();
-    gap_notes(gaps.iter().filter(is_relevant))
-        .into_iter()
-        .chain(others.map(str::to_owned))
-        .collect()
+    let mut notes = gap_notes(gaps.iter().filter(is_relevant));
+    if has_peers {
+        let peers = "Notifications sent by cluster peers may be missing: each has its own history.";
+        notes.push(peers.to_owned());
+    }
+    if is_unconfirmed {
+        let unconfirmed = "Alertmanager accepted matching alerts, but its log has shown no \
+            notification of them. tocsin explain says whether one was due.";
+        notes.push(unconfirmed.to_owned());
+    }
+    notes
 }
 
 fn this_hour(now: Timestamp) -> Timestamp {
@@ -138,6 +143,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
     });
     let optional = [
         ("deliveredAt", json!(entry.delivered_at.map(Timestamp::to_rfc3339_millis))),
+        ("durationMillis", json!(entry.duration_millis)),
         ("lastError", json!(entry.last_error)),
         ("escalation", json!(entry.escalation)),
         ("alertmanager", json!(entry.alertmanager)),

@@ -6,8 +6,8 @@ use crate::cli::explain::{list, text};
 use crate::history::describe_attempts;
 use crate::model::Timestamp;
 
-/// The longest response to a delivered notification that the list shows.
-const MAX_RESPONSE_CHARS: usize = 40;
+/// The longest response to a delivered notification that the list shows, with its latency.
+const MAX_RESPONSE_CHARS: usize = 50;
 
 /// Returns when the notification was delivered, or else when its group was flushed.
 pub(super) fn shown_time(entry: &Value) -> &str {
@@ -24,10 +24,9 @@ pub(super) fn result(entry: &Value) -> String {
 pub(super) fn short_result(entry: &Value) -> String {
     let reason = text(&entry["reason"]);
     let is_delivered = matches!(text(&entry["outcome"]), "notified" | "resolved");
-    match reason.rsplit_once(" in ").filter(|_| is_delivered && reason.ends_with(" ms")) {
-        Some((response, latency)) if response.chars().count() > MAX_RESPONSE_CHARS => {
-            let status = response.split_once(": ").map_or(response, |(status, _)| status);
-            result_with(entry, &format!("{} in {latency}", clip(status, MAX_RESPONSE_CHARS)))
+    match entry["durationMillis"].as_u64() {
+        Some(millis) if is_delivered && reason.chars().count() > MAX_RESPONSE_CHARS => {
+            result_with(entry, &format!("accepted in {millis} ms"))
         }
         _ => result(entry),
     }

@@ -248,6 +248,9 @@ fn render(response: &Value) -> String {
     let counts: Vec<String> = counts.collect();
     let counts = match text(&response["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
+        _ if response["confirms"] == true => {
+            "No notifications from tocsin, and none in the Alertmanagers' logs".to_owned()
+        }
         "alertmanagers" | "fallback" => {
             "No notifications from tocsin: the Alertmanagers send them".to_owned()
         }
@@ -323,10 +326,10 @@ mod tests {
     #[test]
     fn the_list_omits_the_long_body_of_a_success() {
         let result = |outcome: &str, reason: &str| {
-            row(&json!({ "outcome": outcome, "reason": reason }))[5].clone()
+            row(&json!({ "outcome": outcome, "reason": reason, "durationMillis": 4 }))[5].clone()
         };
         let long = format!(r#"200 OK: {{"message":"Down in eu{}"}} in 4 ms"#, "x".repeat(150));
-        assert_eq!(result("notified", &long), "200 OK in 4 ms");
+        assert_eq!(result("notified", &long), "accepted in 4 ms");
         assert_eq!(result("resolved", "200 OK: ok in 4 ms"), "200 OK: ok in 4 ms");
         assert_eq!(result("failed", &long), format!("FAILED: {long}"));
     }

@@ -11,7 +11,7 @@ use crate::engine::{
     VirtualRun as _, alert_hash,
 };
 use crate::explain::{Question, Sources, gather};
-use crate::history::UpstreamRecord;
+use crate::history::{Search, UpstreamRecord};
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState as State, ConfirmationSubject as Subject,
     ForwardOutcome, IntegrationId, LabelSet, LogEntry, LogKey, NameValidation, NotifiedBy, Outcome,
@@ -451,6 +451,36 @@ fn other_alerts_of_the_group_explain_a_late_page_and_a_repeat() {
     let response = explain_under(&tocsin, "{receiver: pager}");
     assert_verdict(&response, "notified", 0, "waited 4m for group_interval (5m).");
     assert_verdict(&response, "notified", 0, "12:10:30 UTC: other alerts of its group resolved.");
+}
+
+#[test]
+fn a_search_tells_an_unconfirmed_alert_from_none_and_accepts_several_outcomes() {
+    let (mut tocsin, alert) = sidecar();
+    let search = |tocsin: &Instance, outcome: Option<&str>| {
+        let search = Search { outcome: outcome.map(String::from), ..Search::default() };
+        let found = tocsin.sources().history.unwrap().search(&search).unwrap();
+        (found.entries.len(), found.counts.len(), found.is_unconfirmed)
+    };
+    assert_eq!(search(&tocsin, None), (0, 0, false));
+    set(&mut tocsin, &alert, "oncall", waiting());
+    assert_eq!(search(&tocsin, None), (0, 0, true));
+    notify(&mut tocsin, &alert, "oncall", 0);
+    assert_eq!(search(&tocsin, Some("notified")), (0, 1, false));
+    assert_eq!(search(&tocsin, Some("notified,alertmanager_notified")), (1, 1, false));
+}
+
+#[test]
+fn a_search_tells_the_fallbacks_reminder_from_a_repeat() {
+    let (mut tocsin, _) = fallback();
+    for second in (0..5 * 3600).step_by(60) {
+        tocsin.run_until(at(second));
+        tocsin.push("Lag", at(0), at(second + 240));
+    }
+    let found = tocsin.sources().history.unwrap().search(&Search::default()).unwrap();
+    assert_eq!(
+        Vec::from_iter(found.entries.iter().rev().map(|entry| &*entry.why)),
+        ["first notification", "reminder during an outage", "repeat interval elapsed"]
+    );
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::names::add_names;
 use super::recorded::{HistoryReader, RecordedNotification};
-use super::search::{SearchEntry, entry_by_id};
+use super::search::{SearchEntry, entry_by_id, name_reminders};
 use crate::history::error::HistoryError;
 use crate::history::handle::History;
 use crate::history::types::RecordedFiring;
@@ -33,6 +33,7 @@ impl History {
         let connection = self.open()?;
         let Some(mut entry) = entry_by_id(&connection, id)? else { return Ok(None) };
         add_names(&connection, std::slice::from_mut(&mut entry), None)?;
+        name_reminders(&connection, std::slice::from_mut(&mut entry))?;
         self.name_inhibitors(std::slice::from_mut(&mut entry));
         let recording = HistoryReader::of(connection);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };

@@ -1,19 +1,20 @@
 //! Searches notifications and decisions not to notify, newest first.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::{BTreeMap, BinaryHeap, HashSet};
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::alerts;
 use super::names::{AlertName, add_names};
+use crate::engine::DecisionReason;
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
-use crate::history::format::{details, notified, upstream};
+use crate::history::format::{decisions, details, lists, notified, upstream};
 use crate::history::handle::History;
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::rules::Rule;
-use crate::model::{LabelSet, Matchers, Timestamp, truncate_for_display};
+use crate::model::{LabelSet, Matchers, NotificationReason, Timestamp, truncate_for_display};
 
 /// The default and maximum of [`Search::limit`].
 const DEFAULT_LIMIT: usize = 100;
@@ -23,6 +24,8 @@ const MAX_LIMIT: usize = 10_000;
 const EXTRA_ROWS: usize = 5000;
 /// Deliveries that are further apart than this stay separate entries.
 const MAX_MERGED_SPREAD_MILLIS: u64 = 2000;
+/// The [`SearchEntry::why`] of the fallback's reminder.
+const REMINDER: &str = "reminder during an outage";
 
 /// The filters of a search.
 #[derive(Debug, Default)]
@@ -31,6 +34,7 @@ pub struct Search {
     /// A substring of a label value or an annotation. Case-insensitive.
     pub text: String,
     pub receiver: Option<String>,
+    /// An outcome, or several with commas between them.
     pub outcome: Option<String>,
     /// Only notifications with a failed attempt, even if a retry succeeded, and overdue ones.
     pub only_failures: bool,
@@ -44,6 +48,15 @@ pub struct Search {
     pub hours_from: Option<Timestamp>,
 }
 
+impl Search {
+    fn lists(&self, outcome: NotificationOutcome) -> bool {
+        match &self.outcome {
+            Some(names) => names.split(',').any(|name| name == outcome.as_str()),
+            None => !is_routine(outcome),
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct SearchResult {
     /// The number of matches per outcome, ignoring [`Search::outcome`].
@@ -53,6 +66,8 @@ pub struct SearchResult {
     pub more: u64,
     /// The number of matches per hour since [`Search::hours_from`]. Empty hours are omitted.
     pub hours: BTreeMap<u64, u64>,
+    /// True if an Alertmanager has accepted matching alerts, and none of them was confirmed.
+    pub is_unconfirmed: bool,
 }
 
 /// One outcome for the same alerts at the same time, for one or more receivers.
@@ -95,6 +110,8 @@ pub struct SearchEntry {
     /// The ID of the silence, or the fingerprint of the inhibiting alert.
     cause: String,
     pub attempts: u32,
+    /// How long the last attempt took.
+    pub duration_millis: Option<i64>,
     /// The error of the last failed attempt, even if a retry succeeded.
     pub last_error: Option<String>,
     /// True if the notification failed but may have arrived.
@@ -132,9 +149,7 @@ impl History {
 }
 
 fn find(connection: &Connection, search: &Search) -> Result<SearchResult, HistoryError> {
-    let outcome = search.outcome.as_deref();
-    let outcomes =
-        NotificationOutcome::ALL.map(|known| outcome.is_none_or(|name| name == known.as_str()));
+    let outcomes = NotificationOutcome::ALL.map(|outcome| search.lists(outcome));
     let receiver = search.receiver.as_deref().map(notified::receiver_hash);
     let since = search.since.map_or(i64::MIN, millis);
     let until = search.until.map_or(i64::MAX, millis);
@@ -150,13 +165,7 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
     let mut newest = NewestRows::new(limit + EXTRA_ROWS);
     let mut matches = 0_u64;
     notified::visit(connection, since.min(hours_from), |entry, alerts| {
-        // Every alert passes through these states, so they are listed only on request.
-        let is_routine = matches!(
-            entry.outcome,
-            NotificationOutcome::UpstreamWaiting | NotificationOutcome::UpstreamConfirmed
-        );
-        let is_wanted = (!is_routine || outcome == Some(entry.outcome.as_str()))
-            && receiver.is_none_or(|receiver| entry.receiver == receiver)
+        let is_wanted = receiver.is_none_or(|receiver| entry.receiver == receiver)
             && (entry.has_failed || entry.outcome.is_overdue() || !search.only_failures)
             && wanted
                 .as_ref()
@@ -181,9 +190,45 @@ fn find(connection: &Connection, search: &Search) -> Result<SearchResult, Histor
     })?;
     let (mut entries, shown) = page(connection, newest, limit)?;
     add_names(connection, &mut entries, wanted.as_ref())?;
-    let names = NotificationOutcome::ALL.map(NotificationOutcome::as_str);
-    let counts = names.into_iter().zip(counts).filter(|(_, count)| *count > 0).collect();
-    Ok(SearchResult { counts, entries, more: matches.saturating_sub(shown), hours })
+    name_reminders(connection, &mut entries)?;
+    let count = |outcome: NotificationOutcome| counts[outcome as usize];
+    let is_unconfirmed = count(NotificationOutcome::UpstreamWaiting) > 0
+        && count(NotificationOutcome::UpstreamConfirmed) == 0;
+    let counted = NotificationOutcome::ALL
+        .into_iter()
+        .filter(|outcome| count(*outcome) > 0 && (!is_routine(*outcome) || search.lists(*outcome)));
+    let counts = counted.map(|outcome| (outcome.as_str(), count(outcome))).collect();
+    Ok(SearchResult { counts, entries, more: matches.saturating_sub(shown), hours, is_unconfirmed })
+}
+
+/// Every alert passes through these states, so they are listed only on request.
+const fn is_routine(outcome: NotificationOutcome) -> bool {
+    matches!(outcome, NotificationOutcome::UpstreamWaiting | NotificationOutcome::UpstreamConfirmed)
+}
+
+/// A row calls the fallback's reminder a repeat. Only the engine's decision tells them apart.
+pub(super) fn name_reminders(
+    connection: &Connection,
+    entries: &mut [SearchEntry],
+) -> rusqlite::Result<()> {
+    let is_repeat = |entry: &SearchEntry| {
+        entry.fallback && entry.why == NotificationReason::RepeatIntervalElapsed.as_str()
+    };
+    let repeats = entries.iter().filter(|entry| is_repeat(entry));
+    let Some(since) = repeats.map(|entry| entry.at).min() else { return Ok(()) };
+    let mut reminders = HashSet::new();
+    lists::visit(connection, decisions::TABLE, millis(since), |item, _| {
+        if decisions::record(item).is_some_and(|it| it.reason == DecisionReason::Reminder) {
+            reminders.insert((item.at, item.target));
+        }
+    })?;
+    for entry in entries {
+        let mut receivers = entry.receivers.iter().map(|name| notified::receiver_hash(name));
+        if is_repeat(entry) && receivers.any(|to| reminders.contains(&(millis(entry.at), to))) {
+            REMINDER.clone_into(&mut entry.why);
+        }
+    }
+    Ok(())
 }
 
 /// Keeps the newest `limit` rows.
@@ -274,6 +319,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         reason: row.get("reason")?,
         cause: row.get("cause")?,
         attempts: row.get("attempts")?,
+        duration_millis: row.get("duration")?,
         last_error: row.get("last_error")?,
         unconfirmed: row.get("unconfirmed")?,
         warnings: details::warnings(row)?,
@@ -300,6 +346,7 @@ fn merge(entries: &mut [SearchEntry], entry: &SearchEntry) -> bool {
     last.integrations.extend_from_slice(&entry.integrations);
     // Rows arrive newest first, so this ends up with the first receiver's response.
     last.reason.clone_from(&entry.reason);
+    last.duration_millis = entry.duration_millis;
     true
 }
 
