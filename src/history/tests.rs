@@ -260,6 +260,8 @@ fn an_in_flight_request_is_pending_and_fails_at_restart() {
     history.record([notified(1, 31, "Disk", failed)]);
     history.record([notified(2, 31, "Other", RequestStatus::InFlight)]);
     assert_eq!(outcomes(&history, &Search::default(), 2)[1], entry("failed", "503"));
+    let entries = history.search(&Search::default()).unwrap().entries;
+    assert_eq!([entries[0].failure, entries[1].failure], [None, Some(FailureReason::ServerError)]);
     assert_eq!(
         history.search(&Search::default()).unwrap().counts,
         [("failed", 1), ("pending", 1)].into()

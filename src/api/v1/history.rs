@@ -145,6 +145,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         ("deliveredAt", json!(entry.delivered_at.map(Timestamp::to_rfc3339_millis))),
         ("durationMillis", json!(entry.duration_millis)),
         ("lastError", json!(entry.last_error)),
+        ("failure", json!(entry.failure)),
         ("escalation", json!(entry.escalation)),
         ("alertmanager", json!(entry.alertmanager)),
         ("labels", json!(entry.labels.as_ref().filter(|_| with_labels))),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use rusqlite::Row;
 
 use crate::history::records::Escalation;
-use crate::model::LabelSet;
+use crate::model::{FailureReason, LabelSet};
 
 /// The `group_labels` of a group that has all labels of its alert.
 const ALL_LABELS: &str = "...";
@@ -26,6 +26,17 @@ pub(crate) fn encode_warnings(warnings: &[String]) -> Option<String> {
 pub(crate) fn warnings(row: &Row<'_>) -> rusqlite::Result<Vec<String>> {
     let json: Option<String> = row.get("warnings")?;
     Ok(json.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default())
+}
+
+/// Encodes `failure` as the name of the variant.
+pub(crate) fn encode_failure(reason: FailureReason) -> Option<String> {
+    serde_json::to_value(reason).ok()?.as_str().map(str::to_owned)
+}
+
+/// Returns `None` if no attempt failed, or the row is older than schema 12.
+pub(crate) fn failure(row: &Row<'_>) -> rusqlite::Result<Option<FailureReason>> {
+    let name: Option<String> = row.get("failure")?;
+    Ok(name.and_then(|name| serde_json::from_value(name.into()).ok()))
 }
 
 /// Encodes `omitted`: the label hashes of the alerts that a message left out.

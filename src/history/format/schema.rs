@@ -11,7 +11,7 @@ const FIRST_VERSION: i64 = 9;
 /// The SQL that turns each version into the next, starting at [`FIRST_VERSION`]. To change the
 /// schema, append a step and add `testdata/schema-N.sql`. Never edit [`TABLES`] or a released step:
 /// existing files would not get the change.
-const MIGRATIONS: &[&str] = &[TO_VERSION_10, TO_VERSION_11];
+const MIGRATIONS: &[&str] = &[TO_VERSION_10, TO_VERSION_11, TO_VERSION_12];
 /// The current schema version, stored in `PRAGMA user_version`.
 pub(crate) const VERSION: i64 = FIRST_VERSION + MIGRATIONS.len() as i64;
 /// The versions that this release can open.
@@ -157,6 +157,9 @@ CREATE TABLE outages (
   since INTEGER NOT NULL,
   until INTEGER);
 ";
+
+/// Adds the kind of `last_error`, which `details.rs` encodes.
+const TO_VERSION_12: &str = "ALTER TABLE notifications ADD COLUMN failure TEXT;";
 
 /// The schema version, or `None` if the database has no tables yet.
 pub(crate) fn version(connection: &Connection) -> rusqlite::Result<Option<i64>> {

@@ -14,7 +14,9 @@ use crate::history::format::{decisions, details, lists, notified, upstream};
 use crate::history::handle::History;
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::rules::Rule;
-use crate::model::{LabelSet, Matchers, NotificationReason, Timestamp, truncate_for_display};
+use crate::model::{
+    FailureReason, LabelSet, Matchers, NotificationReason, Timestamp, truncate_for_display,
+};
 
 /// The default and maximum of [`Search::limit`].
 const DEFAULT_LIMIT: usize = 100;
@@ -114,6 +116,8 @@ pub struct SearchEntry {
     pub duration_millis: Option<i64>,
     /// The error of the last failed attempt, even if a retry succeeded.
     pub last_error: Option<String>,
+    /// Its kind, if that was recorded.
+    pub failure: Option<FailureReason>,
     /// True if the notification failed but may have arrived.
     pub unconfirmed: bool,
     pub warnings: Vec<String>,
@@ -321,6 +325,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         attempts: row.get("attempts")?,
         duration_millis: row.get("duration")?,
         last_error: row.get("last_error")?,
+        failure: details::failure(row)?,
         unconfirmed: row.get("unconfirmed")?,
         warnings: details::warnings(row)?,
         escalation: details::escalation(row)?,

@@ -137,7 +137,7 @@ impl<'a> RowWriter<'a> {
             "UPDATE notifications SET outcome = ?, reason = ?, answered_at = ?, duration = ?, \
              attempts = ?, unconfirmed = ?, retried = ?, last_error = ifnull(?, last_error), \
              failed_at = ifnull(failed_at, ?), unconfirmed_at = ifnull(unconfirmed_at, ?), \
-             warnings = ?, omitted = ? WHERE id = ?",
+             warnings = ?, omitted = ?, failure = ifnull(?, failure) WHERE id = ?",
         )?;
         update.execute(params![
             row.outcome.as_str(),
@@ -152,6 +152,7 @@ impl<'a> RowWriter<'a> {
             row.unconfirmed_at,
             details::encode_warnings(row.warnings),
             details::encode_omitted(row.omitted),
+            row.failure.and_then(details::encode_failure),
             id,
         ])?;
         self.add_to_index(at, id, ("", row.outcome), &[])
@@ -226,8 +227,8 @@ impl<'a> RowWriter<'a> {
              summary, alerts, why, fallback, reason, unconfirmed, retried, answered_at, duration, \
              attempts, cause, rule, file, line, last_error, failed_at, unconfirmed_at, warnings, \
              omitted, escalated_from, escalated_when, escalation_file, escalation_line, \
-             group_labels, new_count, new_alerts) \
-             VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+             group_labels, new_count, new_alerts, failure) \
+             VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
         )?;
         let escalation = row.escalation.as_ref();
         let Rule { text, file, line } = &*row.rule;
@@ -265,6 +266,7 @@ impl<'a> RowWriter<'a> {
             group.map(|(group, alert)| details::encode_group_labels(group, &alert.labels)),
             new.as_ref().and_then(|new| i64::try_from(new.len()).ok()),
             new.as_ref().and_then(|new| details::encode_new_alerts(new, &keys)),
+            row.failure.and_then(details::encode_failure),
         ])?;
         self.add_to_index(at, id, (row.receiver, row.outcome), &keys)?;
         Ok(id)

@@ -8,7 +8,7 @@ use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::rules::Rule;
-use crate::model::{Alert, Fingerprint, LabelSet, NotificationReason, Receipt};
+use crate::model::{Alert, FailureReason, Fingerprint, LabelSet, NotificationReason, Receipt};
 
 /// Which of a notification's firing alerts are new to its integration.
 #[derive(Debug, Clone, Copy, Default)]
@@ -50,6 +50,8 @@ pub(super) struct NotificationRow<'a> {
     pub(super) receiver: &'a str,
     pub(super) integration: String,
     pub(super) reason: String,
+    /// The kind of the error in `reason`.
+    pub(super) failure: Option<FailureReason>,
     pub(super) why: &'static str,
     /// True if tocsin notified as the fallback for the Alertmanagers.
     pub(super) fallback: bool,
@@ -119,7 +121,7 @@ impl<'a> NotificationRow<'a> {
                     ..row
                 }
             }
-            RequestStatus::Failed { error, is_retried, unconfirmed, .. } => {
+            RequestStatus::Failed { error, is_retried, unconfirmed, reason } => {
                 // A cancelled request has no duration, so it may have started with the flush.
                 let took = duration.filter(|took| *took > 0);
                 let started =
@@ -127,6 +129,7 @@ impl<'a> NotificationRow<'a> {
                 Self {
                     outcome: NotificationOutcome::Failed,
                     reason: error.clone(),
+                    failure: Some(*reason),
                     retried: *is_retried,
                     unconfirmed_at: unconfirmed.then_some(started),
                     ..row
