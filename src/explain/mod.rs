@@ -10,7 +10,9 @@ mod relabel_drops;
 mod verdict;
 mod wording;
 
-pub(crate) use evidence::{ExplainError, Question, Sources, check_receiver, gather, receiver_of};
+pub(crate) use evidence::{
+    ExplainError, Question, RuleEvidence, Sources, check_receiver, gather, receiver_of,
+};
 pub(crate) use mute::GroupMute;
 pub(crate) use relabel_drops::{RelabelDrop, RelabelDrops};
 pub(crate) use wording::{Zone, add_rule, gap_notes, host, render, render_absence, ui_url};

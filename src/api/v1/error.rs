@@ -6,7 +6,6 @@ use serde_json::json;
 
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::response::{self, Response};
-use crate::explain::{ExplainError, Zone, render_absence};
 use crate::history::HistoryError;
 
 pub(super) fn error_response(status: StatusCode, why: &str) -> Box<Response> {
@@ -35,17 +34,4 @@ pub(super) fn history_error(error: &HistoryError) -> Box<Response> {
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
     error_response(status, &error.to_string())
-}
-
-pub(super) fn explain_error(error: &ExplainError, zone: &Zone) -> Box<Response> {
-    match error {
-        ExplainError::Absent(absence) => {
-            let body = render_absence(absence, zone);
-            Box::new(response::json(StatusCode::NOT_FOUND, format!("{body}\n")))
-        }
-        ExplainError::UnknownReceiver(error) => {
-            error_response(StatusCode::BAD_REQUEST, &error.to_string())
-        }
-        ExplainError::History(error) => history_error(error),
-    }
 }

@@ -5,15 +5,18 @@ use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, Uri};
 
-use super::error::{error_response, explain_error, shutting_down};
+use super::error::{error_response, history_error, shutting_down};
 use super::params::{filter, has_peers, time};
 use crate::api::http::etag::json_with_etag;
 use crate::api::http::query::{Query, run_filter_query};
-use crate::api::http::response::Response;
+use crate::api::http::response::{self, Response};
 use crate::blocking::run_blocking;
 use crate::daemon::{Handle, clock};
-use crate::explain::{Question, RelabelDrop, Sources, Zone, gather, render};
-use crate::model::{MatcherMode, Timestamp};
+use crate::explain::{
+    ExplainError, Question, RelabelDrop, RuleEvidence, Sources, Zone, gather, render,
+    render_absence,
+};
+use crate::model::{MatcherMode, Matchers, Timestamp};
 
 /// How far the client's clock may be ahead of the server's.
 const MAX_CLOCK_SKEW: Duration = Duration::from_mins(1);
@@ -55,11 +58,11 @@ pub(crate) async fn get(
             receiver: query.last("receiver").filter(|name| !name.is_empty()),
             verbose: query.boolean("verbose", false),
         };
-        let evidence = gather(&sources, &question).map_err(|error| explain_error(&error, &zone))?;
-        Ok((evidence, zone))
+        Ok((gather(&sources, &question), question.matchers, zone))
     });
     let (mut evidence, zone) = match result.await {
-        Ok(found) => found,
+        Ok((Ok(evidence), _, zone)) => (evidence, zone),
+        Ok((Err(error), matchers, zone)) => return failure(daemon, error, &matchers, &zone).await,
         Err(rejection) => return *rejection,
     };
     let asked = evidence.alertmanagers_to_ask();
@@ -71,6 +74,31 @@ pub(crate) async fn get(
     run_blocking(|| evidence.add_upstream_silences(silences));
     evidence.add_upstream_statuses(statuses, &live);
     json_with_etag(headers, render(&evidence, &zone).to_string())
+}
+
+/// Responds if there is no evidence. Prometheus is asked only about an alert that has not arrived.
+async fn failure(
+    daemon: &Handle,
+    error: ExplainError,
+    matchers: &Matchers,
+    zone: &Zone,
+) -> Response {
+    let absence = match error {
+        ExplainError::Absent(absence) => absence,
+        ExplainError::UnknownReceiver(error) => {
+            return *error_response(StatusCode::BAD_REQUEST, &error.to_string());
+        }
+        ExplainError::History(error) => return *history_error(&error),
+    };
+    let mut rule = None;
+    if absence.depends_on_rule()
+        && let Some(name) = RuleEvidence::name(matchers)
+        && let Some(polled) = daemon.polled_rules(Some(name)).await
+    {
+        rule = Some(run_blocking(|| RuleEvidence::new(&polled, matchers, clock::now())));
+    }
+    let body = render_absence(&absence, rule.as_ref(), zone);
+    response::json(StatusCode::NOT_FOUND, format!("{body}\n"))
 }
 
 /// Parses the `at` parameter. `None` means now.

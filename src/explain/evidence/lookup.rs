@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use super::near_misses::is_similar;
-use super::question::{Absence, ExplainError, Question, Sources};
+use super::question::{Absence, ExplainError, NotRecorded, Question, Sources};
 use crate::history::{Dropped, Gap, History, HistoryError};
 use crate::model::{
     ConfirmationState, Fingerprint, LabelSet, Matcher, Matchers, Timestamp, truncate_for_display,
@@ -160,7 +160,7 @@ pub(super) fn absence(
     let rejected = history.unreadable_push(at - REJECTION_LOOKBACK)?;
     let pushes = sources.live.alerts.iter().map(|live| live.alert.updated_at);
     let last_push = pushes.chain(history.last_change()?).max().filter(|_| question.at.is_none());
-    Ok(Absence::NotRecorded {
+    Ok(Absence::NotRecorded(NotRecorded {
         selector,
         asked: question.at,
         gap,
@@ -168,7 +168,7 @@ pub(super) fn absence(
         similar: similar_names(history, &question.matchers, at)?,
         last_push: last_push.map(|last| at.since(last)),
         has_peers: sources.has_peers,
-    })
+    }))
 }
 
 /// Returns the names of recent alerts that resemble the requested name, the closest in length first.

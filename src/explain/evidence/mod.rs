@@ -9,6 +9,7 @@ mod lookup;
 mod near_misses;
 mod question;
 mod routing;
+mod rule;
 mod types;
 
 pub(crate) use confirmation::receiver_of;
@@ -16,6 +17,9 @@ pub(super) use current::{CurrentState, IntegrationStatus, Mute, MuteKind};
 pub(super) use decisions::Held;
 pub(crate) use gather::gather;
 pub(super) use near_misses::NearMiss;
+pub(super) use question::NotRecorded;
 pub(crate) use question::{Absence, ExplainError, Question, Sources, check_receiver};
 pub(super) use routing::{MatchedRoute, Mismatch, Mode, Routing, Unmatched, distinct};
+pub(crate) use rule::RuleEvidence;
+pub(super) use rule::RuleStatus;
 pub(crate) use types::Evidence;

@@ -93,19 +93,33 @@ pub(crate) enum Absence {
     HistoryDisabled {
         selector: String,
     },
-    NotRecorded {
-        selector: String,
-        asked: Option<Timestamp>,
-        /// A gap in the history at that time.
-        gap: Option<Gap>,
-        /// A recent rejected push whose alerts could not be read.
-        rejected: Option<Dropped>,
-        /// The known alert names that resemble the requested one.
-        similar: Vec<String>,
-        /// How long ago tocsin last received an alert, as far as it knows.
-        last_push: Option<Duration>,
-        has_peers: bool,
-    },
+    NotRecorded(NotRecorded),
+}
+
+/// The history has no matching alert.
+#[derive(Debug)]
+pub(crate) struct NotRecorded {
+    pub(crate) selector: String,
+    pub(crate) asked: Option<Timestamp>,
+    /// A gap in the history at that time.
+    pub(crate) gap: Option<Gap>,
+    /// A recent rejected push whose alerts could not be read.
+    pub(crate) rejected: Option<Dropped>,
+    /// The known alert names that resemble the requested one.
+    pub(crate) similar: Vec<String>,
+    /// How long ago tocsin last received an alert, as far as it knows.
+    pub(crate) last_push: Option<Duration>,
+    pub(crate) has_peers: bool,
+}
+
+impl Absence {
+    /// Returns true if the present state of the alert's rule may explain it.
+    pub(crate) const fn depends_on_rule(&self) -> bool {
+        matches!(
+            self,
+            Self::HistoryDisabled { .. } | Self::NotRecorded(NotRecorded { asked: None, .. })
+        )
+    }
 }
 
 impl From<Absence> for ExplainError {

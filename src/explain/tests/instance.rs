@@ -319,7 +319,9 @@ impl Instance {
     pub(super) fn ask(&self, question: &Question<'_>) -> Value {
         match gather(&self.sources(), question) {
             Ok(evidence) => rendered(&evidence),
-            Err(ExplainError::Absent(absence)) => render_absence(&absence, &Zone::named(None)),
+            Err(ExplainError::Absent(absence)) => {
+                render_absence(&absence, None, &Zone::named(None))
+            }
             Err(error) => panic!("{error}"),
         }
     }

@@ -9,5 +9,6 @@ mod missing_evidence;
 mod period;
 mod reasons;
 mod report;
+mod rules;
 mod simulation;
 mod verdicts;

@@ -1,14 +1,20 @@
 //! Renders the response if no stored alert answers the question.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use super::text::{Zone, seconds, sentence, verdict_text};
-use crate::explain::evidence::Absence;
+use crate::explain::evidence::{Absence, NotRecorded, RuleEvidence, RuleStatus};
 use crate::explain::verdict::Kind;
 use crate::history::Dropped;
-use crate::model::format_label_set;
+use crate::model::{format_duration, format_label_set};
 
-pub(crate) fn render_absence(absence: &Absence, zone: &Zone) -> Value {
+/// A more recent read of the rules counts as the present.
+const MAX_RULE_AGE: Duration = Duration::from_secs(10);
+
+/// `rule` is `None` unless Prometheus was asked about it.
+pub(crate) fn render_absence(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Value {
     let (kind, answer, is_known) = match absence {
         Absence::Dropped { dropped: Dropped { status: None, .. }, .. } => {
             (Kind::Dropped, Kind::Dropped, true)
@@ -18,72 +24,125 @@ pub(crate) fn render_absence(absence: &Absence, zone: &Zone) -> Value {
         }
         _ => (Kind::Unknown, Kind::Unknown, false),
     };
-    let mut verdict = verdict_text(kind, None, &sentences(absence, zone));
+    let mut verdict = verdict_text(kind, None, &sentences(absence, rule, zone));
     verdict["answer"] = json!(answer);
     verdict["notified"] = json!(false);
     verdict["known"] = json!(is_known);
     let similar = match absence {
-        Absence::NotRecorded { similar, .. } => &similar[..],
+        Absence::NotRecorded(missing) => &missing.similar[..],
         _ => &[],
     };
     json!({ "error": verdict["text"], "similar": similar, "verdict": verdict })
 }
 
-fn sentences(absence: &Absence, zone: &Zone) -> Vec<String> {
-    let sentences = match absence {
-        Absence::Dropped { dropped, fired_until, has_alertmanagers } => vec![
-            Some(dropped_sentence(dropped, zone)),
-            (*has_alertmanagers && dropped.status.is_some())
-                .then(|| "Prometheus may have sent it to an Alertmanager directly.".to_owned()),
-            fired_until.map(|end| {
-                let end = zone.date_time(end);
-                format!("An earlier push was accepted and fired until {end}; explain it with --at.")
-            }),
-        ],
-        Absence::TooEarly { asked, labels, arrived } => vec![Some(format!(
+fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec<String> {
+    match absence {
+        Absence::Dropped { dropped, fired_until, has_alertmanagers } => {
+            let mut parts = vec![dropped_sentence(dropped, zone)];
+            if *has_alertmanagers && dropped.status.is_some() {
+                parts.push("Prometheus may have sent it to an Alertmanager directly.".to_owned());
+            }
+            if let Some(end) = fired_until {
+                let end = zone.date_time(*end);
+                parts.push(format!(
+                    "An earlier push was accepted and fired until {end}; explain it with --at."
+                ));
+            }
+            parts
+        }
+        Absence::TooEarly { asked, labels, arrived } => vec![format!(
             "No matching alert had arrived by {}. {} arrived {} later, at {}.",
             zone.date_time(*asked),
             format_label_set(labels),
             seconds(arrived.since(*asked)),
             zone.date_time(*arrived),
-        ))],
-        Absence::OtherLabels { selector, labels, is_firing } => vec![Some(format!(
+        )],
+        Absence::OtherLabels { selector, labels, is_firing } => vec![format!(
             "No alert {selector} has arrived, but {} {}. external_labels and \
              alert_relabel_configs may have changed its labels.",
             format_label_set(labels),
             if *is_firing { "is firing" } else { "has fired" }
-        ))],
-        Absence::HistoryDisabled { selector } => vec![Some(format!(
-            "No alert {selector} is firing, and the history is disabled (--history.enabled=false)."
-        ))],
-        Absence::NotRecorded { selector, asked, gap, rejected, similar, last_push, has_peers } => {
-            let arrived = asked.map(|at| format!("had arrived by {}", zone.date_time(at)));
-            let arrived = arrived.as_deref().unwrap_or("has arrived");
-            let first = match gap {
-                Some(gap) => {
-                    sentence(&format!("It is unknown whether an alert {selector} {arrived}: {gap}"))
-                }
-                None => format!("No alert {selector} {arrived}, or its history has expired."),
-            };
-            let be = if asked.is_some() { "have been" } else { "still be" };
-            vec![
-                Some(first),
-                rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone)),
-                Some(format!("Its rule may {be} pending in Prometheus.")),
-                Some(match &similar[..] {
-                    [] => "An alert is pushed only once its rule's `for` has elapsed.".to_owned(),
-                    names => format!("Did you mean {}?", names.join(" or ")),
-                }),
-                last_push.map(|ago| {
-                    format!("The last known push of any alert was {} ago.", seconds(ago))
-                }),
-                has_peers.then(|| {
-                    "A cluster peer may have received it; run explain there too.".to_owned()
-                }),
-            ]
+        )],
+        Absence::HistoryDisabled { selector } => {
+            let mut parts = vec![format!(
+                "No alert {selector} is firing, and the history is disabled \
+                 (--history.enabled=false)."
+            )];
+            parts.extend(rule.into_iter().flat_map(|rule| rule_sentences(rule, zone)));
+            parts
         }
-    };
-    sentences.into_iter().flatten().collect()
+        Absence::NotRecorded(missing) => not_recorded(missing, rule, zone),
+    }
+}
+
+fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec<String> {
+    let NotRecorded { selector, asked, gap, rejected, similar, last_push, has_peers } = missing;
+    let arrived = asked.map(|at| format!("had arrived by {}", zone.date_time(at)));
+    let arrived = arrived.as_deref().unwrap_or("has arrived");
+    let mut parts = vec![match gap {
+        Some(gap) => {
+            sentence(&format!("It is unknown whether an alert {selector} {arrived}: {gap}"))
+        }
+        None => format!("No alert {selector} {arrived}, or its history has expired."),
+    }];
+    parts.extend(rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone)));
+    if let Some(rule) = rule {
+        parts.extend(rule_sentences(rule, zone));
+    } else {
+        let be = if asked.is_some() { "have been" } else { "still be" };
+        parts.push(format!("Its rule may {be} pending in Prometheus."));
+        if similar.is_empty() {
+            parts.push("An alert is pushed only once its rule's `for` has elapsed.".to_owned());
+        }
+    }
+    if !similar.is_empty() {
+        parts.push(format!("Did you mean {}?", similar.join(" or ")));
+    }
+    if let Some(ago) = last_push {
+        parts.push(format!("The last known push of any alert was {} ago.", seconds(*ago)));
+    }
+    if *has_peers {
+        parts.push("A cluster peer may have received it; run explain there too.".to_owned());
+    }
+    parts
+}
+
+fn rule_sentences(rule: &RuleEvidence, zone: &Zone) -> Vec<String> {
+    let mut parts = vec![match &rule.status {
+        RuleStatus::Failing(error) => {
+            sentence(&format!("Prometheus fails to evaluate its rule: {error}"))
+        }
+        RuleStatus::Dropped => "Prometheus's alert_relabel_configs drop its rule's alerts.".into(),
+        RuleStatus::Firing { .. } => "Its rule is firing in Prometheus.".into(),
+        RuleStatus::Pending { since, hold } => {
+            let is = match since {
+                Some(at) => format!("has been pending since {}", zone.date_time(*at)),
+                None => "is pending".to_owned(),
+            };
+            format!("Its rule {is}, with `for: {}`.", format_duration(*hold))
+        }
+        RuleStatus::Unevaluated => "Prometheus has not evaluated its rule yet.".into(),
+        RuleStatus::Inactive => {
+            "Its rule is inactive in Prometheus: the expression returns nothing.".into()
+        }
+        RuleStatus::Missing => "Prometheus has no alerting rule with that name.".into(),
+        RuleStatus::Unreadable(error) => {
+            return vec![sentence(&format!("tocsin cannot read Prometheus's rules: {error}"))];
+        }
+    }];
+    if rule.omits_tocsin {
+        parts.push("Prometheus does not send alerts to tocsin: run tocsin check.".into());
+    } else if let RuleStatus::Firing { may_be_dropped } = rule.status {
+        parts.push(if may_be_dropped {
+            "Its alert_relabel_configs may drop the alert.".into()
+        } else {
+            "If the alert does not arrive within a minute, run tocsin check.".into()
+        });
+    }
+    if rule.age > MAX_RULE_AGE {
+        parts.push(format!("tocsin last read the rules {} ago.", seconds(rule.age)));
+    }
+    parts
 }
 
 pub(super) fn dropped_sentence(dropped: &Dropped, zone: &Zone) -> String {
