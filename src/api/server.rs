@@ -433,6 +433,10 @@ async fn serve_requests(
             uppercase_method(request.method_mut());
             let is_http1 = request.version() <= Version::HTTP_11;
             let mut response = web.guard(request, peer, |request| api.handle(request)).await;
+            if response.status() == StatusCode::UNAUTHORIZED {
+                // A tocsin that finds this one in Prometheus's list has no credentials for it.
+                response.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), api.id.clone());
+            }
             if is_http1 && activity.is_near_limit() {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
