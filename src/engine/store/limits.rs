@@ -3,14 +3,8 @@
 use std::time::Duration;
 
 use super::alertname_limit::AlertnameLimit;
-use super::alerts::{Alerts, Capacity};
-use crate::engine::engine::Engine;
+use super::alerts::Alerts;
 use crate::model::Matchers;
-
-/// The memory that an aggregation group needs besides its members.
-const GROUP_BYTES: usize = 2000;
-/// The memory that confirmation needs for an alert at one entry.
-const CONFIRMATION_BYTES: usize = 600;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreLimits {
@@ -43,23 +37,6 @@ impl Default for StoreLimits {
             timeout_grace: Duration::ZERO,
             timeout_grace_except: Vec::new(),
         }
-    }
-}
-
-impl Engine {
-    /// The approximate memory use of the alerts, their groups and their confirmation.
-    #[must_use]
-    pub fn store_bytes(&self) -> usize {
-        let dispatcher = &self.delivery.dispatcher;
-        self.alerts.bytes()
-            + (dispatcher.len() + dispatcher.waiting.len()) * GROUP_BYTES
-            + self.alerts.len() * self.acceptances.entries() * CONFIRMATION_BYTES
-    }
-
-    /// What the limits leave for the alerts themselves.
-    pub(in crate::engine) fn capacity(&self) -> Capacity {
-        let bytes = self.limits.max_bytes.saturating_sub(self.store_bytes() - self.alerts.bytes());
-        Capacity { alerts: self.limits.max_alerts, bytes }
     }
 }
 

@@ -1,0 +1,26 @@
+//! How much of the memory limit is used, and how much is left for alerts.
+
+use super::alerts::Capacity;
+use crate::engine::engine::Engine;
+
+/// The memory that an aggregation group needs besides its members.
+const GROUP_BYTES: usize = 2000;
+/// The memory that confirmation needs for an alert at one entry.
+const CONFIRMATION_BYTES: usize = 600;
+
+impl Engine {
+    /// The approximate memory use of the alerts, their groups and their confirmation.
+    #[must_use]
+    pub fn store_bytes(&self) -> usize {
+        let dispatcher = &self.delivery.dispatcher;
+        self.alerts.bytes()
+            + (dispatcher.len() + dispatcher.waiting.len()) * GROUP_BYTES
+            + self.alerts.len() * self.acceptances.entries() * CONFIRMATION_BYTES
+    }
+
+    /// What the limits leave for the alerts themselves.
+    pub(in crate::engine) fn capacity(&self) -> Capacity {
+        let bytes = self.limits.max_bytes.saturating_sub(self.store_bytes() - self.alerts.bytes());
+        Capacity { alerts: self.limits.max_alerts, bytes }
+    }
+}
