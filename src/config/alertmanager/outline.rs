@@ -1,4 +1,4 @@
-//! The routes and integrations in another Alertmanager's `config.original`.
+//! The routes, integrations and mutes in another Alertmanager's `config.original`.
 //!
 //! That text is untrusted, has its secrets redacted, and may come from a newer version. So only the
 //! keys that decide who is notified, and when, are read. All others are ignored, including every
@@ -8,11 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
+use super::inhibit::InhibitRuleConfig;
 use super::matchers::{compile_regex, decode_matchers};
 use super::route::group_by;
+use super::time_interval;
 use crate::config::ConfigError;
 use crate::config::yaml::{Decode, Fields, Value, read_with_remarks};
-use crate::model::{GroupBy, MatchType, Matcher, MatcherMode, Matchers, RegexBudget};
+use crate::model::{
+    GroupBy, MatchType, Matcher, MatcherMode, Matchers, NamedTimeInterval, RegexBudget,
+    TimeInterval,
+};
 
 /// Who an Alertmanager notifies.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +27,10 @@ pub struct Outline {
     pub integrations: BTreeMap<String, Vec<String>>,
     /// The receiver, kind and index of each integration with `send_resolved: true`.
     pub sends_resolved: BTreeSet<(String, String, u32)>,
+    /// Those that could be read. Leaving one out can only cause a page.
+    pub inhibit_rules: Vec<InhibitRuleConfig>,
+    /// Likewise.
+    pub time_intervals: Vec<NamedTimeInterval>,
 }
 
 /// Fields that are `None` are inherited.
@@ -35,7 +44,6 @@ pub struct RouteOutline {
     pub group_wait: Option<Duration>,
     pub group_interval: Option<Duration>,
     pub repeat_interval: Option<Duration>,
-    /// Only names: an interval with `weekdays: []` is printed as one that always matches.
     pub mute_time_intervals: Vec<String>,
     pub active_time_intervals: Vec<String>,
     pub routes: Vec<Self>,
@@ -57,10 +65,44 @@ impl Outline {
             let receivers =
                 receivers.iter().filter_map(|it| decode_receiver(it, &mut sends_resolved));
             let integrations = receivers.collect();
-            Some(Self { route: route.fields(decode_route)?, integrations, sends_resolved })
+            let inhibit_rules = readable_items(root, "inhibit_rules", |item| {
+                InhibitRuleConfig::decode(item, MatcherMode::default())
+            });
+            let mut time_intervals = readable_items(root, "mute_time_intervals", decode_interval);
+            time_intervals.extend(readable_items(root, "time_intervals", decode_interval));
+            let route = route.fields(decode_route)?;
+            Some(Self { route, integrations, sends_resolved, inhibit_rules, time_intervals })
         });
         read.map(|(outline, _)| outline)
     }
+}
+
+/// The items of the list at `key` that decode without an error. An unknown key is one, because it
+/// may narrow a mute.
+fn readable_items<T>(
+    root: &Value<'_>,
+    key: &str,
+    decode: impl Fn(&Value<'_>) -> Option<T>,
+) -> Vec<T> {
+    let items = root.try_decode(|root| Some(root.get(key)?.items())).unwrap_or_default();
+    items.iter().filter_map(|item| item.try_decode(&decode)).collect()
+}
+
+fn decode_interval(named: &Value<'_>) -> Option<NamedTimeInterval> {
+    let name = String::decode(&named.get("name")?)?;
+    let items = named.get("time_intervals")?.items();
+    let intervals: Vec<_> = items.iter().map(time_interval::decode).collect::<Option<_>>()?;
+    if intervals.iter().any(is_ambiguous) {
+        return None;
+    }
+    Some(NamedTimeInterval { name: name.into(), intervals })
+}
+
+/// An interval with `weekdays: []` never matches, but is printed as one that always does. `Local`
+/// is the Alertmanager's time zone, which may not be tocsin's.
+fn is_ambiguous(interval: &TimeInterval) -> bool {
+    let unrestricted = TimeInterval { location: interval.location.clone(), ..Default::default() };
+    *interval == unrestricted || interval.location.as_deref() == Some("Local")
 }
 
 fn decode_route(fields: &mut Fields<'_>) -> RouteOutline {

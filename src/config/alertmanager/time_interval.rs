@@ -50,7 +50,7 @@ pub(super) fn decode_all(
     intervals.collect()
 }
 
-fn decode(item: &Value<'_>) -> Option<TimeInterval> {
+pub(super) fn decode(item: &Value<'_>) -> Option<TimeInterval> {
     item.fields(|fields| TimeInterval {
         times: ranges(fields, "times", |item| item.fields(time_of_day)?),
         weekdays: ranges(fields, "weekdays", |item| decode_range(item, weekdays)),

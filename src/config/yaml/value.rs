@@ -290,6 +290,18 @@ impl<'a> Value<'a> {
         !self.context.errors.borrow().is_empty()
     }
 
+    /// Runs `decode`. If it reports an error, returns `None` and discards that error.
+    pub fn try_decode<T>(&self, decode: impl FnOnce(&Self) -> Option<T>) -> Option<T> {
+        let before = self.context.errors.borrow().len();
+        let decoded = decode(self);
+        let mut errors = self.context.errors.borrow_mut();
+        if errors.len() > before {
+            errors.truncate(before);
+            return None;
+        }
+        decoded
+    }
+
     /// Returns true if this top-level section of the file has an error so far.
     #[must_use]
     pub fn has_errors_in(&self, section: &str) -> bool {

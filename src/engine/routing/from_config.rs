@@ -33,8 +33,8 @@ impl PlanDefinition {
         }
     }
 
-    /// Another Alertmanager's plan, good only for finding an alert's integrations and timers. Its
-    /// time intervals are empty.
+    /// Another Alertmanager's plan, good only for finding an alert's integrations, timers and mutes.
+    /// A time interval that could not be read is empty.
     #[must_use]
     pub fn from_outline(outline: &Outline) -> Self {
         let mut routes = Vec::new();
@@ -49,8 +49,9 @@ impl PlanDefinition {
                 .map(|(name, kinds)| outlined_receiver(outline, name, kinds))
                 .collect(),
             time_intervals: (intervals.into_iter())
-                .map(|name| NamedTimeInterval { name, intervals: Vec::new() })
+                .map(|name| outlined_interval(outline, name))
                 .collect(),
+            inhibit_rules: outline.inhibit_rules.iter().map(inhibit_rule).collect(),
             ..Self::default()
         }
     }
@@ -136,6 +137,11 @@ fn outlined_receiver(outline: &Outline, name: &str, kinds: &[String]) -> Receive
         Integration { kind: Arc::from(kind.as_str()), index, send_resolved, has_timeout: false }
     });
     Receiver { name: Arc::from(name), integrations: integrations.collect() }
+}
+
+fn outlined_interval(outline: &Outline, name: Arc<str>) -> NamedTimeInterval {
+    let known = outline.time_intervals.iter().find(|interval| interval.name == name);
+    known.cloned().unwrap_or(NamedTimeInterval { name, intervals: Vec::new() })
 }
 
 fn matchers(matchers: &Matchers) -> Vec<MatcherDefinition> {
