@@ -14,6 +14,7 @@ mod hash;
 mod http;
 mod kind;
 mod label_name;
+mod pager_list;
 mod paths;
 mod position;
 mod prometheus;
@@ -50,6 +51,7 @@ pub use http::{
     SignatureAlgorithm, Source, TlsConfig, TlsVersion,
 };
 pub use kind::FileKind;
+pub use pager_list::PagerList;
 pub use position::Position;
 pub use prometheus::PrometheusConfig;
 pub(crate) use relabel::RelabelConfigs;

@@ -13,11 +13,10 @@ use url::Url;
 use super::clock;
 use super::features::Features;
 use super::host::{memory, open_files};
-use super::prometheus::SILENT_ALERT;
 use super::storage::fallback_name;
 use super::telemetry::log::{LogFormat, LogLevel};
-use crate::config::SecretUrl;
-use crate::engine::{self, MatcherDefinition, StoreLimits};
+use crate::config::{PagerList, SecretUrl};
+use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::model::{
     MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
@@ -337,12 +336,20 @@ pub struct Options {
         value_parser = parse_trigger)]
     pub fallback_on: Vec<Matchers>,
 
+    /// The Alertmanagers' integrations that wake a person, separated by commas: types such as
+    /// pagerduty, or regexes for RECEIVER/INTEGRATION such as oncall/slack. The fallback pages for
+    /// the alerts that Alertmanager routes to them, and for no others. Turns on --delivery.confirm.
+    #[arg(long = "delivery.pagers", help_heading = DELIVERY, value_name = "LIST",
+        conflicts_with = "confirm_only")]
+    pub pagers: Option<PagerList>,
+
     /// Read the Alertmanagers' notification logs from their cluster ports, to confirm that they
     /// delivered each alert. The fallback also notifies the alerts that are overdue. The connection
     /// uses --cluster.label and --cluster.tls-config, and tocsin does not join their cluster.
     #[arg(long = "delivery.confirm", help_heading = DELIVERY, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", default_value_t = false,
         default_value_if("prometheus_url", ArgPredicate::IsPresent, "true"),
+        default_value_if("pagers", ArgPredicate::IsPresent, "true"),
         action = clap::ArgAction::Set, value_name = "BOOL")]
     pub confirm: bool,
 
@@ -352,13 +359,14 @@ pub struct Options {
     pub confirm_interval: Duration,
 
     /// Regex for the RECEIVER/INTEGRATION pairs that can be overdue, such as '.*/pagerduty'. It
-    /// must match the whole pair. Default: all.
+    /// must match the whole pair. Unlike with --delivery.pagers, only the fallback's own routes
+    /// select the alerts in an outage. Default: all.
     #[arg(long = "delivery.confirm-only", help_heading = DELIVERY, value_name = "REGEX",
         value_parser = Regex::matcher)]
     pub confirm_only: Option<Regex>,
 
-    /// Alerts that must reach a pager, such as 'severity="critical"'. A pager is an integration that
-    /// --delivery.confirm-only matches. Such an alert is overdue if no route leads to one. Repeatable.
+    /// Alerts that must reach a pager, such as severity=critical. The fallback also pages for them
+    /// if Alertmanager routes them to none. Repeatable.
     #[arg(long = "delivery.must-page", help_heading = DELIVERY, value_name = "MATCHERS",
         value_parser = parse_one_selector)]
     pub must_page: Vec<Matchers>,
@@ -469,10 +477,18 @@ impl Options {
         self
     }
 
-    /// If any alert must page, so must `RuleEngineSilent`.
-    pub(crate) fn with_silent_must_page(&self) -> Self {
-        let silent = parse_one_selector(SILENT_ALERT).ok().filter(|_| !self.must_page.is_empty());
-        Self { must_page: self.must_page.iter().cloned().chain(silent).collect(), ..self.clone() }
+    /// The flags that say what pages.
+    pub(crate) fn paging_flags(&self) -> PagingFlags {
+        let pagers = match (&self.pagers, &self.confirm_only) {
+            (Some(list), _) => Pagers::Followed(list.regex.clone()),
+            (None, Some(regex)) => Pagers::ConfirmOnly(regex.clone()),
+            (None, None) => Pagers::All,
+        };
+        PagingFlags {
+            pagers,
+            must_page: self.must_page.clone(),
+            fallback_on: self.fallback_on.clone(),
+        }
     }
 
     pub(crate) fn journal(&self) -> journal::Options {
@@ -525,6 +541,9 @@ impl Options {
             fallback_after: None,
             fallback_name: None,
             fallback_on: Vec::new(),
+            confirms: false,
+            pagers: None,
+            must_page: Vec::new(),
             shadow: self.local == DeliveryMode::Shadow,
             max_requests: open_files::max_requests(),
         }
@@ -534,12 +553,18 @@ impl Options {
     pub(crate) fn fallback(&self, name: Arc<str>) -> engine::Options {
         let definitions =
             |matchers: &Matchers| matchers.iter().map(MatcherDefinition::from).collect();
-        engine::Options {
+        let mut options = engine::Options {
             fallback_after: Some(self.fallback_after),
             fallback_name: Some(name),
             fallback_on: self.fallback_on.iter().map(definitions).collect(),
+            confirms: self.confirm,
             ..self.delivery()
+        };
+        if let Some(pagers) = &self.pagers {
+            options.pagers = Some(pagers.regex.source().to_owned());
+            options.must_page = self.must_page.iter().map(definitions).collect();
         }
+        options
     }
 }
 

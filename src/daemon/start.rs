@@ -238,8 +238,7 @@ async fn assemble(
     wiring.delivery_switch.set_proven(prometheus.as_ref().is_some_and(PrometheusTask::is_proven));
     let reloader =
         Reloader::start(wiring.coordinator, options.auto_reload, options.web_config_file.as_ref())?;
-    let confirm =
-        ConfirmTask::new(&options.with_silent_must_page(), &engine, &wiring.upstream, registry)?;
+    let confirm = ConfirmTask::new(options, &engine, &wiring.upstream, registry)?;
     let prometheus_handle = prometheus.as_ref().map(|task| task.handle(&wiring.rules.borrow()));
 
     // Recover the last run's state and open the cluster sockets.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::action::Action;
 use super::confirm::acceptances::Acceptances;
 use super::dispatch::local_delivery::LocalDelivery;
+use super::fallback::stranding::Followed;
 use super::mute::budget::WorkBudget;
 use super::report::{Report, ReportLevel};
 use super::stopwatch::Stopwatch;
@@ -43,6 +44,8 @@ pub struct Engine {
     pub(super) acceptances: Acceptances,
     /// Why each overdue alert is so. Not durable.
     pub(super) overdue_reasons: BTreeMap<AlertId, Arc<str>>,
+    /// `None` without `--delivery.pagers`. It is derived from durable state.
+    pub(super) followed: Option<Followed>,
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
     pub(super) disagreements: Disagreements,
@@ -75,6 +78,7 @@ impl Engine {
             ledger: Ledger::default(),
             acceptances: Acceptances::default(),
             overdue_reasons: BTreeMap::new(),
+            followed: None,
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
             disagreements: Disagreements::default(),

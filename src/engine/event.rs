@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::cluster::Cluster;
+use super::fallback::evidence::EvidenceChanges;
 use super::fallback::overdue::OverdueChanges;
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::routing::plan::Plan;
@@ -141,4 +142,6 @@ pub enum DeliveryEvent {
     SilenceOwners(Vec<(SmolStr, BTreeSet<EntryKey>)>),
     /// In fallback mode: alerts have become overdue at an entry, or have ceased to be.
     Overdue(OverdueChanges),
+    /// In fallback mode: what else a round of confirmation has learned.
+    Evidence(Box<EvidenceChanges>),
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::engine::Engine;
 use super::report::Report;
+use super::store::alerts::StoredAlert;
 use super::store::ledger::RecordedOutcome;
 use super::store::ledger::backlog::Recipient;
 use crate::model::{
@@ -13,7 +14,7 @@ use crate::model::{
 impl Engine {
     /// Up to `limit` alerts that are due for a destination. No request to it has failed since
     /// `works_since`. If it `has_restarted`, the firing alerts received since tocsin's startup are
-    /// due again.
+    /// due again, unless a log lists them as resolved.
     pub fn backlog(
         &mut self,
         now: Timestamp,
@@ -22,6 +23,12 @@ impl Engine {
         has_restarted: bool,
         limit: usize,
     ) -> PendingAlerts {
+        if has_restarted {
+            let coverage = self.delivery.coverage.as_ref();
+            let has_ended =
+                |stored: &StoredAlert| coverage.is_some_and(|it| it.evidence.has_ended(stored));
+            self.ledger.refill(now, destination, self.delivery.grace, &self.alerts, has_ended);
+        }
         let to = Recipient { destination, works_since };
         self.ledger.backlog(now, to, has_restarted, self.delivery.grace, limit, &self.alerts)
     }

@@ -150,6 +150,7 @@ impl Engine {
                 self.rule_engines.forget();
             }
             DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
+            DeliveryEvent::Evidence(changes) => self.track_evidence(now, changes),
             DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, *by);

@@ -150,6 +150,7 @@ impl Engine {
             self.delivery.outbox.reports.note(now, report);
         }
         self.delivery.put(now, (put.slot, id), &stored, put.change);
+        self.update_source(put.slot);
         self.track_push(now, id, &put);
         let accepted = Accepted { id, sequence, alert: put.received, change: put.change, path };
         Some((accepted, put.previous))

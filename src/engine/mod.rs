@@ -26,6 +26,7 @@ mod handle;
 mod intake;
 mod invariants;
 mod mute;
+mod pagers;
 mod persist;
 mod poll;
 mod report;
@@ -37,14 +38,11 @@ mod virtual_run;
 
 pub use action::{Action, Notice};
 pub use cluster::Cluster;
-pub use confirm::confirmer::{
-    ConfirmSettings, ConfirmationCounts, ConfirmationStates, Confirmer, Decision,
-};
-pub use confirm::source::{ListedAlert, Reading};
+pub use confirm::*;
 pub use counts::{FailureStreak, IntegrationCounts, LastFailure, PipelineCounts};
 pub use decision::{DecisionReason, FiringDecision};
 pub use dispatch::batch::sort_alerts;
-pub use dispatch::fallback::status::DeliveryRole;
+pub use dispatch::fallback::status::{DeliveryRole, StrandedCounts};
 pub use dispatch::local_delivery::{AlertStatus, LocalDelivery};
 pub use dispatch::marker::AlertState;
 pub use dispatch::nflog::alert_hash;
@@ -52,10 +50,13 @@ pub use engine::Engine;
 pub use event::{DeliveryEvent, Event, Handled, LateResend};
 pub use fallback::overdue::OverdueChanges;
 pub use fallback::policy::probe_interval;
+pub use fallback::spared::Spared;
 pub use mute::budget::WorkBudget;
 pub use mute::inhibit::Target;
 pub use mute::silence::SilenceError;
 pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
+pub use pagers::flags::{Pagers, PagingFlags};
+pub use pagers::paging::{NoPage, Pages, Paging, PagingEntry};
 pub use persist::codec::DecodeError;
 pub use persist::loader::Loader;
 pub use report::{

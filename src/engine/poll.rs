@@ -84,14 +84,17 @@ impl Engine {
         self.debug_assert_invariants();
     }
 
-    /// The next delivery timer that is due at `now`. First sweeps the store and fires the
-    /// fallback's timers up to that time.
+    /// The next delivery timer that is due at `now`. First sweeps the store and brings the fallback
+    /// up to that time.
     pub(super) fn first_due(&mut self, now: Timestamp) -> Option<Timestamp> {
         loop {
             let due = self.delivery.next_timeout().filter(|due| *due <= now);
             let coverage = self.coverage_timeout().filter(|at| *at <= due.unwrap_or(now));
             self.sweep(coverage.or(due)? - Duration::from_nanos(1));
-            let Some(at) = coverage else { return due };
+            let Some(at) = coverage else {
+                self.review_mutes(due?);
+                return due;
+            };
             self.expire_coverage(at);
         }
     }

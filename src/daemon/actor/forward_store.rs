@@ -53,7 +53,15 @@ impl Store for ForwardStore {
         limit: usize,
     ) -> BoxFuture<PendingAlerts> {
         let engine = self.engine.clone();
+        let upstream = Arc::clone(&self.upstream);
         Box::pin(async move {
+            // Another rule engine may have resolved an alert that is about to be sent again.
+            if has_restarted {
+                let asked = engine.read(|state| state.engine.needs_logs_before_refill(state.now));
+                if asked.await == Some(true) {
+                    upstream.rounds.read_logs().await;
+                }
+            }
             engine.backlog(destination, works_since, has_restarted, limit).await.unwrap_or_default()
         })
     }

@@ -12,7 +12,7 @@ use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::queues::ForwardingView;
 use crate::daemon::telemetry::stats::{EngineStats, TaskCounters};
 use crate::engine::{
-    DeliveryRole, DeliveryView, Engine, Event, OverdueChanges, Report, SilenceError,
+    DeliveryEvent, DeliveryRole, DeliveryView, Engine, Event, Report, SilenceError,
     SilentRuleEngine,
 };
 use crate::history::PushOrigin;
@@ -77,7 +77,7 @@ pub(crate) enum Command {
     Read(Box<dyn FnOnce(&ReadState<'_>) + Send>),
     Confirmed {
         reports: Vec<Report>,
-        overdue: Option<OverdueChanges>,
+        events: Vec<DeliveryEvent>,
         reply: oneshot::Sender<()>,
     },
     RetryRejected {
@@ -150,9 +150,9 @@ impl EngineHandle {
         drop(self.mailbox.send(Command::Event(event)).await);
     }
 
-    /// Records what the Alertmanagers' logs show. A fallback also learns which alerts are overdue.
-    pub(crate) async fn confirmed(&self, reports: Vec<Report>, overdue: Option<OverdueChanges>) {
-        self.request(|reply| Command::Confirmed { reports, overdue, reply }).await;
+    /// Records what the Alertmanagers' logs show. Only a fallback takes the `events`.
+    pub(crate) async fn confirmed(&self, reports: Vec<Report>, events: Vec<DeliveryEvent>) {
+        self.request(|reply| Command::Confirmed { reports, events, reply }).await;
     }
 
     /// Later commands see the update. It is dropped during shutdown.

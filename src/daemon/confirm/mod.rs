@@ -20,19 +20,26 @@ use crate::config::{Config, Coordinator};
 
 /// Rejects flags that cannot work with the configuration.
 pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
-    let (is_enabled, is_limited) = (options.confirm, options.confirm_only.is_some());
+    let is_enabled = options.confirm;
+    let pagers_flag = options.paging_flags().pagers.flag();
+    let is_followed = options.pagers.is_some();
     let has_must_page = !options.must_page.is_empty();
     coordinator.subscribe(move |config: &Arc<Config>| {
-        if is_limited && !is_enabled {
-            return Err("--delivery.confirm-only needs --delivery.confirm".into());
+        if let Some(flag) = pagers_flag
+            && !is_enabled
+        {
+            return Err(format!("{flag} needs --delivery.confirm").into());
         }
         if has_must_page && !is_enabled {
             return Err("--delivery.must-page needs --delivery.confirm".into());
         }
         if is_enabled && config.prometheus.is_none() {
-            return Err("--delivery.confirm has no Alertmanager to read: pass a prometheus.yml \
-                        with --config.file, or remove the flag"
-                .into());
+            let flag = if is_followed { "--delivery.pagers" } else { "--delivery.confirm" };
+            return Err(format!(
+                "{flag} has no Alertmanager to read: pass a prometheus.yml with --config.file, set \
+                 --prometheus.url, or remove the flag"
+            )
+            .into());
         }
         Ok(Box::new(|| {}))
     });

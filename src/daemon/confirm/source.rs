@@ -12,7 +12,7 @@ use super::blocking;
 use super::status::{PlanCache, Status};
 use crate::config::{NUMERIC_HOST_SUFFIX, parse_url};
 use crate::daemon::upstream::Client;
-use crate::engine::Reading;
+use crate::engine::{ReadConfig, Reading};
 use crate::gossip::{PulledState, StateKey, StateReader};
 use crate::model::statepb::{self, StateError};
 use crate::model::{NotifiedBy, Silence, truncate_for_display};
@@ -32,6 +32,11 @@ pub(super) struct Source {
 }
 
 impl Source {
+    /// The configuration in the last status, once. It is known even if the log cannot be read.
+    pub(super) fn take_config(&mut self) -> Option<ReadConfig> {
+        self.plans.latest.take()
+    }
+
     /// The error says why the log cannot be read, and what to change.
     pub(super) async fn read(
         &mut self,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::config::alertmanager::Outline;
-use crate::engine::{Plan, PlanDefinition};
+use crate::engine::{Plan, PlanDefinition, ReadConfig};
 use crate::model::{ApiTime, Timestamp, truncate_for_display};
 
 /// The field `tocsin` of a tocsin's status: what `config.original` does not show.
@@ -77,6 +77,8 @@ pub(super) struct Status {
 pub(super) struct PlanCache {
     source: (String, Option<DeliveryStatus>),
     plan: Option<Result<Arc<Plan>, String>>,
+    /// The result for the last status.
+    pub(super) latest: Option<ReadConfig>,
 }
 
 impl Status {
@@ -93,12 +95,13 @@ impl Status {
         if is_tocsin {
             check_tocsin(response.tocsin.as_ref())?;
         }
+        let plan = plans.get((response.config.original, response.tocsin));
         let (name, address) = response.cluster.own_address()?;
         Ok(Self {
             started_at: response.uptime.at,
             name,
             address,
-            plan: plans.get((response.config.original, response.tocsin))?,
+            plan: plan?,
             reports_time_mutes: has_muted_by(&response.version_info.version),
             is_tocsin,
         })
@@ -146,7 +149,7 @@ impl Cluster {
 impl PlanCache {
     fn get(&mut self, source: (String, Option<DeliveryStatus>)) -> Result<Arc<Plan>, String> {
         if self.source != source {
-            *self = Self { source, plan: None };
+            *self = Self { source, ..Self::default() };
         }
         let (text, tocsin) = &self.source;
         let compile = || {
@@ -158,7 +161,9 @@ impl PlanCache {
                 )
             })
         };
-        self.plan.get_or_insert_with(compile).clone()
+        let plan = self.plan.get_or_insert_with(compile).clone();
+        self.latest = Some(plan.clone().map_or(ReadConfig::NotUnderstood, ReadConfig::Understood));
+        plan
     }
 }
 
@@ -234,6 +239,35 @@ time_intervals:
         let route = status.plan.routes.iter().nth(1).unwrap();
         assert_eq!(route.options.group_interval.as_secs(), 1800);
         assert_eq!(route.options.mute_time_intervals, [Arc::from("never")]);
+    }
+
+    #[test]
+    fn only_the_mutes_that_can_be_read_are_copied() {
+        let mutes = "
+- {name: night, time_intervals: [{times: [{start_time: '00:00', end_time: '06:00'}]}]}
+- {name: empty, time_intervals: [{}]}
+- {name: local, time_intervals: [{weekdays: [monday], location: Local}]}
+inhibit_rules:
+- {source_matchers: ['a=\"1\"'], target_match: {b: '2'}, equal: [zone]}
+- {source_matchers: ['a=\"1\"'], target_matchers: ['b=\"3\"'], future_condition: true}
+- {source_matchers: ['a=~\"(\"'], target_matchers: ['b=\"4\"']}
+";
+        let config = CONFIG.replace("[never]", "[never, night, empty, local]") + mutes;
+        let mut response = response();
+        response["config"]["original"] = config.into();
+        let plan = parse(&response, &mut PlanCache::default()).unwrap().plan;
+        let is_empty = |name| plan.time_intervals.is_empty(name);
+        assert_eq!(["never", "night", "empty", "local"].map(is_empty), [true, false, true, true]);
+        let [rule] = &plan.inhibit_rules[..] else { panic!("{:?}", plan.inhibit_rules) };
+        assert_eq!((rule.target_matchers[0].value(), &rule.equal[..]), ("2", &["zone".into()][..]));
+    }
+
+    #[test]
+    fn the_configuration_is_known_with_clustering_off() {
+        let (mut response, mut plans) = (response(), PlanCache::default());
+        response["cluster"] = json!({ "status": "disabled" });
+        parse(&response, &mut plans).unwrap_err();
+        assert!(matches!(plans.latest, Some(ReadConfig::Understood(_))));
     }
 
     #[test]

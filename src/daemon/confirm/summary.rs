@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::engine::{ConfirmationCounts, ConfirmationStates, Plan};
+use crate::engine::{ConfirmationCounts, ConfirmationStates, Paging, Plan};
 use crate::model::{Timestamp, Unreceived, printable_line};
 
+const NO_PAGER: &str = "--delivery.pagers matches no integration of the Alertmanagers, so tocsin \
+    cannot tell which alerts page. `tocsin check` lists their integrations";
 const EXCLUDES_ALL: &str = "--delivery.confirm-only matches no integration of the Alertmanagers, so \
     no alert can be overdue. It must match a whole RECEIVER/INTEGRATION, such as '.*/pagerduty'";
 
@@ -24,6 +26,8 @@ pub(crate) struct Summary {
     pub(crate) excludes_all: bool,
     /// The distinct configurations of the Alertmanagers, as last read.
     pub(crate) plans: Vec<Arc<Plan>>,
+    /// What pages. It is the same `Arc` until a configuration changes.
+    pub(crate) paging: Arc<Paging>,
     pub(crate) unreceived: Vec<Unreceived>,
 }
 
@@ -41,6 +45,16 @@ impl Summary {
         ]
     }
 
+    fn flag_problem(&self) -> Option<&'static str> {
+        if !self.paging.matches_nothing() {
+            None
+        } else if self.paging.flags().pagers.are_followed() {
+            Some(NO_PAGER)
+        } else {
+            Some(EXCLUDES_ALL)
+        }
+    }
+
     /// The lines of `/-/ready?verbose`.
     pub(crate) fn lines(&self) -> Vec<String> {
         if self.read_at.is_none() {
@@ -51,7 +65,7 @@ impl Summary {
             .filter_map(|(url, reason)| Some(format!("unknown at {url}: {}", reason.as_ref()?)));
         let others = self.other_reasons.iter().map(|reason| format!("unknown: {reason}"));
         let problems = unreadable.chain(others).map(|line| printable_line(&line));
-        let flag = self.excludes_all.then(|| EXCLUDES_ALL.to_owned());
+        let flag = self.flag_problem().map(str::to_owned);
         std::iter::once(counts).chain(problems).chain(flag).collect()
     }
 
@@ -91,14 +105,14 @@ impl Summary {
                 "Cannot confirm some alerts"
             );
         }
-        if self.excludes_all && !before.excludes_all {
-            tracing::warn!(component = "confirmation", "{EXCLUDES_ALL}");
+        if let (Some(problem), None) = (self.flag_problem(), before.flag_problem()) {
+            tracing::warn!(component = "confirmation", "{problem}");
         }
         if self.counts.misrouted > before.counts.misrouted {
             tracing::warn!(
                 component = "confirmation",
                 misrouted = self.counts.misrouted,
-                "Alertmanager routes alerts that match --delivery.must-page to no pager. Check \
+                "Alertmanager routes alerts that must page to no pager. Check \
                  their labels and its routes, and see `tocsin explain`"
             );
         }

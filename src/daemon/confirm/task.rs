@@ -56,8 +56,7 @@ impl ConfirmTask {
             reader: Arc::new(reader),
             settings: ConfirmSettings {
                 fallback_after: options.fallback_after,
-                only: options.confirm_only.clone(),
-                must_page: options.must_page.clone(),
+                flags: options.paging_flags(),
             },
             interval: options.confirm_interval,
             sources: BTreeMap::new(),
@@ -80,7 +79,11 @@ impl ConfirmTask {
         let mut ticks = tokio::time::interval(self.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            ticks.tick().await;
+            tokio::select! {
+                _ = ticks.tick() => {}
+                () = self.upstream.rounds.requested() => {}
+            }
+            let _waiting = self.upstream.rounds.take();
             confirmer = match self.round(confirmer).await {
                 Ok(confirmer) => confirmer,
                 Err(reason) => {
@@ -114,6 +117,11 @@ impl ConfirmTask {
         .await?;
 
         let readings = self.read_all(confirmer.destinations()).await?;
+        for (from, source) in &mut self.sources {
+            if let Some(config) = source.take_config() {
+                confirmer.configured(from, config);
+            }
+        }
         let (questions, mut confirmer) = blocking(move || {
             readings.into_iter().for_each(|(from, reading)| confirmer.read(&from, reading));
             (confirmer.questions(), confirmer)
@@ -127,8 +135,8 @@ impl ConfirmTask {
         })
         .await?;
 
-        let Decision { overdue, reports, latencies, counts, unreadable, excludes_all } = decision;
-        self.engine.confirmed(reports, overdue).await;
+        let Decision { events, reports, latencies, counts, unreadable } = decision;
+        self.engine.confirmed(reports, events).await;
         self.metrics.count_confirmed(&latencies);
         let is_other = |reason: &Arc<str>| unreadable.iter().all(|(_, known)| known != reason);
         let other_reasons = unknown.into_iter().filter(is_other).collect();
@@ -140,8 +148,9 @@ impl ConfirmTask {
             states: confirmer.states(),
             logs: readable.chain(unreadable).collect(),
             other_reasons,
-            excludes_all,
-            plans: confirmer.plans(),
+            excludes_all: confirmer.paging().matches_nothing(),
+            plans: confirmer.paging().plans().cloned().collect(),
+            paging: confirmer.paging(),
             unreceived: confirmer.unreceived(),
         });
         Ok(confirmer)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Handle;
 use crate::daemon::confirm::{DeliveryStatus, Summary};
-use crate::engine::Plan;
+use crate::engine::{Paging, Plan};
 use crate::model::Unreceived;
 
 impl Handle {
@@ -16,6 +16,12 @@ impl Handle {
     /// The Alertmanagers' configurations, as last read.
     pub(crate) fn alertmanager_plans(&self) -> Vec<Arc<Plan>> {
         self.confirmation().map(|summary| summary.plans.clone()).unwrap_or_default()
+    }
+
+    /// What pages. `None` without `--delivery.confirm`.
+    #[must_use]
+    pub fn paging(&self) -> Option<Arc<Paging>> {
+        self.confirmation().map(|summary| Arc::clone(&summary.paging))
     }
 
     pub(crate) fn confirmation(&self) -> Option<Arc<Summary>> {

@@ -56,6 +56,8 @@ pub(crate) struct DeliveryMetrics {
     alerts: IntGaugeVec,
     groups: IntGauge,
     stranded: IntGauge,
+    /// It has no series unless tocsin is a fallback.
+    unreached: IntGaugeVec,
     group_limit_reached: IntCounter,
     receivers: IntGauge,
     integrations: IntGauge,
@@ -142,6 +144,11 @@ impl DeliveryMetrics {
                 "Firing alerts that no Alertmanager has accepted, which tocsin notifies by \
                  fallback.",
             )?,
+            unreached: instruments.gauges(
+                "tocsin_fallback_unreached_alerts",
+                "Stranded alerts that page, and that the fallback has not delivered either.",
+                &[],
+            )?,
             group_limit_reached: instruments.counter(
                 "alertmanager_dispatcher_aggregation_group_limit_reached_total",
                 "Aggregation groups not created because of --dispatch.max-aggregation-groups.",
@@ -198,7 +205,13 @@ impl DeliveryMetrics {
         let seconds = counters.processing_time.as_secs_f64();
         self.processing.advance_to(&[], counters.processed, seconds);
         self.groups.set(gauge_value(stats.groups));
-        self.stranded.set(gauge_value(stats.stranded));
+        self.stranded.set(gauge_value(stats.stranded.unwrap_or_default().all));
+        match stats.stranded {
+            Some(counts) => {
+                self.unreached.with_label_values::<&str>(&[]).set(gauge_value(counts.unreached));
+            }
+            None => self.unreached.reset(),
+        }
         set_counter(&self.group_limit_reached, stats.pipeline.group_limit_reached);
         self.receivers.set(gauge_value(stats.receivers));
         self.integrations.set(gauge_value(stats.integrations));

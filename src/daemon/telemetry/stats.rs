@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::last_delivered::LastDelivered;
-use crate::engine::{AlertState, Engine, LocalDelivery, PipelineCounts, SilenceCounts};
+use crate::engine::{
+    AlertState, Engine, LocalDelivery, PipelineCounts, SilenceCounts, StrandedCounts,
+};
 use crate::model::{Balance, Timestamp};
 
 /// What the engine task has counted since startup.
@@ -58,7 +60,8 @@ pub(crate) struct DeliveryStats {
     /// Firing alerts in aggregation groups, by state.
     pub(crate) alerts: BTreeMap<AlertState, usize>,
     pub(crate) groups: usize,
-    pub(crate) stranded: usize,
+    /// `None` unless tocsin is a fallback.
+    pub(crate) stranded: Option<StrandedCounts>,
     pub(crate) pipeline: PipelineCounts,
     pub(crate) last_delivered: LastDelivered,
     pub(crate) silences: SilenceCounts,
@@ -83,7 +86,7 @@ impl DeliveryStats {
             running: delivery.plan().is_some(),
             alerts: delivery.alert_states(now),
             groups: delivery.dispatcher().len(),
-            stranded: delivery.stranded(),
+            stranded: delivery.stranded_counts(),
             pipeline: delivery.counts().clone(),
             last_delivered: LastDelivered::new(delivery.plan(), &delivery.counts().integrations),
             silences: silences.counts(now),

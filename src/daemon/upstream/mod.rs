@@ -7,6 +7,7 @@ mod edit_log;
 mod handover;
 mod plan;
 mod poll;
+mod rounds;
 mod silenced;
 mod targets;
 
@@ -20,6 +21,7 @@ use self::client::Clients;
 pub(crate) use self::client::{Client, MAX_RESPONSE_BYTES};
 use self::edit_log::EditLog;
 pub(crate) use self::plan::{is_handover_id, new_silence_id, superseded};
+use self::rounds::RoundRequests;
 use self::silenced::SilencedCache;
 pub use self::silenced::UpstreamSilences;
 use super::Options;
@@ -43,6 +45,7 @@ pub(crate) struct Upstream {
     /// What the last handover to an Alertmanager left undone, by push URL.
     handover_errors: Mutex<BTreeMap<Arc<str>, Vec<String>>>,
     silenced: SilencedCache,
+    pub(crate) rounds: RoundRequests,
 }
 
 impl Upstream {
@@ -63,6 +66,7 @@ impl Upstream {
             poll_errors: Mutex::default(),
             handover_errors: Mutex::default(),
             silenced: SilencedCache::default(),
+            rounds: RoundRequests::default(),
         }
     }
 

@@ -7,36 +7,41 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use super::clock::Clock;
-pub use super::decision::{ConfirmationCounts, ConfirmationStates, Decision};
+use super::configs::{Configs, ReadConfig};
+use super::decision::{ConfirmationStates, Decision};
 use super::entry::Entry;
 use super::forwarded::Forwarded;
-use super::pagers::{Pagers, Routing, excludes_all};
+use super::marks;
+use super::pagers::{Pagers, Routing};
 use super::source::{ListedAlert, Reading};
+use crate::engine::event::DeliveryEvent;
+use crate::engine::fallback::evidence::{Ends, EvidenceChanges};
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
-use crate::engine::routing::plan::Plan;
-use crate::model::{
-    AlertId, Confirmation, Destination, LabelSet, Matchers, Regex, Timestamp, Unreceived,
-};
+use crate::engine::pagers::copies::Copies;
+use crate::engine::pagers::flags::PagingFlags;
+use crate::engine::pagers::paging::Paging;
+use crate::model::{AlertId, Confirmation, Destination, LabelSet, Timestamp, Unreceived};
 
 #[derive(Debug, Clone)]
 pub struct ConfirmSettings {
     /// `--delivery.fallback-after`
     pub fallback_after: Duration,
-    /// `--delivery.confirm-only`
-    pub only: Option<Regex>,
-    /// `--delivery.must-page`
-    pub must_page: Vec<Matchers>,
+    pub flags: PagingFlags,
 }
 
 /// Decides which alerts the Alertmanagers have delivered. A round calls, in order: [`Self::begin`],
-/// [`Self::read`] for each of [`Self::destinations`], [`Self::listed`] for each of
+/// [`Self::configured`] and [`Self::read`] for each of [`Self::destinations`], [`Self::listed`] for each of
 /// [`Self::questions`], and [`Self::decide`].
 #[derive(Debug)]
 pub struct Confirmer {
     settings: ConfirmSettings,
     /// Of each entry, in this round.
     routings: Vec<Routing>,
-    excludes_all: bool,
+    configs: Configs,
+    paging: Arc<Paging>,
+    ends: Ends,
+    /// What the fallback had stored when the round began, if there is one that confirms.
+    stored: Option<(Copies, Arc<Ends>)>,
     clock: Clock,
     entries: BTreeMap<EntryHash, Entry>,
     /// What the fallback treated as overdue when the round began.
@@ -48,10 +53,14 @@ impl Confirmer {
     #[must_use]
     pub fn new(settings: ConfirmSettings, started_at: Timestamp) -> Self {
         let fallback_after = settings.fallback_after;
+        let paging = Paging::new(settings.flags.clone(), &[], &Copies::default());
         Self {
             settings,
             routings: Vec::new(),
-            excludes_all: false,
+            configs: Configs::default(),
+            paging: Arc::new(paging),
+            ends: Ends::default(),
+            stored: None,
             clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
@@ -64,18 +73,24 @@ impl Confirmer {
         if now < self.clock.began_at {
             // The clock was set back, so no remembered time holds.
             self.entries.clear();
+            self.ends = Ends::default();
             self.clock.running_since = now;
         }
         let last_round = std::mem::replace(&mut self.clock.began_at, now);
         self.clock.running_since = self.clock.running_since.max(forwarded.running_since);
         self.overdue = forwarded.overdue;
+        if let (None, Some((copies, ends))) = (&self.stored, &forwarded.stored) {
+            self.configs.copies = copies.clone();
+            self.ends = Ends::clone(ends);
+        }
+        self.stored = forwarded.stored;
         let mut old = std::mem::take(&mut self.entries);
         for forwarded in forwarded.entries {
             let set = forwarded.rules.set;
             let new = || Entry::new(Arc::clone(&forwarded.rules));
             let entry =
                 self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_else(new));
-            entry.begin(self.clock, last_round, forwarded);
+            entry.begin(self.clock, last_round, forwarded, &mut self.ends);
         }
     }
 
@@ -85,6 +100,11 @@ impl Confirmer {
             entry.sources.keys().map(move |url| Destination { set, url: Arc::clone(url) })
         });
         entries.collect()
+    }
+
+    /// Takes the configuration of an Alertmanager whose status was read.
+    pub fn configured(&mut self, from: &Destination, config: ReadConfig) {
+        self.configs.read(from, config, self.clock);
     }
 
     /// An error says why the Alertmanager cannot be read, and what to change.
@@ -101,10 +121,12 @@ impl Confirmer {
         let is_same = |(old, new): (&Routing, &Routing)| {
             (old.rules.set, &old.plans) == (new.rules.set, &new.plans)
         };
-        let is_reloaded =
-            before.len() != self.routings.len() || !before.iter().zip(&self.routings).all(is_same);
-        self.excludes_all = excludes_all(self.settings.only.as_ref(), &self.routings);
-        let pagers = self.settings.pagers(&self.routings, self.excludes_all);
+        let has_new_copy = self.update_paging();
+        self.update_ends();
+        let is_reloaded = has_new_copy
+            || before.len() != self.routings.len()
+            || !before.iter().zip(&self.routings).all(is_same);
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
         let mut questions = Vec::new();
         for (&set, entry) in &mut self.entries {
             entry.ask(self.clock, pagers, is_reloaded);
@@ -118,6 +140,48 @@ impl Confirmer {
         questions
     }
 
+    /// Returns true if a copy has changed.
+    fn update_paging(&mut self) -> bool {
+        let before = self.paging.copies();
+        let entries: Vec<_> = self.routings.iter().map(|entry| (*entry.rules).clone()).collect();
+        let paging = self.configs.update(&self.settings.flags, &entries, self.clock);
+        let sets = |paging: &Paging| Vec::from_iter(paging.entries().iter().map(|it| it.rules.set));
+        let has_changed = before != self.configs.copies || sets(&paging) != sets(&self.paging);
+        if has_changed {
+            self.paging = Arc::new(paging);
+        }
+        has_changed
+    }
+
+    fn update_ends(&mut self) {
+        let mut known = HashSet::new();
+        for (&set, entry) in &mut self.entries {
+            entry.logs.recall_replaced(set, &mut self.ends);
+            let firing = entry.alerts.values().map(|firing| firing.hash);
+            let hashes = firing.chain(entry.logs.listed_as_firing());
+            known.extend(hashes.filter(|hash| self.ends.pauses.contains_key(hash)));
+        }
+        // A log that cannot be read may list any alert.
+        if self.routings.iter().all(|entry| entry.failure.is_none()) {
+            self.ends.retain_pauses(&known);
+        }
+        self.ends.expire(&self.paging, self.clock);
+    }
+
+    /// What the fallback has yet to store. `None` if that is nothing.
+    fn evidence_changes(&self) -> Option<EvidenceChanges> {
+        let (copies, ends) = self.stored.as_ref()?;
+        let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let marks = marks::changes(firings.map(Box::as_ref), pagers);
+        let mut changes = EvidenceChanges { marks, ..EvidenceChanges::default() };
+        if *copies != self.configs.copies {
+            changes.copies = Some(self.configs.copies.clone());
+        }
+        changes.compare_ends(ends, &self.ends);
+        if changes == EvidenceChanges::default() { None } else { Some(changes) }
+    }
+
     pub fn listed(&mut self, from: &Destination, alerts: Result<Vec<ListedAlert>, Arc<str>>) {
         let entry = self.entries.get_mut(&from.set);
         if let Some(source) = entry.and_then(|entry| entry.sources.get_mut(&from.url)) {
@@ -126,8 +190,8 @@ impl Confirmer {
     }
 
     pub fn decide(&mut self) -> Decision {
-        let mut decision = Decision { excludes_all: self.excludes_all, ..Decision::default() };
-        let pagers = self.settings.pagers(&self.routings, self.excludes_all);
+        let mut decision = Decision::default();
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
         let mut changes = OverdueChanges::default();
         let mut states: HashMap<LabelSet, Arc<[Confirmation]>> = HashMap::new();
         let mut texts = HashSet::<Arc<str>>::new();
@@ -155,9 +219,10 @@ impl Confirmer {
         changes
             .removed
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
-        decision.overdue = changes.into_option();
-        for of_alert in states.values() {
-            decision.counts.add(of_alert);
+        decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
+        decision.events.extend(changes.into_option().map(DeliveryEvent::Overdue));
+        for (labels, of_alert) in &states {
+            decision.counts.add(labels, of_alert);
         }
         self.states = ConfirmationStates(Arc::new(states));
         decision
@@ -177,17 +242,9 @@ impl Confirmer {
             .collect()
     }
 
-    /// The configurations of all entries, as last read.
+    /// What pages. It is the same `Arc` until a configuration changes.
     #[must_use]
-    pub fn plans(&self) -> Vec<Arc<Plan>> {
-        self.routings.iter().flat_map(|entry| entry.plans.clone()).collect()
-    }
-}
-
-impl ConfirmSettings {
-    /// If `--delivery.confirm-only` excludes all integrations, the flag is wrong and not the routes.
-    fn pagers<'a>(&'a self, entries: &'a [Routing], excludes_all: bool) -> Pagers<'a> {
-        let must_page = if excludes_all { &[] } else { &self.must_page[..] };
-        Pagers { only: self.only.as_ref(), must_page, entries }
+    pub fn paging(&self) -> Arc<Paging> {
+        Arc::clone(&self.paging)
     }
 }

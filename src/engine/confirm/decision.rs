@@ -4,21 +4,21 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::fallback::overdue::OverdueChanges;
+use crate::engine::event::DeliveryEvent;
+use crate::engine::pagers::reports_missed_pages;
 use crate::engine::report::Report;
 use crate::model::{Confirmation, ConfirmationState, LabelSet, Precedence};
 
 #[derive(Debug, Default)]
 pub struct Decision {
-    pub overdue: Option<OverdueChanges>,
+    /// For the fallback, in this order.
+    pub events: Vec<DeliveryEvent>,
     pub reports: Vec<Report>,
     /// From acceptance to notification, for each alert and integration that was confirmed.
     pub latencies: Vec<Duration>,
     pub counts: ConfirmationCounts,
     /// Push URLs, each with the reason.
     pub unreadable: Vec<(Arc<str>, Arc<str>)>,
-    /// Whether `--delivery.confirm-only` matches none of the Alertmanagers' integrations.
-    pub excludes_all: bool,
 }
 
 /// The firing alerts, each counted under its worst state.
@@ -29,7 +29,7 @@ pub struct ConfirmationCounts {
     pub muted: usize,
     pub overdue: usize,
     pub unknown: usize,
-    /// They would be overdue without `--delivery.confirm-only`, and no integration has notified them.
+    /// They are late only at integrations that are not pagers, and none has notified them.
     pub excluded: usize,
     /// They must page, and their deadline has passed without a route to a pager.
     pub misrouted: usize,
@@ -65,8 +65,11 @@ impl ConfirmationStates {
 }
 
 impl ConfirmationCounts {
-    pub(super) fn add(&mut self, states: &[Confirmation]) {
+    pub(super) fn add(&mut self, labels: &LabelSet, states: &[Confirmation]) {
         match states.iter().map(|known| known.state.precedence()).min() {
+            Some(Precedence::Misrouted | Precedence::Overdue) if reports_missed_pages(labels) => {
+                self.excluded += 1;
+            }
             Some(Precedence::Misrouted) => self.misrouted += 1,
             Some(Precedence::Overdue) => self.overdue += 1,
             Some(Precedence::Unknown) => self.unknown += 1,

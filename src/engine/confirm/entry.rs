@@ -14,6 +14,7 @@ use super::logs::Logs;
 use super::pagers::{Failure, Pagers, Routing};
 use super::round::Round;
 use super::source::{Reading, Source, alertname};
+use crate::engine::fallback::evidence::Ends;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
@@ -46,7 +47,13 @@ impl Entry {
     }
 
     /// `last_round` is when the previous round began.
-    pub(super) fn begin(&mut self, clock: Clock, last_round: Timestamp, forwarded: ForwardedEntry) {
+    pub(super) fn begin(
+        &mut self,
+        clock: Clock,
+        last_round: Timestamp,
+        forwarded: ForwardedEntry,
+        ends: &mut Ends,
+    ) {
         let now = clock.began_at;
         let mut sources = std::mem::take(&mut self.sources);
         for (url, accepted_at) in forwarded.alertmanagers {
@@ -70,7 +77,7 @@ impl Entry {
             } else {
                 continue;
             };
-            self.logs.track_resolve(&mut firing, fired_until);
+            ends.track(&mut firing, fired_until, clock);
             self.alerts.insert(firing.forwarded.id, firing);
         }
     }

@@ -31,7 +31,7 @@ pub(super) enum Kind {
     /// - It is younger than `repeat_interval` plus a deadline ([`Evidence::confirmation`]).
     /// - It is not [`Self::Outdated`].
     Earlier,
-    /// As `Earlier`, but the alert was explicitly resolved for longer than a deadline in between
+    /// As `Earlier`, but the alert had ended for longer than a deadline in between
     /// ([`is_outdated`]), at every replica of its rule engine ([`Evidence::check_replicas`]). The
     /// entry confirms nothing, because the new firing needs a page of its own.
     Outdated,
@@ -45,7 +45,8 @@ impl Kind {
     }
 }
 
-/// Returns true if an earlier entry cannot confirm a firing that followed an explicit resolve.
+/// Returns true if an earlier entry cannot confirm a firing that followed a pause. That begins with an
+/// explicit resolve, or with a timeout that the fallback would report as one.
 pub(super) fn is_outdated(
     resolved_for: Duration,
     deadline_length: Duration,

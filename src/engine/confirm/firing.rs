@@ -3,14 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::evidence::{Kind, Mention};
 use super::expectation::{Expectations, expected};
 use super::forwarded::ForwardedAlert;
-use super::pagers::{Failure, Pagers, is_pager};
+use super::pagers::{Failure, Pagers};
 use super::round::Round;
 use super::state::{Outcome, Role};
 use super::survey::Survey;
 use super::tracked::Tracked;
 use crate::engine::dispatch::nflog::alert_hash;
+use crate::engine::fallback::evidence::Mark;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
     Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, LabelSet, Timestamp,
@@ -26,8 +28,11 @@ pub(super) struct ForwardedFiring {
     pub(super) hash: u64,
     /// A log entry from this time on belongs to this firing.
     pub(super) fired_at: Timestamp,
-    /// How long the alert had been explicitly resolved by then.
+    /// The length and the end of the alert's last pause.
     pub(super) resolved_for: Duration,
+    pub(super) paused_until: Timestamp,
+    /// Whether an Alertmanager last listed it with other receivers than its configuration shows.
+    pub(super) is_routed_otherwise: bool,
     /// Whether no log has been read since it began.
     pub(super) is_unread: bool,
     /// Sorted by subject. Empty until an Alertmanager's configuration is known.
@@ -41,13 +46,15 @@ impl ForwardedFiring {
         let accepted_at = forwarded.accepted_at;
         Self {
             fired_at: if accepted_at.is_zero() { forwarded.alert.starts_at } else { accepted_at },
-            forwarded,
             hash: alert_hash(&labels),
             labels,
             resolved_for: Duration::ZERO,
+            paused_until: Timestamp::ZERO,
+            is_routed_otherwise: forwarded.mark == Some(Mark::RoutedOtherwise),
             is_unread: true,
             subjects: Box::default(),
             states: Arc::default(),
+            forwarded,
         }
     }
 
@@ -99,6 +106,32 @@ impl ForwardedFiring {
             subjects.push(tracked);
         }
         self.subjects = subjects.into();
+        if !is_rerouted {
+            self.recall_page(pagers, round);
+        }
+    }
+
+    /// Confirms a firing that was paged before tocsin's startup. The log may since have lost that.
+    fn recall_page(&mut self, pagers: Pagers<'_>, round: &Round<'_>) {
+        let Some(Mark::Paged(at)) = self.forwarded.mark else { return };
+        let accepted_at = self.forwarded.accepted_at;
+        if !accepted_at.is_zero() || at < self.fired_at {
+            return;
+        }
+        let url = round.sources.first().map_or_else(Arc::default, |(url, _)| Arc::clone(url));
+        for tracked in &mut self.subjects {
+            let labels = &self.forwarded.alert.labels;
+            if role(&tracked.expected.subject, labels, pagers) == Role::Pager {
+                let mention = Mention { url: Arc::clone(&url), at, kind: Kind::Notified };
+                tracked.observe(mention, true, accepted_at, round);
+            }
+        }
+    }
+
+    /// Returns true if a log lists the alert as resolved since its last push was accepted.
+    pub(super) fn is_logged_as_resolved(&self) -> bool {
+        let pushed_at = self.forwarded.alert.updated_at.max(self.forwarded.accepted_at);
+        self.subjects.iter().filter_map(Tracked::resolved_at).any(|at| at > pushed_at)
     }
 
     pub(super) fn at(&mut self, integration: &IntegrationId) -> Option<&mut Tracked> {
@@ -131,6 +164,9 @@ impl ForwardedFiring {
             let state = ConfirmationState::Unknown(reason);
             states.push(Confirmation::new(url, ConfirmationSubject::Alert, state));
         }
+        let sources = round.sources.iter();
+        let listed = sources.filter_map(|(_, it)| it.routes_otherwise(&self.labels, self.hash));
+        self.is_routed_otherwise = listed.max().unwrap_or(self.is_routed_otherwise);
         for index in 0..self.subjects.len() {
             let subject = self.subjects[index].expected.subject.clone();
             let mut outcome = Outcome::Open;
@@ -139,7 +175,7 @@ impl ForwardedFiring {
                 let tracked = &mut self.subjects[index];
                 outcome = tracked.apply_survey(survey, &self.forwarded, self.resolved_for, round);
             }
-            let role = role(&subject, pagers);
+            let role = role(&subject, &self.forwarded.alert.labels, pagers);
             let (state, url) =
                 self.subjects[index].advance(role, self.forwarded.accepted_at, outcome, round);
             let url = url.unwrap_or_else(|| Arc::clone(entry_url));
@@ -198,11 +234,9 @@ impl ForwardedFiring {
     }
 }
 
-fn role(subject: &ConfirmationSubject, pagers: Pagers<'_>) -> Role {
+fn role(subject: &ConfirmationSubject, stored: &LabelSet, pagers: Pagers<'_>) -> Role {
     match subject {
-        ConfirmationSubject::Integration(id) if is_pager(pagers.only, &id.receiver, &id.kind) => {
-            Role::Pager
-        }
+        ConfirmationSubject::Integration(id) if pagers.is_pager(id, stored) => Role::Pager,
         ConfirmationSubject::Integration(_) => Role::NotPager,
         ConfirmationSubject::Pager => Role::MissingPager,
         ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => Role::Nobody,

@@ -4,8 +4,11 @@ use std::sync::Arc;
 
 use super::acceptances::EntryAcceptances;
 use crate::engine::engine::Engine;
+use crate::engine::fallback::evidence::{Ends, Mark};
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::pagers::copies::Copies;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
+use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ledger::state::FIRING_ACCEPTED;
 use crate::model::{Alert, AlertId, Change, Sequence, Timestamp};
 
@@ -17,6 +20,8 @@ pub struct Forwarded {
     pub(super) entries: Vec<ForwardedEntry>,
     /// What the fallback treats as overdue.
     pub(super) overdue: Vec<(AlertId, EntryHash)>,
+    /// What the fallback has stored. `None` if there is none that confirms.
+    pub(super) stored: Option<(Copies, Arc<Ends>)>,
 }
 
 #[derive(Debug)]
@@ -38,8 +43,10 @@ pub(super) struct ForwardedAlert {
     pub(super) is_overdue: bool,
     /// Whether its own validity, without the timeout grace, still lasts.
     pub(super) is_valid: bool,
-    /// Whether it has ended by an explicit resolve.
-    pub(super) is_resolved: bool,
+    /// Whether it has ended by an explicit resolve, or by a timeout that the fallback would report.
+    pub(super) has_ended: bool,
+    /// What the fallback has stored about the firing.
+    pub(super) mark: Option<Mark>,
 }
 
 impl Engine {
@@ -55,7 +62,17 @@ impl Engine {
             running_since: self.delivery.grace.started_at,
             entries: entries.map(|entry| self.forwarded_to(entry, now)).collect(),
             overdue: self.overdue().collect(),
+            stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.ends))),
         }
+    }
+
+    fn has_ended(&self, stored: &StoredAlert, now: Timestamp) -> bool {
+        if stored.phase == Change::Resolved {
+            return true;
+        }
+        let Some(coverage) = &self.delivery.coverage else { return false };
+        !self.delivery.grace.is_firing(&stored.alert, now)
+            && !coverage.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
     }
 
     /// The change that ends what an earlier run with `--delivery.confirm` found overdue.
@@ -90,7 +107,8 @@ impl Engine {
                 accepted_at: accepted_at.unwrap_or_default().min(now),
                 is_overdue: coverage.is_some_and(|coverage| coverage.overdue.is_at(stored.id, set)),
                 is_valid: now < stored.valid_until(),
-                is_resolved: stored.phase == Change::Resolved,
+                has_ended: self.has_ended(stored, now),
+                mark: coverage.and_then(|coverage| coverage.evidence.mark(stored.id)),
             });
         }
         let urls = states.iter().map(|state| &state.destination.url);

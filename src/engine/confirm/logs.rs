@@ -1,6 +1,6 @@
 //! The notification logs of one entry's Alertmanagers, applied to its alerts.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -11,6 +11,8 @@ use super::firing::ForwardedFiring;
 use super::round::Round;
 use super::unreceived::UnreceivedLog;
 use crate::engine::dispatch::last_notification::LastNotification;
+use crate::engine::fallback::evidence::Ends;
+use crate::engine::fallback::overdue::EntryHash;
 use crate::engine::routing::plan::Plan;
 use crate::model::{LogEntry, LogKey, Timestamp, UpstreamNotification};
 
@@ -20,9 +22,6 @@ pub(super) struct Logs {
     read: BTreeMap<(LogKey, Timestamp), (Arc<str>, LogEntry)>,
     /// The timestamp of each group's newest entry. A peer may still hold an older one.
     newest: HashMap<LogKey, Timestamp>,
-    /// By hash: when each alert was explicitly resolved. It outlasts the alert in the store for as
-    /// long as an entry lists the alert as firing.
-    resolved_at: HashMap<u64, Timestamp>,
     pub(super) unreceived: UnreceivedLog,
 }
 
@@ -50,15 +49,18 @@ impl Logs {
         }
     }
 
-    /// Notes when an alert resolves, and tells its next firing how long ago that was. A client may
-    /// backdate a resolve, so `fired_until` is when the alert was last seen firing, or zero.
-    pub(super) fn track_resolve(&mut self, firing: &mut ForwardedFiring, fired_until: Timestamp) {
-        if firing.forwarded.is_resolved {
-            let at = self.resolved_at.entry(firing.hash).or_insert(fired_until);
-            *at = firing.forwarded.alert.ends_at.max(*at);
-        } else if let Some(at) = self.resolved_at.remove(&firing.hash) {
-            firing.resolved_for = firing.fired_at.since(at);
+    /// Tells `ends` about this round's entries, and learns which of them were replaced long ago.
+    pub(super) fn recall_replaced(&mut self, set: EntryHash, ends: &mut Ends) {
+        for (key, at) in self.read.keys() {
+            if let Some(replaced_at) = ends.replaced_at(set, key, *at) {
+                self.newest.insert(key.clone(), replaced_at);
+            }
         }
+    }
+
+    /// The hashes of the alerts that this round's entries list as firing.
+    pub(super) fn listed_as_firing(&self) -> impl Iterator<Item = u64> {
+        self.read.values().flat_map(|(_, entry)| entry.firing.iter().copied())
     }
 
     /// Applies this round's entries. Returns the notifications that are news for the history.
@@ -76,10 +78,6 @@ impl Logs {
             // Later entries of a key come last.
             self.newest.insert(key.clone(), seen.get(key).map_or(*at, |seen| *seen.max(at)));
         }
-        let listed = read.values().flat_map(|(_, entry)| entry.firing.iter());
-        let listed: HashSet<_> =
-            listed.filter(|hash| self.resolved_at.contains_key(hash)).collect();
-        self.resolved_at.retain(|hash, _| listed.contains(hash) || index.has(*hash));
         self.unreceived.settle(|hash| index.has(hash));
         let mut notifications = Vec::new();
         for ((key, at), (url, entry)) in read {
@@ -180,12 +178,15 @@ fn observe(
     mut kind: Kind,
     round: &Round<'_>,
 ) -> bool {
-    let ForwardedFiring { hash, resolved_for, .. } = *firing;
+    let ForwardedFiring { hash, resolved_for, paused_until, .. } = *firing;
     let accepted_at = firing.forwarded.accepted_at;
     let Some(tracked) = firing.at(&read.key.integration) else { return false };
     let length = deadline::length(&tracked.expected, round);
     let lists_others = read.entry.firing.iter().any(|other| *other != hash);
-    if kind == Kind::Earlier && is_outdated(resolved_for, length, &tracked.expected, lists_others) {
+    if kind == Kind::Earlier
+        && read.entry.timestamp < paused_until
+        && is_outdated(resolved_for, length, &tracked.expected, lists_others)
+    {
         kind = Kind::Outdated;
     }
     let mention = Mention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind };

@@ -1,8 +1,8 @@
 //! Confirmation: decides from the Alertmanagers' notification logs whether they delivered an alert.
 //!
-//! The caller reads the Alertmanagers in rounds and passes what they report to a `Confirmer`. That
-//! keeps no durable state, because the logs still hold the evidence after a restart. Only its
-//! conclusion that an alert is overdue reaches the engine, where the fallback strands the alert.
+//! The caller reads the Alertmanagers in rounds and passes what they report to a `Confirmer`. Its
+//! conclusions go to the engine, where the fallback acts on them and stores them for the next
+//! startup: the overdue alerts, and what `configs`, `marks` and `ends` keep.
 //!
 //! A `Confirmer` has an `Entry` for each entry of `alertmanagers`. That has a `Source` for each
 //! Alertmanager, and a `ForwardedFiring` for each alert. A firing has one state machine, `Tracked`,
@@ -18,9 +18,11 @@
 
 pub(super) mod acceptances;
 mod clock;
+mod configs;
 pub(super) mod confirmer;
 mod deadline;
 mod decision;
+mod ends;
 mod entry;
 mod evidence;
 mod expectation;
@@ -28,6 +30,7 @@ mod firing;
 mod forwarded;
 mod liveness;
 mod logs;
+mod marks;
 mod pagers;
 mod round;
 pub(super) mod source;
@@ -36,6 +39,7 @@ mod survey;
 mod tracked;
 mod unreceived;
 
+pub use self::configs::ReadConfig;
 pub use self::confirmer::{ConfirmSettings, Confirmer};
 pub use self::decision::{ConfirmationCounts, ConfirmationStates, Decision};
 pub use self::source::{ListedAlert, Reading};

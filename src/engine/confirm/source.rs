@@ -178,27 +178,40 @@ impl Source {
             return Finding::NotAsked;
         }
         match &self.listing {
-            Ok(listing) => {
-                let rest = &listing[listing.partition_point(|alert| alert.hash < hash)..];
-                let own = &rest[..rest.partition_point(|alert| alert.hash == hash)];
-                status.judge(labels, receiver, own)
-            }
+            Ok(listing) => status.judge(labels, receiver, groups_of(listing, hash)),
             Err(error) => Finding::Unknown(Arc::clone(error)),
         }
     }
+
+    /// Whether it lists the alert with other receivers than its configuration shows. `None` if it
+    /// has not listed the alert in this round.
+    pub(super) fn routes_otherwise(&self, labels: &LabelSet, hash: u64) -> Option<bool> {
+        let listed = groups_of(self.listing.as_ref().ok()?, hash);
+        if listed.is_empty() {
+            return None;
+        }
+        Some(self.status.as_ref()?.routes_otherwise(labels, listed))
+    }
+}
+
+/// An alert's items in a sorted listing.
+fn groups_of(listing: &[ListedAlert], hash: u64) -> &[ListedAlert] {
+    let rest = &listing[listing.partition_point(|alert| alert.hash < hash)..];
+    &rest[..rest.partition_point(|alert| alert.hash == hash)]
 }
 
 impl Status {
+    fn routes_otherwise(&self, labels: &LabelSet, listed: &[ListedAlert]) -> bool {
+        let computed = BTreeSet::from_iter(self.plan.receivers_of(labels));
+        listed.iter().any(|alert| BTreeSet::from_iter(alert.receivers.iter().cloned()) != computed)
+    }
+
     /// `listed` has one item for each of the alert's groups.
     fn judge(&self, labels: &LabelSet, receiver: Option<&str>, listed: &[ListedAlert]) -> Finding {
         let routes = self.plan.routes.matching(labels).into_iter();
         let routes: Vec<_> =
             routes.filter_map(|index| Some(&self.plan.routes.get(index)?.options)).collect();
-        let computed: BTreeSet<&str> = routes.iter().map(|route| &*route.receiver).collect();
-        let differs = |alert: &ListedAlert| {
-            alert.receivers.iter().map(|name| &**name).collect::<BTreeSet<_>>() != computed
-        };
-        if listed.iter().any(differs) {
+        if self.routes_otherwise(labels, listed) {
             return Finding::Unknown(
                 "Alertmanager routes the alert to other receivers than the configuration in its \
                  /api/v2/status does; check the matchers of its routes"

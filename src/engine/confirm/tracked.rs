@@ -103,6 +103,11 @@ impl Tracked {
         self.confirmation(round).is_some()
     }
 
+    /// When the alert was logged as resolved, if that is the newest entry.
+    pub(super) fn resolved_at(&self) -> Option<Timestamp> {
+        self.evidence.resolved_at()
+    }
+
     /// Applies the silences of the pulled state. Returns true if the Alertmanagers must be asked
     /// whether they mute the alert.
     pub(super) fn needs_listing(&mut self, labels: &LabelSet, round: &Round<'_>) -> bool {
@@ -129,7 +134,7 @@ impl Tracked {
         self.blind_since = None;
     }
 
-    /// Takes what the Alertmanagers listed in this round. The alert had been explicitly resolved for
+    /// Takes what the Alertmanagers listed in this round. The alert had paused for
     /// `resolved_for` before this firing.
     pub(super) fn apply_survey(
         &mut self,

@@ -1,6 +1,7 @@
 //! Fires the timers of local delivery in the order in which they are due.
 
 use super::flush::Phase;
+use super::group::AggregationGroup;
 use super::local_delivery::LocalDelivery;
 use super::pipeline::driver::FlushEvent;
 use super::timer::{Timer, TimerKind};
@@ -58,6 +59,14 @@ impl LocalDelivery {
         }
         self.run_scheduler(at);
         true
+    }
+
+    /// The group whose tick is the next timer that is due.
+    pub(in crate::engine) fn next_to_flush(&self, now: Timestamp) -> Option<&AggregationGroup> {
+        match self.first_due(now)? {
+            Due::Timer(Timer { kind: TimerKind::Tick, slot, .. }) => self.dispatcher.group(slot),
+            _ => None,
+        }
     }
 
     /// The serial of the group whose timer is due next, if firing it will run the silence stage.

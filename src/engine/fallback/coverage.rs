@@ -3,16 +3,18 @@
 //! An Alertmanager is *down* when it has accepted no request for `--delivery.fallback-after`. A
 //! firing alert is *covered* while an Alertmanager that is not down has accepted its latest push,
 //! or while its oldest unaccepted push is younger than that limit and addressed to an Alertmanager
-//! that is not down. Otherwise it is *stranded*, and so is an overdue alert. Time counts only while
-//! tocsin runs.
+//! that is not down. `stranding` decides about the other alerts, and about overdue ones. Time counts
+//! only while tocsin runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::overdue::Overdue;
+use super::evidence::{Evidence, Mark};
+use super::overdue::{EntryHash, Overdue};
 use super::policy::{FallbackPolicy, probe_interval};
+use super::spared::{Spared, SparedAlerts};
 use super::timeouts::Timeouts;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{AlertId, Destination, Timestamp};
@@ -25,7 +27,7 @@ const PRECISION: Duration = Duration::from_secs(1);
 const NEVER: Timestamp = Timestamp::MAX;
 
 /// The state of the fallback.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Coverage {
     /// In the order of the ledger's destinations.
     alertmanagers: Vec<Health>,
@@ -45,6 +47,22 @@ pub(crate) struct Coverage {
     /// Likewise.
     #[serde(skip)]
     pub(crate) overdue: Overdue,
+    /// Likewise.
+    #[serde(skip)]
+    pub(crate) evidence: Evidence,
+    /// Likewise.
+    #[serde(skip)]
+    pub(crate) spared: SparedAlerts,
+}
+
+/// Whether a firing alert can be left to the Alertmanagers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cover {
+    Covered,
+    /// An Alertmanager has it, and has not delivered it in time.
+    Overdue,
+    /// No Alertmanager has it, or `--delivery.fallback-on` applies.
+    Uncovered,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +93,30 @@ impl Coverage {
     /// The stranded alerts. One that has timed out stays among them until the next sweep.
     pub(crate) fn stranded(&self) -> impl ExactSizeIterator<Item = AlertId> {
         self.stranded.keys().copied()
+    }
+
+    /// Returns true if no alert is stranded or spared.
+    pub(super) fn is_all_covered(&self) -> bool {
+        self.stranded.is_empty() && self.spared.all().is_empty()
+    }
+
+    /// Returns true if the Alertmanagers have paged for this firing.
+    pub(crate) fn is_confirmed(&self, id: AlertId) -> bool {
+        matches!(self.evidence.mark(id), Some(Mark::Paged(_) | Mark::PagedOrMuted))
+    }
+
+    /// When the oldest push that no Alertmanager has accepted becomes too old, if there is one.
+    pub(super) fn unaccepted_push(&self, id: AlertId) -> Option<Timestamp> {
+        if self.spared.abandoned.contains(&id) {
+            return None;
+        }
+        self.unaccepted.get(&id).copied()
+    }
+
+    /// Returns true if an Alertmanager outside these entries is up.
+    pub(super) fn is_up_outside(&self, bystanders: &[EntryHash]) -> bool {
+        let is_responsible = |health: &&Health| !bystanders.contains(&health.destination.set);
+        self.alertmanagers.iter().filter(is_responsible).any(Health::is_up)
     }
 
     /// Returns true if the alert is covered only because its unaccepted push is still young.
@@ -156,54 +198,88 @@ impl Coverage {
         });
     }
 
+    /// A firing alert was pushed. Unless it is accepted, that is too old at `deadline`.
+    pub(super) fn record_push(&mut self, id: AlertId, deadline: Timestamp) {
+        // The wait of an alert that was paged or muted counts from this push.
+        if self.spared.abandoned.remove(&id) && self.evidence.mark(id).is_some() {
+            self.remove_unaccepted(id);
+        }
+        self.add_unaccepted(id, deadline);
+    }
+
     pub(super) fn remove_unaccepted(&mut self, id: AlertId) {
         if let Some(deadline) = self.unaccepted.remove(&id) {
             self.deadlines.remove(&(deadline, id));
+            self.spared.abandoned.remove(&id);
         }
     }
 
-    /// Decides whether a firing alert is stranded. `accepted` says for each Alertmanager whether it
-    /// has accepted the latest push. Returns true if the alert was not stranded before.
-    pub(super) fn decide(
+    /// `accepted` says for each Alertmanager whether it has accepted the latest push. Those of the
+    /// `bystanders` do not count.
+    pub(super) fn cover(
         &mut self,
         policy: &FallbackPolicy,
         stored: &StoredAlert,
         accepted: impl Iterator<Item = bool> + Clone,
+        bystanders: &[EntryHash],
         now: Timestamp,
-    ) -> bool {
+    ) -> Cover {
         let id = stored.id;
-        let alert = &stored.alert;
-        if policy.is_dropped_everywhere(&alert.labels) {
-            self.forget(id);
-            return false;
-        }
-        // After a push, and when the only Alertmanager that had the alert has left discovery.
-        if !accepted.clone().any(|accepted| accepted) {
+        let counts = |health: &Health| !bystanders.contains(&health.destination.set);
+        let mut all = self.alertmanagers.iter().zip(accepted.clone());
+        let is_held = all.any(|(health, accepted)| accepted && counts(health));
+        // The only Alertmanager that had the alert has left discovery.
+        if !is_held && !self.unaccepted.contains_key(&id) {
             self.add_unaccepted(id, now + policy.after);
-        }
-        let is_addressed =
-            |health: &Health| !policy.is_dropped_by(health.destination.set, &alert.labels);
-        let covers = |(health, accepted): (&Health, bool)| {
-            health.is_up() && (accepted || (self.is_undecided(id) && is_addressed(health)))
-        };
-        if self.forced_until.is_none() && self.alertmanagers.iter().zip(accepted).any(covers) {
-            if self.overdue.contains(id) {
-                return self.stranded.insert(id, NEVER).is_none();
+            if policy.confirms {
+                self.spared.abandoned.insert(id);
             }
-            self.stranded.remove(&id);
-            return false;
         }
+        let is_on_its_way = |health: &Health| {
+            self.is_undecided(id)
+                && !policy.is_dropped_by(health.destination.set, &stored.alert.labels)
+        };
+        let covers = |(health, accepted): (&Health, bool)| {
+            health.is_up() && counts(health) && (accepted || is_on_its_way(health))
+        };
+        if self.forced_until.is_some() || !self.alertmanagers.iter().zip(accepted).any(covers) {
+            Cover::Uncovered
+        } else if self.overdue.contains(id) {
+            Cover::Overdue
+        } else {
+            Cover::Covered
+        }
+    }
+
+    pub(super) fn set_covered(&mut self, id: AlertId) {
+        self.stranded.remove(&id);
+        self.spared.remove(id);
+    }
+
+    pub(super) fn set_spared(&mut self, id: AlertId, reason: Spared) {
+        self.stranded.remove(&id);
+        self.spared.insert(id, reason);
+    }
+
+    /// `timed_out_at` is when a cut-off Alertmanager has timed the alert out, and `None` if it is
+    /// only overdue. The first such time stays. Returns true if the alert was not stranded before.
+    pub(super) fn set_stranded(&mut self, id: AlertId, timed_out_at: Option<Timestamp>) -> bool {
+        self.spared.remove(id);
         let known = self.stranded.get(&id).copied();
-        if known.is_none_or(|at| at == NEVER) {
-            self.stranded.insert(id, now + alert.ends_at.since(alert.updated_at));
-        }
+        let at = match (known, timed_out_at) {
+            (_, None) => NEVER,
+            (None | Some(NEVER), Some(at)) => at,
+            (Some(known), Some(_)) => known,
+        };
+        self.stranded.insert(id, at);
         known.is_none()
     }
 
     /// The alert has stopped firing.
     pub(crate) fn set_resolved(&mut self, id: AlertId) {
-        self.stranded.remove(&id);
+        self.set_covered(id);
         self.overdue.forget(id);
+        self.evidence.set_mark(id, None);
     }
 
     pub(crate) fn forget(&mut self, id: AlertId) {
@@ -214,7 +290,8 @@ impl Coverage {
     pub(crate) fn next_timeout(&self) -> Option<Timestamp> {
         let down = self.alertmanagers.iter().filter_map(|health| health.down_at);
         let push = self.deadlines.first().map(|(deadline, _)| *deadline);
-        down.chain(push).chain(self.forced_until).chain(self.held_until).min()
+        let others = [push, self.spared.next_timeout(), self.forced_until, self.held_until];
+        down.chain(others.into_iter().flatten()).min()
     }
 
     /// Marks the Alertmanagers that are down at `now`. Returns true if there is a new one.
@@ -223,10 +300,11 @@ impl Coverage {
         self.alertmanagers.iter_mut().map(expire).fold(false, |any, expired| any | expired)
     }
 
-    /// Returns the alerts whose oldest unaccepted push has become too old at `now`.
-    pub(super) fn expire_pushes(&mut self, now: Timestamp) -> Vec<AlertId> {
+    /// Returns the alerts whose oldest unaccepted push has become too old at `now`, and those that
+    /// were spared until then.
+    pub(super) fn expire_alerts(&mut self, now: Timestamp) -> Vec<AlertId> {
         let expired = self.deadlines.extract_if(..=(now, AlertId(u64::MAX)), |_| true);
-        expired.map(|(_, id)| id).collect()
+        expired.map(|(_, id)| id).chain(self.spared.expire(now)).collect()
     }
 
     /// Returns true if a timer has run for longer than a healthy Alertmanager takes. The journal
@@ -255,6 +333,7 @@ impl Coverage {
 
     fn move_timers(&mut self, moved: impl Fn(Timestamp) -> Timestamp) {
         self.deadlines = self.deadlines.iter().map(|(at, id)| (moved(*at), *id)).collect();
+        self.spared.move_timers(&moved);
         let down = self.alertmanagers.iter_mut().filter_map(|health| health.down_at.as_mut());
         let timers = down.chain(self.unaccepted.values_mut());
         timers

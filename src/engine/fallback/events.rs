@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::coverage::Coverage;
-use super::overdue::OverdueChanges;
+use super::evidence::Evidence;
+use super::overdue::{EntryHash, OverdueChanges};
+use super::stranding::Stranding;
 use crate::engine::engine::Engine;
-use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
-use crate::engine::store::ledger::state::DestinationState;
 use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
 
 impl Engine {
@@ -21,11 +21,17 @@ impl Engine {
                 self.delivery.coverage.take().and_then(|coverage| coverage.held_until());
             held_until.into_iter().for_each(|until| self.delivery.flush_held(until, now));
             self.ledger.forget_unaccepted();
+            self.followed = None;
             return;
         };
         let coverage = self.delivery.coverage.get_or_insert_with(|| Coverage::new(now));
         let destinations = self.ledger.destinations().iter().map(|state| &state.destination);
         coverage.set_destinations(destinations, now + policy.after);
+        if !policy.confirms {
+            // Nothing would keep it up to date.
+            coverage.evidence = Evidence::default();
+        }
+        self.follow_copies();
         self.decide_all(now);
     }
 
@@ -51,9 +57,11 @@ impl Engine {
         if had_timed_out {
             coverage.forget(id);
         }
-        // This starts the alert's clock when it is decided. A resolve does not: it may be held back
-        // on purpose.
         self.ledger.set_unaccepted(put.slot);
+        // A resolve starts no clock, because it may be held back on purpose.
+        if is_firing {
+            coverage.record_push(id, now + policy.after);
+        }
         if policy.is_trigger(&stored.alert.labels) {
             // A restored trigger fires for the whole grace period, until it is pushed again.
             let previous_end = put.previous.as_ref().map(|alert| self.delivery.grace.end_of(alert));
@@ -88,21 +96,36 @@ impl Engine {
         by: &Destination,
         ids: &[AlertId],
     ) {
-        let Some((index, down_at)) = self.alertmanager(now, by).filter(|_| !ids.is_empty()) else {
+        if ids.is_empty() {
             return;
-        };
-        let Some(coverage) = &mut self.delivery.coverage else { return };
-        let mut stranded = Vec::new();
-        for id in ids {
-            let Some(slot) = self.alerts.slot_of_id(*id) else { continue };
-            self.ledger.set_accepted(index, slot);
-            coverage.remove_unaccepted(*id);
-            stranded.extend(coverage.is_stranded(*id).then_some(slot));
         }
+        let Some((index, down_at)) = self.alertmanager(now, by) else { return };
+        let mut uncovered = Vec::new();
+        for &id in ids {
+            let Some(slot) = self.alerts.slot_of_id(id) else { continue };
+            self.ledger.set_accepted(index, slot);
+            if self.bystanders(slot).contains(&by.set) {
+                continue;
+            }
+            let Some(coverage) = &mut self.delivery.coverage else { return };
+            coverage.remove_unaccepted(id);
+            if coverage.is_stranded(id) || coverage.spared.get(id).is_some() {
+                uncovered.push(slot);
+            }
+        }
+        let Some(coverage) = &mut self.delivery.coverage else { return };
         if coverage.set_up(index, down_at) {
             self.decide_all(now)
         } else {
-            self.decide(now, stranded)
+            self.decide(now, uncovered)
+        }
+    }
+
+    /// The entries whose acceptance does not cover an alert.
+    fn bystanders(&self, slot: AlertSlot) -> Vec<EntryHash> {
+        match (&self.followed, self.alerts.at(slot)) {
+            (Some(followed), Some(stored)) => followed.bystanders(&stored.alert.labels),
+            _ => Vec::new(),
         }
     }
 
@@ -126,11 +149,17 @@ impl Engine {
 
     /// Called at startup. Resends are not retried after it, so an Alertmanager has no chance to
     /// accept one that it missed. Such a resend counts only if it had stranded its alert already.
+    /// With confirmation, it also counts while the entry is down, because an alert that was paged
+    /// is stranded only through such a push.
     pub(in crate::engine) fn excuse_resends(&mut self) {
-        let Some(coverage) = &mut self.delivery.coverage else { return };
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
+        let confirms = policy.is_some_and(|policy| policy.confirms);
         for (slot, stored) in self.alerts.slots() {
+            let bystanders = self.bystanders(slot);
+            let Some(coverage) = &mut self.delivery.coverage else { return };
             if stored.phase == Change::Firing
                 && coverage.is_undecided(stored.id)
+                && (!confirms || coverage.is_up_outside(&bystanders))
                 && self.ledger.excuse_resend(slot)
             {
                 coverage.remove_unaccepted(stored.id);
@@ -174,7 +203,7 @@ impl Engine {
     /// Fires the timers of the fallback that are due at `now`.
     pub(in crate::engine) fn expire_coverage(&mut self, now: Timestamp) {
         let Some(coverage) = &mut self.delivery.coverage else { return };
-        let expired = coverage.expire_pushes(now);
+        let expired = coverage.expire_alerts(now);
         if coverage.expire_alertmanagers(now)
             | coverage.forced_until.take_if(|until| *until <= now).is_some()
         {
@@ -187,7 +216,7 @@ impl Engine {
         self.release(now);
     }
 
-    /// Removes the alerts that have timed out from the stranded ones.
+    /// Removes the alerts that have timed out from the stranded and the spared ones.
     pub(in crate::engine) fn sweep_stranded(&mut self, now: Timestamp) {
         let (grace, Some(coverage)) = (self.delivery.grace, &mut self.delivery.coverage) else {
             return;
@@ -195,8 +224,14 @@ impl Engine {
         let is_firing = |id| {
             self.alerts.get_by_id(id).is_some_and(|stored| grace.is_firing(&stored.alert, now))
         };
-        let timed_out: Vec<AlertId> = coverage.stranded().filter(|id| !is_firing(*id)).collect();
+        let uncovered = coverage.stranded().chain(coverage.spared.all().keys().copied());
+        let timed_out: Vec<AlertId> = uncovered.filter(|id| !is_firing(*id)).collect();
         timed_out.into_iter().for_each(|id| coverage.set_resolved(id));
+        if let Some(followed) = &mut self.followed
+            && coverage.is_all_covered()
+        {
+            followed.mutes = None;
+        }
     }
 
     /// Returns true if the journal must show that tocsin was running at `now`.
@@ -216,7 +251,7 @@ impl Engine {
         }
     }
 
-    fn decide_all(&mut self, now: Timestamp) {
+    pub(super) fn decide_all(&mut self, now: Timestamp) {
         let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage)
         else {
             return;
@@ -237,28 +272,26 @@ impl Engine {
         now: Timestamp,
         slots: impl IntoIterator<Item = AlertSlot>,
     ) {
-        let plan: Option<&Plan> = self.delivery.plan.as_deref();
-        let policy = plan.and_then(|plan| plan.fallback.as_ref());
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         let (Some(policy), Some(coverage)) = (policy, &mut self.delivery.coverage) else { return };
-        let before = coverage.stranded().len();
+        let counts = |coverage: &Coverage| (coverage.stranded().len(), coverage.spared.all().len());
+        let before = counts(coverage);
+        let (followed, grace) = (self.followed.as_mut(), self.delivery.grace);
+        let mut stranding =
+            Stranding { policy, coverage, followed, alerts: &self.alerts, grace, now };
         let mut newly_stranded = Vec::new();
         for slot in slots {
             let Some(stored) = self.alerts.at(slot) else { continue };
-            let accepted = |state: &DestinationState| state.has_latest_push(slot);
-            if !self.delivery.grace.is_firing(&stored.alert, now) {
-                coverage.set_resolved(stored.id);
-            } else if coverage.decide(
-                policy,
-                stored,
-                self.ledger.destinations().iter().map(accepted),
-                now,
-            ) {
+            let accepted = self.ledger.destinations().iter().map(|it| it.has_latest_push(slot));
+            if !grace.is_firing(&stored.alert, now) {
+                stranding.coverage.set_resolved(stored.id);
+            } else if stranding.decide(stored, accepted) {
                 newly_stranded.push((stored.id, Arc::clone(&stored.alert)));
             }
         }
-        self.revision += u64::from(coverage.stranded().len() != before);
+        self.revision += u64::from(counts(stranding.coverage) != before);
         if !newly_stranded.is_empty() {
-            self.delivery.flush_stranded(&newly_stranded, before == 0, now);
+            self.delivery.flush_stranded(&newly_stranded, before.0 == 0, now);
         }
     }
 }

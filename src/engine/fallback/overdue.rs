@@ -43,7 +43,7 @@ impl Overdue {
     }
 
     /// Returns true if the alert is overdue at any entry.
-    pub(super) fn contains(&self, id: AlertId) -> bool {
+    pub(in crate::engine) fn contains(&self, id: AlertId) -> bool {
         self.0.range((id, [0; 16])..=(id, [u8::MAX; 16])).next().is_some()
     }
 

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::engine::pagers::flags::{Pagers, PagingFlags};
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
-use crate::engine::routing::definition::{PlanDefinition, PlanError, compile};
-use crate::engine::routing::route::matches_all;
-use crate::model::{LabelSet, Matcher};
+use crate::engine::routing::definition::{
+    MatcherDefinition, Options, PlanDefinition, PlanError, compile,
+};
+use crate::model::{LabelSet, Matchers, Regex};
 
 /// The fallback settings of a plan, compiled.
 #[derive(Debug)]
@@ -14,8 +16,12 @@ pub(crate) struct FallbackPolicy {
     /// `--delivery.fallback-after`
     pub(crate) after: Duration,
     /// `--delivery.fallback-on`: one list of matchers per flag.
-    triggers: Vec<Vec<Matcher>>,
+    triggers: Vec<Matchers>,
     pub(crate) entries: Arc<[AlertmanagerEntry]>,
+    /// `--delivery.confirm`
+    pub(in crate::engine) confirms: bool,
+    /// `None` without `--delivery.pagers`.
+    pub(super) paging: Option<PagingFlags>,
 }
 
 impl FallbackPolicy {
@@ -27,11 +33,9 @@ impl FallbackPolicy {
         };
         Ok(Some(Self {
             after,
-            triggers: options
-                .fallback_on
-                .iter()
-                .map(|matchers| compile(matchers))
-                .collect::<Result<_, _>>()?,
+            triggers: selectors(&options.fallback_on)?,
+            confirms: options.confirms,
+            paging: paging_flags(options)?,
             entries: definition
                 .entries
                 .iter()
@@ -42,7 +46,7 @@ impl FallbackPolicy {
 
     /// Returns true if the alert strands all alerts while it fires.
     pub(crate) fn is_trigger(&self, labels: &LabelSet) -> bool {
-        self.triggers.iter().any(|matchers| matches_all(matchers, labels))
+        self.triggers.iter().any(|matchers| matchers.matches(labels))
     }
 
     /// Returns true if no Alertmanager is meant to receive the alert.
@@ -53,6 +57,19 @@ impl FallbackPolicy {
     pub(super) fn is_dropped_by(&self, set: [u8; 16], labels: &LabelSet) -> bool {
         self.entries.iter().any(|entry| entry.set == set && entry.drops(labels))
     }
+}
+
+fn selectors(definitions: &[Vec<MatcherDefinition>]) -> Result<Vec<Matchers>, PlanError> {
+    definitions.iter().map(|matchers| compile(matchers).map(Matchers::from)).collect()
+}
+
+fn paging_flags(options: &Options) -> Result<Option<PagingFlags>, PlanError> {
+    let Some(pagers) = &options.pagers else { return Ok(None) };
+    Ok(Some(PagingFlags {
+        pagers: Pagers::Followed(Regex::matcher(pagers).map_err(PlanError::Pagers)?),
+        must_page: selectors(&options.must_page)?,
+        fallback_on: selectors(&options.fallback_on)?,
+    }))
 }
 
 /// An Alertmanager that has accepted nothing for this long is sent an empty list of alerts. `after`

@@ -9,8 +9,10 @@ impl Engine {
     /// Annotates the stranded alerts. Only the message changes: the stored alerts do not.
     pub(in crate::engine) fn add_fallback_reasons(&self, notification: &mut Notification) {
         let annotate = |alert: &Arc<Alert>| {
-            let reason = self.fallback_reason(alert).filter(|_| !notification.is_resolved(alert));
-            let Some(reason) = reason else { return Arc::clone(alert) };
+            if notification.is_resolved(alert) {
+                return Arc::clone(alert);
+            }
+            let Some(reason) = self.fallback_reason(alert) else { return Arc::clone(alert) };
             let mut annotations = LabelSetBuilder::new(&alert.annotations);
             annotations.set("fallback_reason", reason);
             Arc::new(Alert { annotations: annotations.build(), ..Alert::clone(alert) })
@@ -25,6 +27,8 @@ impl Engine {
             self.overdue_reasons.get(&id).map_or("Alertmanager has not notified a pager", |it| it)
         } else if coverage.forced_until.is_some() {
             "An alert that matches --delivery.fallback-on is firing"
+        } else if coverage.is_confirmed(id) {
+            "No Alertmanager has accepted this alert since it was paged, so that incident may close"
         } else {
             "No reachable Alertmanager has accepted this alert"
         })

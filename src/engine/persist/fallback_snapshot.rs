@@ -1,5 +1,5 @@
-//! The snapshot sections of the fallback's timeouts and overdue alerts. Each is one value, and is
-//! absent while that is empty.
+//! The snapshot sections of the fallback's timeouts, overdue alerts, evidence and spared alerts.
+//! Each is one value, and is absent while that is empty.
 
 use serde::Serialize;
 
@@ -8,10 +8,17 @@ use crate::engine::dispatch::local_delivery::LocalDelivery;
 
 pub(super) const TIMEOUTS: u8 = 21;
 pub(super) const OVERDUE: u8 = 23;
+pub(super) const EVIDENCE: u8 = 24;
+pub(super) const SPARED: u8 = 25;
 
 pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.coverage.iter().flat_map(|coverage| {
-        [section(TIMEOUTS, &coverage.timeouts), section(OVERDUE, &coverage.overdue)]
+        [
+            section(TIMEOUTS, &coverage.timeouts),
+            section(OVERDUE, &coverage.overdue),
+            section(EVIDENCE, &coverage.evidence),
+            section(SPARED, &coverage.spared),
+        ]
     });
     sections.flatten()
 }
@@ -33,6 +40,8 @@ pub(super) fn restore(
         match *number {
             TIMEOUTS => coverage.timeouts = Reader::new(content).value("timeouts")?,
             OVERDUE => coverage.overdue = Reader::new(content).value("overdue alerts")?,
+            EVIDENCE => coverage.evidence = Reader::new(content).value("evidence")?,
+            SPARED => coverage.spared = Reader::new(content).value("spared alerts")?,
             _ => {}
         }
     }

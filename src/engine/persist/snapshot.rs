@@ -14,7 +14,7 @@
 //! - 4 to 16: local delivery, including silences, the notification log and groups. See
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
-//! - 21 timeouts and 23 overdue alerts: see `fallback_snapshot`.
+//! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 spared alerts: see `fallback_snapshot`.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read as _};
@@ -32,7 +32,7 @@ use super::delivery_snapshot::SILENCE_OWNERS;
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
-use crate::engine::persist::fallback_snapshot::{self, OVERDUE, TIMEOUTS};
+use crate::engine::persist::fallback_snapshot::{self, EVIDENCE, OVERDUE, SPARED, TIMEOUTS};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::Ledger;
 use crate::engine::store::ledger::state::{DURABLE, DestinationState};
@@ -195,7 +195,7 @@ impl Snapshot {
         while let Some((section, bytes)) = next_section(&mut input)? {
             let mut content = Reader::new(&bytes);
             match section {
-                TIMEOUTS | OVERDUE => snapshot.delivery.push((section, bytes)),
+                TIMEOUTS | OVERDUE | EVIDENCE | SPARED => snapshot.delivery.push((section, bytes)),
                 CLOCK => snapshot.read_clock(&mut content)?,
                 DESTINATIONS => snapshot.read_destinations(&mut content)?,
                 // Sending fails only if the receiver has stopped, and then that side reports the
@@ -287,7 +287,7 @@ impl Snapshot {
         destinations.iter_mut().for_each(DestinationState::recount);
         let newest = alerts.iter().map(|stored| stored.newest).max().unwrap_or_default();
         let delivery = delivery_snapshot::restore(self.version, &self.delivery, &alerts)?;
-        Ok(Engine {
+        let mut engine = Engine {
             swept_at: self.swept_at,
             cleaned_at: self.swept_at,
             polled_at: self.polled_at,
@@ -298,7 +298,9 @@ impl Snapshot {
             delivery: fallback_snapshot::restore(delivery, &self.delivery)?,
             alerts,
             ..Engine::new(limits)
-        })
+        };
+        engine.follow_copies();
+        Ok(engine)
     }
 }
 

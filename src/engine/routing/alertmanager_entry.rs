@@ -90,7 +90,7 @@ impl From<&AlertmanagerConfig> for EntryDefinition {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct AlertmanagerEntry {
     pub(crate) set: [u8; 16],
     pub(crate) key: EntryKey,

@@ -165,6 +165,15 @@ pub struct Options {
     /// `--delivery.fallback-on`: one list of matchers per flag.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fallback_on: Vec<Vec<MatcherDefinition>>,
+    /// `--delivery.confirm`, if tocsin is a fallback.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub confirms: bool,
+    /// `--delivery.pagers` as one regex, if tocsin is a fallback.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pagers: Option<String>,
+    /// `--delivery.must-page`; set together with `pagers`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub must_page: Vec<Vec<MatcherDefinition>>,
     /// `--delivery.local=shadow`: decide everything, but send nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
@@ -188,6 +197,9 @@ impl Default for Options {
             fallback_after: None,
             fallback_name: None,
             fallback_on: Vec::new(),
+            confirms: false,
+            pagers: None,
+            must_page: Vec::new(),
             shadow: false,
             peer_timeout: Duration::from_secs(15),
             max_requests: usize::MAX,
@@ -232,6 +244,8 @@ pub enum PlanError {
     TooManyEscalations,
     #[error("matcher on label {name:?}: {error}")]
     Matcher { name: String, error: RegexError },
+    #[error("--delivery.pagers: {0}")]
+    Pagers(RegexError),
     #[error("unknown matcher operator {0:?}")]
     Operator(String),
     #[error(transparent)]

@@ -11,7 +11,7 @@ use super::receiver::PlannedReceiver;
 use super::route::RouteTree;
 use super::time_interval::TimeIntervals;
 use crate::engine::fallback::policy::FallbackPolicy;
-use crate::model::{Escalation, IntegrationId, LabelSet, Timestamp};
+use crate::model::{Escalation, IntegrationId, LabelSet, Matcher, Timestamp};
 
 #[derive(Debug)]
 pub struct Plan {
@@ -137,6 +137,33 @@ impl Plan {
             .filter_map(|route_index| self.routes.get(route_index))
             .map(|route| Arc::clone(&route.options.receiver))
             .collect()
+    }
+
+    /// The integrations of a route's receiver.
+    pub fn integrations_of(&self, route: usize) -> impl Iterator<Item = &IntegrationId> {
+        let receiver = self.routes.get(route).and_then(|it| self.receiver(&it.options.receiver));
+        receiver.into_iter().flat_map(|receiver| &receiver.integrations).map(|(id, _)| id)
+    }
+
+    /// The matchers of a route and of its ancestors.
+    pub fn matchers_to(&self, route: usize) -> impl Iterator<Item = &Matcher> {
+        let parent = |route: &usize| match *route {
+            0 => None,
+            route => self.definition.routes.get(route).map(|route| route.parent),
+        };
+        let path = std::iter::successors(Some(route), parent);
+        path.filter_map(|route| self.routes.get(route)).flat_map(|route| route.matchers.iter())
+    }
+
+    /// Returns true if the route exists to discard alerts: it has matchers and no child routes, and
+    /// itself names a receiver without integrations.
+    #[must_use]
+    pub fn discards(&self, route: usize) -> bool {
+        let Some(definition) = self.definition.routes.get(route) else { return false };
+        let receiver = definition.receiver.as_ref().and_then(|name| self.receiver(name));
+        !definition.matchers.is_empty()
+            && self.routes.get(route).is_some_and(|route| route.children.is_empty())
+            && receiver.is_some_and(|receiver| receiver.integrations.is_empty())
     }
 
     /// The definition as JSON, for the journal.

@@ -41,6 +41,12 @@ impl TimeIntervals {
         self.by_name.contains_key(name)
     }
 
+    /// Returns true if the interval has no specification.
+    #[must_use]
+    pub fn is_empty(&self, name: &str) -> bool {
+        self.by_name.get(name).is_none_or(Vec::is_empty)
+    }
+
     /// Those of `names` that contain `now`. As in Alertmanager, a name is repeated for each of its
     /// specifications that matches. Unknown names match nothing.
     #[must_use]

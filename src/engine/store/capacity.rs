@@ -6,7 +6,7 @@ use crate::engine::engine::Engine;
 /// The memory that an aggregation group needs besides its members.
 const GROUP_BYTES: usize = 2000;
 /// The memory that confirmation needs for an alert at one entry.
-const CONFIRMATION_BYTES: usize = 600;
+const CONFIRMATION_BYTES: usize = 750;
 
 impl Engine {
     /// The approximate memory use of the alerts, their groups and their confirmation.

@@ -92,6 +92,7 @@ impl Engine {
         if let Some(stored) = self.alerts.at(slot) {
             self.delivery.evict(now, id, &stored.alert.labels, outcome);
         }
+        self.forget_source(slot);
         self.ledger.release(slot, outcome);
         self.alerts.remove(slot);
         true

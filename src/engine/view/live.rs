@@ -3,7 +3,7 @@
 //! The engine's task makes the copy, which is cheap because it clones no strings. Readers query it
 //! on their own threads.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::delivery::DeliveryView;
@@ -12,6 +12,7 @@ use super::live_alert::LiveAlert;
 use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
+use crate::engine::fallback::spared::Spared;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::engine::store::disagreements::Disagreement;
@@ -42,6 +43,7 @@ pub struct StatusView {
     /// Whether tocsin is a fallback with nothing to do: no alert is stranded, and an Alertmanager
     /// is up.
     pub is_idle: bool,
+    spared: BTreeMap<AlertId, Spared>,
     escalations: NextEscalations,
 }
 
@@ -122,6 +124,7 @@ impl Engine {
             let index = alertmanagers.iter().position(|url| *url == rejected.destination.url)?;
             Some(((stored.id, index), Arc::clone(&rejected.reason)))
         });
+        let coverage = self.delivery.coverage.as_ref();
         StatusView {
             at: now,
             delivery: self.delivery.view(),
@@ -132,6 +135,7 @@ impl Engine {
             disagreements: self.disagreements.recent(now),
             groups,
             is_idle: self.delivery.is_idle(),
+            spared: coverage.map(|coverage| coverage.spared.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),
             rejections: rejections.collect(),
             alertmanagers,
@@ -144,6 +148,12 @@ impl StatusView {
     #[must_use]
     pub fn index(&self, id: AlertId) -> Option<usize> {
         id.search_in(&self.alerts, |alert| alert.id).ok()
+    }
+
+    /// Why the fallback leaves an alert alone although no Alertmanager covers it.
+    #[must_use]
+    pub fn spared(&self, id: AlertId) -> Option<&Spared> {
+        self.spared.get(&id)
     }
 
     /// How many alerts are stranded; `None` unless the fallback is active.

@@ -267,11 +267,8 @@ fn an_unconfirmed_match_comes_before_a_newer_one() {
     let (mut tocsin, _) = sidecar();
     let (am, (engine, ..)) = (destination("am"), tocsin.parts());
     engine.track_acceptances(&[EntryDefinition::new(am.set, &[], NameValidation::Utf8)]);
-    let settings = ConfirmSettings {
-        fallback_after: Duration::from_mins(2),
-        only: None,
-        must_page: Vec::new(),
-    };
+    let settings =
+        ConfirmSettings { fallback_after: Duration::from_mins(2), flags: Default::default() };
     let mut confirmer = Confirmer::new(settings, at(0));
     confirmer.begin(at(0), engine.forwarded(at(0)));
     confirmer.read(&am, Err("clustering is off".into()));

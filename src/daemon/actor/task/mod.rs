@@ -28,8 +28,8 @@ use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
 use crate::daemon::upstream::Upstream;
 use crate::engine::{
-    Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, OverdueChanges, Report,
-    ReportLevel, SilentRuleEngine,
+    Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, Report, ReportLevel,
+    SilentRuleEngine,
 };
 use crate::events::Recorder;
 use crate::forward::Manager;
@@ -261,8 +261,8 @@ impl EngineTask {
             Command::Read(read) => {
                 read(&ReadState { engine: &self.deps.engine, now, counters: &self.counters });
             }
-            Command::Confirmed { reports, overdue, reply } => {
-                self.confirmed(now, reports, overdue);
+            Command::Confirmed { reports, events, reply } => {
+                self.confirmed(now, reports, events);
                 let _gone = reply.send(());
             }
             Command::RetryRejected { wanted, reply } => {
@@ -279,12 +279,14 @@ impl EngineTask {
         }
     }
 
-    fn confirmed(&mut self, now: Timestamp, reports: Vec<Report>, overdue: Option<OverdueChanges>) {
+    fn confirmed(&mut self, now: Timestamp, reports: Vec<Report>, events: Vec<DeliveryEvent>) {
         reports.into_iter().for_each(|report| self.deps.engine.note(now, report));
         let plan = self.deps.engine.delivery().plan();
         let is_fallback = plan.is_some_and(|plan| plan.options().fallback_after.is_some());
-        if let Some(changes) = overdue.filter(|_| is_fallback) {
-            self.handle_at(now, Event::Delivery(DeliveryEvent::Overdue(changes)));
+        if is_fallback {
+            for event in events {
+                self.handle_at(now, Event::Delivery(event));
+            }
         }
         // The history gets the reports before anyone can see their result.
         self.run_actions();

@@ -1,6 +1,9 @@
 //! Whether tocsin is sending notifications itself, and the state of the fallback.
 
+use std::collections::BTreeSet;
+
 use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::pagers::reports_missed_pages;
 use crate::model::AlertId;
 
 /// Whether tocsin itself sends notifications.
@@ -13,6 +16,14 @@ pub enum DeliveryRole {
     Fallback,
     /// Regardless of any Alertmanager.
     Always,
+}
+
+/// The stranded alerts, apart from those of the shipped rules that report them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct StrandedCounts {
+    pub all: usize,
+    /// They page and are not muted, and neither an Alertmanager nor the fallback has delivered them.
+    pub unreached: usize,
 }
 
 impl LocalDelivery {
@@ -41,6 +52,31 @@ impl LocalDelivery {
     #[must_use]
     pub fn is_fallback_forced(&self) -> bool {
         self.coverage.as_ref().is_some_and(|coverage| coverage.forced_until.is_some())
+    }
+
+    /// `None` unless tocsin is a fallback.
+    #[must_use]
+    pub fn stranded_counts(&self) -> Option<StrandedCounts> {
+        let coverage = self.coverage.as_ref()?;
+        let mut all = BTreeSet::new();
+        let mut paging = BTreeSet::new();
+        let mut served = BTreeSet::new();
+        for group in self.dispatcher.groups() {
+            for member in group.members.iter().filter(|member| coverage.is_stranded(member.id)) {
+                let id = member.id;
+                if reports_missed_pages(&member.alert.labels) {
+                    continue;
+                }
+                all.insert(id);
+                if !group.receiver.integrations.is_empty() || coverage.overdue.contains(id) {
+                    paging.insert(id);
+                }
+                if !member.told().is_empty() || member.muted_by != 0 || coverage.is_confirmed(id) {
+                    served.insert(id);
+                }
+            }
+        }
+        Some(StrandedCounts { all: all.len(), unreached: paging.difference(&served).count() })
     }
 
     /// How many alerts are stranded.

@@ -71,13 +71,23 @@ impl Ledger {
     /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that
     /// reaches it before the other alerts of its group would close their incident, so resolves are
     /// held back.
-    fn refill(&mut self, now: Timestamp, index: usize, grace: RestartGrace, alerts: &Alerts) {
+    pub(in crate::engine) fn refill(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        grace: RestartGrace,
+        alerts: &Alerts,
+        has_ended: impl Fn(&StoredAlert) -> bool,
+    ) {
+        let Some(index) = self.index_of(destination) else { return };
         let set = self.destinations[index].destination.set;
         let mut has_lost_firing = false;
         for (slot, stored) in alerts.slots() {
             let alert = &stored.alert;
             let is_restored = stored.alert.updated_at < grace.started_at;
             let marks = match stored.phase {
+                // Sending it would reopen an incident that another rule engine has resolved.
+                _ if has_ended(stored) => 0,
                 Change::Firing if is_restored && grace.is_firing(alert, now) => LOST_IN_RESTART,
                 _ if is_restored => 0,
                 // Resending an alert without `endsAt` would extend it.
@@ -132,9 +142,6 @@ impl Ledger {
         alerts: &Alerts,
     ) -> PendingAlerts {
         let Some(index) = self.index_of(to.destination) else { return PendingAlerts::default() };
-        if has_restarted {
-            self.refill(now, index, grace, alerts);
-        }
         // A hold usually ends with the refill, so the first check comes early.
         let interval = if has_restarted { GROUPING_DELAY } else { HOLD_CHECK_INTERVAL };
         let held_for = self.check_hold(now, index, to.works_since, grace, alerts);

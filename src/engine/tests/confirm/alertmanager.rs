@@ -18,6 +18,7 @@ pub(super) const ENTRY: [u8; 16] = [1; 16];
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Link {
     Push,
+    Status,
     ClusterPort,
     Groups,
     Gossip,
@@ -65,8 +66,12 @@ impl Alertmanager {
 
     /// Starts with its log and silences. Alertmanager does not store alerts.
     pub(super) fn restart(&mut self, now: Timestamp) {
-        let (state, mut sim) =
-            (self.state(), Sim::starting(self.definition(), self.sim.cluster, now));
+        self.restart_with(self.state(), now);
+    }
+
+    /// Starts with the log and silences of an earlier [`Self::state`].
+    pub(super) fn restart_with(&mut self, state: Vec<DeliveryEvent>, now: Timestamp) {
+        let mut sim = Sim::starting(self.definition(), self.sim.cluster, now);
         sim.answers = std::mem::take(&mut self.sim.answers);
         sim.sent = std::mem::take(&mut self.sim.sent);
         state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));

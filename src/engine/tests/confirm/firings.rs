@@ -1,9 +1,10 @@
 //! Alerts that fire again, flap, or fire only through the timeout grace.
 
 use super::scenarios::{NOTHING, failing, firing, inhibiting};
-use super::world::{MINUTE, STEP, World, upstream};
-use crate::engine::PlanDefinition;
+use super::world::{MINUTE, STEP, World, labels_of, upstream};
 use crate::engine::tests::sim::{Answer, Sim, receiver, secs};
+use crate::engine::{Event, PlanDefinition};
+use crate::model::Alert;
 
 /// `a` is paged, and resolves under a silence after 10m.
 fn resolved_under_a_silence(mut world: World) -> World {
@@ -47,13 +48,17 @@ fn a_new_firing_is_paged_although_the_log_still_lists_the_previous_one() {
 }
 
 #[test]
-fn the_previous_page_confirms_after_a_short_pause_or_a_timeout() {
+fn the_previous_page_confirms_after_a_short_pause_or_while_the_rule_engine_is_down() {
     let mut paused = resolved_under_a_silence(firing(&upstream()));
     paused.run(17);
     let mut timed_out = firing(&upstream());
     timed_out.run(10);
     timed_out.silence("a", 25 * MINUTE);
     timed_out.firing.clear();
+    // The timeout of an alert that names its rule engine counts only once that pushes again.
+    let stored = &timed_out.sidecar.engine.alerts().get(&labels_of("a")).unwrap().alert;
+    let named = Alert { generator_url: "http://prometheus/graph".into(), ..Alert::clone(stored) };
+    timed_out.sidecar.handle(Event::Alerts { alerts: vec![named], path: None });
     timed_out.run(130);
     for mut world in [paused, timed_out] {
         world.fire("a");

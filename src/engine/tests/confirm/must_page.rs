@@ -75,7 +75,7 @@ fn an_alert_that_reaches_only_chat_is_paged_until_its_route_is_fixed() {
 #[test]
 fn a_route_that_discards_the_alert_is_deliberate_unless_it_also_reaches_chat() {
     for (continues, pages) in [(false, &[][..]), (true, &["8:00 a"])] {
-        let discard = RouteDefinition { continues, ..route("name=a", "null") };
+        let discard = RouteDefinition { continues, ..route("alertname=a", "null") };
         let mut world = paging(&routing("team", vec![discard, route("name=a", "chat")]));
         world.run(20);
         assert_eq!(world.pages(), pages);

@@ -155,15 +155,13 @@ fn an_alert_with_other_receivers_is_unknown_and_an_unlisted_one_is_overdue() {
         world.confirmer.read(&alertmanager.destination, alertmanager.read());
         assert_eq!(world.confirmer.questions().len(), 1);
         world.confirmer.listed(&alertmanager.destination, Ok(listed));
-        let late = world.confirmer.decide().overdue;
+        let late = world.confirmer.decide().events;
         assert!(world.states("a")[0].starts_with(state), "{:?}", world.states("a"));
         // The verdict on one firing does not strand the next.
         world.resolve("a");
         world.step();
         world.fire("a");
-        late.into_iter().for_each(|late| {
-            drop(world.sidecar.handle(Event::Delivery(DeliveryEvent::Overdue(late))))
-        });
+        late.into_iter().for_each(|late| drop(world.sidecar.handle(Event::Delivery(late))));
         assert_eq!(world.sidecar.engine.delivery().stranded(), 0);
     }
 }
@@ -246,10 +244,10 @@ fn groups_and_confirmation_count_towards_the_stores_limit() {
         let now = world.sidecar.now;
         world.sidecar.push(&[("name", &name.to_string())], now, now + secs(3600)).len()
     };
-    // Each alert has its own group, and takes about 3.2 KB with it.
-    assert_eq!((0..200).map(|name| push(&mut world, name)).sum::<usize>(), 31);
+    // Each alert has its own group, and takes about 3.4 KB with it.
+    assert_eq!((0..200).map(|name| push(&mut world, name)).sum::<usize>(), 30);
     // A journal above the limit opens whole, and known alerts are still accepted.
     world.kill_sidecar();
     world.sidecar.engine.limits.max_bytes = 10_000;
-    assert_eq!([0, 30, 31].map(|name| push(&mut world, name)), [1, 1, 0]);
+    assert_eq!([0, 29, 30].map(|name| push(&mut world, name)), [1, 1, 0]);
 }

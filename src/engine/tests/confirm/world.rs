@@ -1,18 +1,18 @@
 //! A rule engine, its sidecar in fallback mode with confirmation, and the Alertmanagers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::alertmanager::{Alertmanager, ENTRY, Link};
 use crate::engine::tests::sim::{Answer, START, Sim, labels, plan, root, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::{
-    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, PlanDefinition,
-    Report,
+    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, MatcherDefinition, Options,
+    Pagers, PagingFlags, PlanDefinition, ReadConfig, Report,
 };
 use crate::model::{
     Alert, ConfirmationState, Destination, ForwardOutcome, LabelSet, Matchers, NameValidation,
-    Outcome, Regex, RelabelConfig, Timestamp,
+    Outcome, Regex, RelabelConfig, Suppression, Timestamp,
 };
 
 pub(super) const STEP: u64 = 5;
@@ -33,8 +33,17 @@ pub(super) struct World {
     /// The second of each minute at which the logs are read.
     pub(super) read_phase: u64,
     pub(super) only: Option<Regex>,
+    /// `--delivery.pagers`
+    pub(super) pagers: Option<Regex>,
     pub(super) must_page: Vec<Matchers>,
+    pub(super) fallback_on: Vec<MatcherDefinition>,
+    /// The `alert_relabel_configs` of the entries that have none in `entry_rules`.
     pub(super) relabel: Vec<RelabelConfig>,
+    pub(super) entry_rules: BTreeMap<[u8; 16], Vec<RelabelConfig>>,
+    /// Whether a restarted Alertmanager is sent the firing alerts before their next resend.
+    pub(super) refills: bool,
+    /// By push URL: the startup that the sidecar has seen.
+    seen_startups: BTreeMap<Arc<str>, Timestamp>,
     pub(super) reports: Vec<Report>,
     /// How many `alertname`s the Alertmanagers were asked about.
     pub(super) questions: usize,
@@ -50,21 +59,22 @@ pub(super) fn upstream() -> PlanDefinition {
 }
 
 /// Each alert has its own group, so that no page waits for `group_interval`.
-fn sidecar(now: Timestamp) -> Sim {
+fn fallback_plan() -> PlanDefinition {
     let options = Options {
         fallback_after: Some(secs(FALLBACK_AFTER)),
         fallback_name: Some("eu".into()),
+        confirms: true,
         ..Options::default()
     };
-    Sim::starting(
-        PlanDefinition { options, ..plan(vec![root(&["name"])]) },
-        Default::default(),
-        now,
-    )
+    PlanDefinition { options, ..plan(vec![root(&["name"])]) }
 }
 
-fn confirmer(only: Option<Regex>, must_page: Vec<Matchers>, now: Timestamp) -> Confirmer {
-    Confirmer::new(ConfirmSettings { fallback_after: secs(FALLBACK_AFTER), only, must_page }, now)
+fn sidecar(now: Timestamp) -> Sim {
+    Sim::starting(fallback_plan(), Default::default(), now)
+}
+
+fn confirmer(flags: PagingFlags, now: Timestamp) -> Confirmer {
+    Confirmer::new(ConfirmSettings { fallback_after: secs(FALLBACK_AFTER), flags }, now)
 }
 
 impl World {
@@ -73,15 +83,20 @@ impl World {
             (0..replicas).map(|position| Alertmanager::new(definition.clone(), position, START));
         let mut world = Self {
             sidecar: sidecar(START),
-            confirmer: confirmer(None, Vec::new(), START),
+            confirmer: confirmer(PagingFlags::default(), START),
             alertmanagers: alertmanagers.collect(),
             firing: BTreeMap::new(),
             elsewhere: BTreeMap::new(),
             grace: 0,
             read_phase: 0,
             only: None,
+            pagers: None,
             must_page: Vec::new(),
+            fallback_on: Vec::new(),
             relabel: Vec::new(),
+            entry_rules: BTreeMap::new(),
+            refills: false,
+            seen_startups: BTreeMap::new(),
             reports: Vec::new(),
             questions: 0,
         };
@@ -91,15 +106,55 @@ impl World {
 
     /// Applies the sidecar's flags and `prometheus.yml`.
     pub(super) fn start(&mut self) {
-        self.confirmer = confirmer(self.only.clone(), self.must_page.clone(), self.sidecar.now);
+        let pagers = match (self.pagers.clone(), self.only.clone()) {
+            (Some(regex), _) => Pagers::Followed(regex),
+            (None, Some(regex)) => Pagers::ConfirmOnly(regex),
+            (None, None) => Pagers::All,
+        };
+        let compile = |it: &MatcherDefinition| Matchers::from(vec![it.compile().unwrap()]);
+        let fallback_on = self.fallback_on.iter().map(compile).collect();
+        let flags = PagingFlags { pagers, must_page: self.must_page.clone(), fallback_on };
+        self.confirmer = confirmer(flags, self.sidecar.now);
         self.sidecar.engine.limits.timeout_grace = secs(self.grace);
-        let sets = self.alertmanagers.iter().map(|it| it.destination.set);
-        let entries =
-            sets.map(|set| EntryDefinition::new(set, &self.relabel, NameValidation::Utf8));
-        self.sidecar.engine.track_acceptances(&entries.collect::<Vec<_>>());
+        let definition = self.definition();
+        self.sidecar.engine.track_acceptances(&definition.entries);
+        if *self.sidecar.engine.delivery().plan().unwrap().definition() != definition {
+            self.sidecar.apply(definition);
+        }
+        self.discover();
+    }
+
+    fn definition(&self) -> PlanDefinition {
+        let mut definition = fallback_plan();
+        let sets = BTreeSet::from_iter(self.alertmanagers.iter().map(|it| it.destination.set));
+        definition.entries = sets.into_iter().map(|set| self.entry(set)).collect();
+        let options = &mut definition.options;
+        options.fallback_on = self.fallback_on.iter().map(|it| vec![it.clone()]).collect();
+        options.pagers = self.pagers.as_ref().map(|regex| regex.source().to_owned());
+        let selectors = self.must_page.iter();
+        options.must_page = selectors.map(|it| it.iter().map(Into::into).collect()).collect();
+        definition
+    }
+
+    fn entry(&self, set: [u8; 16]) -> EntryDefinition {
+        let rules = self.entry_rules.get(&set).unwrap_or(&self.relabel);
+        EntryDefinition::new(set, rules, NameValidation::Utf8)
+    }
+
+    fn discover(&mut self) {
         let destinations = self.alertmanagers.iter().map(|it| it.destination.clone());
         self.sidecar.handle(Event::Destinations(destinations.collect()));
         self.forward();
+    }
+
+    /// Replaces an Alertmanager with one that has its data and another address.
+    pub(super) fn move_alertmanager(&mut self, index: usize) {
+        let url = format!("http://am{index}-{}/api/v2/alerts", self.elapsed());
+        let alertmanager = &mut self.alertmanagers[index];
+        alertmanager.restart(self.sidecar.now);
+        alertmanager.broken.clear();
+        alertmanager.destination.url = url.into();
+        self.discover();
     }
 
     /// Adds a second entry with one Alertmanager.
@@ -165,7 +220,7 @@ impl World {
     }
 
     /// Silences an alert at every Alertmanager that is up, from now until `second`.
-    pub(super) fn silence(&mut self, name: &str, second: u64) {
+    pub(super) fn silence(&mut self, name: &str, second: u64) -> DeliveryEvent {
         let mut silence = Box::new(silence(&[&format!("name={name}")], second));
         silence.id = format!("{name}-{second}").into();
         (silence.starts_at, silence.updated_at) = (self.sidecar.now, self.sidecar.now);
@@ -173,6 +228,7 @@ impl World {
         for alertmanager in &mut self.alertmanagers {
             alertmanager.sim.handle(Event::Delivery(event.clone()));
         }
+        event
     }
 
     /// Sets how a receiver or an integration responds to every Alertmanager.
@@ -188,31 +244,46 @@ impl World {
 
     /// Makes one request to each Alertmanager, as the forwarder does: what is pending, or a probe.
     fn forward(&mut self) {
-        let entry = EntryDefinition::new(ENTRY, &self.relabel, NameValidation::Utf8);
-        let entry = entry.compile().unwrap();
-        for alertmanager in &mut self.alertmanagers {
-            let (destination, now) = (alertmanager.destination.clone(), self.sidecar.now);
-            let accepted = alertmanager.has(Link::Push);
-            let engine = &mut self.sidecar.engine;
-            let ids = engine.backlog(now, &destination, Timestamp::ZERO, false, usize::MAX).ids;
-            if accepted && !ids.is_empty() {
-                let states = engine.batch(now, &destination, &ids, Timestamp::ZERO);
-                let alerts = states.iter().map(|state| Alert {
-                    labels: entry.relabel(&state.alert.labels).unwrap(),
-                    ..Alert::clone(&state.alert)
-                });
-                alertmanager.sim.handle(Event::Alerts { alerts: alerts.collect(), path: None });
-                let outcomes = states.iter().map(|state| ForwardOutcome {
-                    id: state.id,
-                    sequence: state.sequence,
-                    change: state.change,
-                    outcome: Outcome::Delivered,
-                });
-                let (destination, outcomes) = (destination.clone(), outcomes.collect());
-                self.sidecar.handle(Event::Outcomes { destination, outcomes, notifies: true });
+        for index in 0..self.alertmanagers.len() {
+            let destination = self.alertmanagers[index].destination.clone();
+            let accepted = self.alertmanagers[index].has(Link::Push);
+            if accepted {
+                self.send_backlog(index);
             }
             self.sidecar.handle(Event::Attempted { destination, accepted });
         }
+    }
+
+    fn send_backlog(&mut self, index: usize) {
+        let Alertmanager { destination, started_at, .. } = &self.alertmanagers[index];
+        let (destination, started_at) = (destination.clone(), started_at.unwrap());
+        let now = self.sidecar.now;
+        let seen = self.seen_startups.insert(Arc::clone(&destination.url), started_at);
+        let has_restarted = self.refills && seen != Some(started_at);
+        if has_restarted && self.sidecar.engine.needs_logs_before_refill(now) {
+            self.confirm();
+        }
+        let entry = self.entry(destination.set).compile().unwrap();
+        let engine = &mut self.sidecar.engine;
+        let ids = engine.backlog(now, &destination, Timestamp::ZERO, has_restarted, usize::MAX).ids;
+        if ids.is_empty() {
+            return;
+        }
+        let mut alerts = Vec::new();
+        let mut outcomes = Vec::new();
+        for state in engine.batch(now, &destination, &ids, Timestamp::ZERO) {
+            let outcome = match entry.relabel(&state.alert.labels) {
+                Some(labels) => {
+                    alerts.push(Alert { labels, ..Alert::clone(&state.alert) });
+                    Outcome::Delivered
+                }
+                None => Outcome::Suppressed(Suppression::Relabel),
+            };
+            let (id, sequence, change) = (state.id, state.sequence, state.change);
+            outcomes.push(ForwardOutcome { id, sequence, change, outcome });
+        }
+        self.alertmanagers[index].sim.handle(Event::Alerts { alerts, path: None });
+        self.sidecar.handle(Event::Outcomes { destination, outcomes, notifies: true });
     }
 
     fn gossip(&mut self) {
@@ -239,7 +310,12 @@ impl World {
         self.confirmer.begin(now, self.sidecar.engine.forwarded(now));
         let find = |url: &Arc<str>| self.alertmanagers.iter().find(|it| it.destination.url == *url);
         for destination in self.confirmer.destinations() {
-            self.confirmer.read(&destination, find(&destination.url).unwrap().read());
+            let alertmanager = find(&destination.url).unwrap();
+            if alertmanager.has(Link::Status) {
+                let plan = Arc::clone(alertmanager.sim.engine.delivery().plan().unwrap());
+                self.confirmer.configured(&destination, ReadConfig::Understood(plan));
+            }
+            self.confirmer.read(&destination, alertmanager.read());
         }
         for (destination, names) in self.confirmer.questions() {
             self.questions += names.len();
@@ -247,8 +323,8 @@ impl World {
         }
         let decision = self.confirmer.decide();
         self.reports.extend(decision.reports);
-        if let Some(changes) = decision.overdue {
-            self.sidecar.handle(Event::Delivery(DeliveryEvent::Overdue(changes)));
+        for event in decision.events {
+            self.sidecar.handle(Event::Delivery(event));
         }
     }
 

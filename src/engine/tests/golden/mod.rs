@@ -12,6 +12,7 @@ macro_rules! variants {
     }};
 }
 
+mod evidence;
 mod identifiers;
 mod records;
 mod snapshot;

@@ -181,5 +181,6 @@ fn events() -> Named<DeliveryEvent> {
             removed: vec![(AlertId(9), [2; 16])],
             reasons: Vec::new(),
         }),
+        Evidence(Box::new(super::evidence::changes())),
     )
 }

@@ -291,5 +291,7 @@ fn coverage() -> Coverage {
     });
     let mut coverage: Coverage = serde_json::from_value(fields).unwrap();
     coverage.overdue.0.insert((AlertId(3), [1; 16]));
+    coverage.evidence = super::evidence::evidence();
+    coverage.spared = super::evidence::spared();
     coverage
 }

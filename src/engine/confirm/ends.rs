@@ -1,0 +1,85 @@
+//! Remembers when alerts did not fire, and which log entries have been replaced. Both keep an old
+//! entry from confirming a new firing, and the fallback stores both.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use xxhash_rust::xxh64::Xxh64;
+
+use super::clock::Clock;
+use super::firing::ForwardedFiring;
+use crate::engine::fallback::evidence::Ends;
+use crate::engine::fallback::overdue::EntryHash;
+use crate::engine::pagers::paging::Paging;
+use crate::model::{LogKey, Timestamp};
+
+/// Alertmanager's default `--data.retention`, after which it has removed any log entry.
+const LOG_RETENTION: Duration = Duration::from_hours(120);
+
+impl Ends {
+    /// Notes when an alert ends, and tells a firing about the pause before it. A client may backdate
+    /// a resolve, so `fired_until` is when the alert was last seen firing, or zero.
+    pub(super) fn track(
+        &mut self,
+        firing: &mut ForwardedFiring,
+        fired_until: Timestamp,
+        clock: Clock,
+    ) {
+        if firing.forwarded.has_ended {
+            let pauses = self.pauses.entry(firing.hash).or_default();
+            let ended_at = pauses.ended_at.unwrap_or(fired_until);
+            pauses.ended_at = Some(ended_at.max(firing.forwarded.alert.ends_at));
+            return;
+        }
+        let Some(pauses) = self.pauses.get_mut(&firing.hash) else { return };
+        if let Some(ended_at) = pauses.ended_at.take() {
+            // No deadline is this short, so such a pause must not hide a long one.
+            let is_brief = firing.fired_at.since(ended_at) <= clock.fallback_after;
+            if !is_brief {
+                pauses.earlier = Some((ended_at, firing.fired_at));
+            }
+        }
+        if let Some((from, until)) = pauses.earlier {
+            firing.resolved_for = until.since(from);
+            firing.paused_until = until;
+        }
+    }
+
+    /// Notes a log entry. Returns the time of its group's newest entry, if that is a later one.
+    pub(super) fn replaced_at(
+        &mut self,
+        set: EntryHash,
+        key: &LogKey,
+        at: Timestamp,
+    ) -> Option<Timestamp> {
+        let mut hash = Xxh64::new(0);
+        hash.update(&set);
+        hash.update(key.group_key.as_bytes());
+        hash.update(key.integration.to_string().as_bytes());
+        let newest = self.newest.entry(hash.digest()).or_insert(at);
+        *newest = at.max(*newest);
+        if *newest > at { Some(*newest) } else { None }
+    }
+
+    /// Forgets what is too old to matter, because no log entry of that age confirms anything.
+    pub(super) fn expire(&mut self, paging: &Paging, clock: Clock) {
+        let routes = paging.plans().flat_map(|plan| plan.routes.iter());
+        let ages = routes.map(|route| {
+            let options = &route.options;
+            let flush_within = options.group_wait.max(options.group_interval).saturating_mul(2);
+            options.repeat_interval.saturating_add(flush_within)
+        });
+        let max_age = ages.max().unwrap_or(LOG_RETENTION).min(LOG_RETENTION);
+        let oldest = clock.began_at - max_age.saturating_add(clock.fallback_after);
+        self.newest.retain(|_, at| *at >= oldest);
+        self.pauses.retain(|_, pauses| {
+            let last = pauses.ended_at.or_else(|| pauses.earlier.map(|(_, until)| until));
+            last.is_some_and(|at| at >= oldest)
+        });
+    }
+
+    /// Keeps only the pauses of these alerts.
+    pub(super) fn retain_pauses(&mut self, hashes: &HashSet<u64>) {
+        self.pauses.retain(|hash, _| hashes.contains(hash));
+    }
+}

@@ -1,0 +1,55 @@
+//! The flags that say what pages.
+
+use crate::model::{Matchers, Regex};
+
+/// Which of the Alertmanagers' integrations wake a person. A regex matches `RECEIVER/INTEGRATION`.
+#[derive(Debug, Clone, Default)]
+pub enum Pagers {
+    /// Neither flag is set.
+    #[default]
+    All,
+    /// `--delivery.confirm-only`: the fallback's own routes select the alerts in an outage.
+    ConfirmOnly(Regex),
+    /// `--delivery.pagers`: the fallback follows the Alertmanagers' configuration.
+    Followed(Regex),
+}
+
+impl Pagers {
+    #[must_use]
+    pub fn regex(&self) -> Option<&Regex> {
+        match self {
+            Self::All => None,
+            Self::ConfirmOnly(regex) | Self::Followed(regex) => Some(regex),
+        }
+    }
+
+    /// The flag that names the pagers.
+    #[must_use]
+    pub fn flag(&self) -> Option<&'static str> {
+        match self {
+            Self::All => None,
+            Self::ConfirmOnly(_) => Some("--delivery.confirm-only"),
+            Self::Followed(_) => Some("--delivery.pagers"),
+        }
+    }
+
+    #[must_use]
+    pub fn are_followed(&self) -> bool {
+        matches!(self, Self::Followed(_))
+    }
+
+    /// Returns true if a receiver's integrations of this kind are pagers.
+    #[must_use]
+    pub fn contains(&self, receiver: &str, kind: &str) -> bool {
+        self.regex().is_none_or(|regex| regex.is_match(&format!("{receiver}/{kind}")))
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct PagingFlags {
+    pub pagers: Pagers,
+    /// `--delivery.must-page`
+    pub must_page: Vec<Matchers>,
+    /// `--delivery.fallback-on`
+    pub fallback_on: Vec<Matchers>,
+}

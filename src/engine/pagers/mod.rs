@@ -1,0 +1,18 @@
+//! The one definition of what pages, taken from the Alertmanagers' own configuration.
+//!
+//! `flags` names the pagers, and `copies` holds each entry's configuration as last read. `paging`
+//! combines them, for the fallback, confirmation, `tocsin check` and the views. `mutes` applies the
+//! copied inhibition rules and time intervals while no Alertmanager can.
+
+pub(super) mod copies;
+pub(super) mod flags;
+pub(super) mod mutes;
+pub(super) mod paging;
+
+use crate::model::LabelSet;
+
+/// Returns true for the shipped rules about missed pages. They must not count themselves, or they
+/// would never resolve.
+pub(super) fn reports_missed_pages(labels: &LabelSet) -> bool {
+    matches!(labels.get("alertname"), Some("TocsinAlertsStranded" | "TocsinAlertsOverdue"))
+}

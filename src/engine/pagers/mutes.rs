@@ -1,0 +1,134 @@
+//! Applies the Alertmanagers' inhibition rules and time intervals in their place.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::paging::{Paging, PagingEntry};
+use crate::engine::mute::inhibit::Inhibitor;
+use crate::engine::routing::plan::Plan;
+use crate::engine::store::alerts::Alerts;
+use crate::engine::store::restart_grace::RestartGrace;
+use crate::model::{Alert, AlertId, LabelSet, Timestamp};
+
+/// What would mute an alert at the Alertmanagers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::engine) enum CopiedMute {
+    /// The `alertname` of a source.
+    Inhibition(Arc<str>),
+    /// The name of a time interval.
+    Time(Arc<str>),
+}
+
+/// The inhibition sources of every copied configuration. It is valid for one [`Paging`].
+#[derive(Debug)]
+pub(in crate::engine) struct CopiedMutes {
+    /// By the entry's hash, one for each of its plans.
+    inhibitors: BTreeMap<[u8; 16], Vec<Inhibitor>>,
+    pub(in crate::engine) grace: RestartGrace,
+}
+
+impl CopiedMutes {
+    pub(in crate::engine) fn new(paging: &Paging, alerts: &Alerts, grace: RestartGrace) -> Self {
+        let inhibitors = paging.entries().iter().map(|entry| {
+            let inhibitors = entry.plans().iter().map(|plan| Inhibitor::new(plan, grace));
+            (entry.rules.set, inhibitors.collect())
+        });
+        let mut mutes = Self { inhibitors: inhibitors.collect(), grace };
+        for stored in alerts.iter() {
+            mutes.update(paging, stored.id, &stored.alert);
+        }
+        mutes
+    }
+
+    /// Stores the latest state of an alert wherever it is a source.
+    pub(in crate::engine) fn update(&mut self, paging: &Paging, id: AlertId, alert: &Arc<Alert>) {
+        for entry in paging.entries() {
+            let Some(labels) = entry.receives(&alert.labels) else { continue };
+            let received = if labels == alert.labels {
+                Arc::clone(alert)
+            } else {
+                Arc::new(Alert { labels, ..Alert::clone(alert) })
+            };
+            let inhibitors = self.inhibitors.get_mut(&entry.rules.set).into_iter().flatten();
+            for (inhibitor, plan) in inhibitors.zip(entry.plans()) {
+                inhibitor.update(plan, id, &received);
+            }
+        }
+    }
+
+    /// Forgets an alert that left the store.
+    pub(in crate::engine) fn forget(&mut self, paging: &Paging, id: AlertId, labels: &LabelSet) {
+        for entry in paging.entries() {
+            let Some(received) = entry.receives(labels) else { continue };
+            let inhibitors = self.inhibitors.get_mut(&entry.rules.set).into_iter().flatten();
+            for (inhibitor, plan) in inhibitors.zip(entry.plans()) {
+                inhibitor.forget(plan, id, &received);
+            }
+        }
+    }
+
+    /// One of the alert's mutes, if all its routes to pagers are muted in every copy. Without such
+    /// a route, every copy must inhibit it.
+    pub(in crate::engine) fn of(
+        &self,
+        paging: &Paging,
+        labels: &LabelSet,
+        now: Timestamp,
+    ) -> Option<CopiedMute> {
+        let mut found = None;
+        for (entry, received) in paging.responsible(labels) {
+            found = Some(self.at_entry(paging, entry, &received, now)?);
+        }
+        found
+    }
+
+    fn at_entry(
+        &self,
+        paging: &Paging,
+        entry: &PagingEntry,
+        received: &LabelSet,
+        now: Timestamp,
+    ) -> Option<CopiedMute> {
+        let mut copies = Vec::new();
+        for (plan, inhibitor) in entry.plans().iter().zip(self.inhibitors.get(&entry.rules.set)?) {
+            let mut routes = plan.routes.matching(received);
+            routes.retain(|route| paging.has_pager(plan, *route));
+            copies.push((plan, inhibitor, routes));
+        }
+        if copies.iter().any(|(.., routes)| !routes.is_empty()) {
+            // During a rollout, an Alertmanager that would not page has nothing to mute.
+            copies.retain(|(.., routes)| !routes.is_empty());
+        }
+        let mut found = None;
+        for (plan, inhibitor, routes) in copies {
+            if let Some((_, source)) = inhibitor.muted_by(plan, received, now, &mut Vec::new()) {
+                found = Some(CopiedMute::Inhibition(source.name().into()));
+                continue;
+            }
+            // A configuration that was not understood may have another route to a pager.
+            if routes.is_empty() || !entry.is_understood() {
+                return None;
+            }
+            for route in routes {
+                found = Some(CopiedMute::Time(muting_interval(plan, route, now)?));
+            }
+        }
+        found
+    }
+}
+
+/// The time interval that mutes a route. One that was copied without times mutes nothing.
+fn muting_interval(plan: &Plan, route: usize, now: Timestamp) -> Option<Arc<str>> {
+    let options = &plan.routes.get(route)?.options;
+    let intervals = &plan.time_intervals;
+    if let Some(name) = intervals.containing(&options.mute_time_intervals, now).pop() {
+        return Some(name);
+    }
+    let active = &options.active_time_intervals;
+    if active.iter().any(|name| intervals.is_empty(name))
+        || !intervals.containing(active, now).is_empty()
+    {
+        return None;
+    }
+    active.first().cloned()
+}

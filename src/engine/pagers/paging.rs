@@ -1,0 +1,323 @@
+//! Decides whether an alert pages.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::copies::{ConfigCopy, Copies};
+use super::flags::PagingFlags;
+use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
+use crate::engine::routing::plan::Plan;
+use crate::model::{IntegrationId, LabelSet, MatchType, Matcher, Matchers};
+
+/// A dead man's switch that reached the backup would hide the outage. `ProtectionLost` is a warning.
+const NEVER_PAGING: [&str; 3] = ["Watchdog", "DeadMansSwitch", "ProtectionLost"];
+/// tocsin's alert about a dead Prometheus, for which few configurations have a route.
+const RULE_ENGINE_SILENT: &str = "RuleEngineSilent";
+
+/// Whether an alert pages, and why.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pages {
+    /// An entry that receives it routes it to a pager.
+    Routed,
+    /// It must page, and no entry routes it to a pager.
+    Misrouted,
+    /// tocsin cannot tell: a configuration is unknown, or the flag matches no integration. The
+    /// alert pages in an outage, and is never overdue.
+    InOutage,
+    No(NoPage),
+}
+
+/// Why an alert does not page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NoPage {
+    /// It is a dead man's switch, or `ProtectionLost`.
+    Exempt,
+    /// The relabeling of every entry drops it.
+    Dropped,
+    /// It reaches only routes that discard it deliberately.
+    Discarded,
+    /// It reaches only receivers without a pager. [`Paging::receivers`] names them.
+    NoPager,
+}
+
+impl Pages {
+    /// Returns true unless the alert is known not to page.
+    #[must_use]
+    pub fn may_page(self) -> bool {
+        !matches!(self, Self::No(_))
+    }
+}
+
+/// An entry of `alertmanagers`, with its configuration.
+#[derive(Debug, Clone)]
+pub struct PagingEntry {
+    pub(in crate::engine) rules: AlertmanagerEntry,
+    pub(in crate::engine) copy: ConfigCopy,
+}
+
+impl PagingEntry {
+    /// The labels that its Alertmanagers receive, unless its relabeling drops the alert.
+    #[must_use]
+    pub fn receives(&self, labels: &LabelSet) -> Option<LabelSet> {
+        if self.rules.has_rules() { self.rules.relabel(labels) } else { Some(labels.clone()) }
+    }
+
+    /// The last configurations that were understood. They differ during a rollout.
+    #[must_use]
+    pub fn plans(&self) -> &[Arc<Plan>] {
+        &self.copy.plans
+    }
+
+    /// Returns false if no configuration was read, or the latest one was not understood.
+    #[must_use]
+    pub fn is_understood(&self) -> bool {
+        self.copy.is_current
+    }
+}
+
+/// What pages. All `labels` are those that tocsin stores, before an entry's relabeling.
+#[derive(Debug, Clone, Default)]
+pub struct Paging {
+    flags: PagingFlags,
+    entries: Vec<PagingEntry>,
+    matches_nothing: bool,
+    /// False while the flag is more likely to be wrong than the routes.
+    finds_misrouted: bool,
+}
+
+impl Paging {
+    pub(in crate::engine) fn new(
+        flags: PagingFlags,
+        configured: &[AlertmanagerEntry],
+        copies: &Copies,
+    ) -> Self {
+        let entries = configured
+            .iter()
+            .map(|rules| PagingEntry { rules: rules.clone(), copy: copies.of(rules, configured) });
+        let mut paging = Self { flags, entries: entries.collect(), ..Self::default() };
+        let has_pager = !paging.pagers().is_empty();
+        if paging.flags.pagers.are_followed() {
+            let has_matched = copies.matched.as_deref() == paging.pagers_source();
+            let has_plan = paging.plans().next().is_some();
+            paging.matches_nothing = has_plan && !has_pager;
+            paging.finds_misrouted = has_pager || has_matched;
+        } else {
+            let has_integration = paging.integrations().next().is_some();
+            paging.matches_nothing = has_integration && !has_pager;
+            paging.finds_misrouted = !paging.matches_nothing;
+        }
+        paging
+    }
+
+    /// What to store, so that [`Self::new`] gives the same answers later.
+    pub(in crate::engine) fn copies(&self) -> Copies {
+        let mut copies = Copies::default();
+        for entry in self.entries.iter().filter(|entry| !entry.plans().is_empty()) {
+            copies.entries.insert(entry.rules.set, (entry.rules.key, entry.copy.clone()));
+        }
+        if self.flags.pagers.are_followed() && self.finds_misrouted {
+            copies.matched = self.pagers_source().map(str::to_owned);
+        }
+        copies
+    }
+
+    fn pagers_source(&self) -> Option<&str> {
+        self.flags.pagers.regex().map(|regex| regex.source())
+    }
+
+    #[must_use]
+    pub fn flags(&self) -> &PagingFlags {
+        &self.flags
+    }
+
+    #[must_use]
+    pub fn entries(&self) -> &[PagingEntry] {
+        &self.entries
+    }
+
+    /// The configurations of all entries.
+    pub fn plans(&self) -> impl Iterator<Item = &Arc<Plan>> {
+        self.entries.iter().flat_map(PagingEntry::plans)
+    }
+
+    /// Returns true if the flag that names the pagers matches none of the integrations.
+    #[must_use]
+    pub fn matches_nothing(&self) -> bool {
+        self.matches_nothing
+    }
+
+    fn integrations(&self) -> impl Iterator<Item = &IntegrationId> {
+        let receivers = self.plans().flat_map(|plan| {
+            plan.definition().receivers.iter().filter_map(|receiver| plan.receiver(&receiver.name))
+        });
+        receivers.flat_map(|receiver| &receiver.integrations).map(|(id, _)| id)
+    }
+
+    /// The Alertmanagers' integrations that are pagers.
+    #[must_use]
+    pub fn pagers(&self) -> BTreeSet<&IntegrationId> {
+        self.integrations().filter(|id| self.is_pager(id)).collect()
+    }
+
+    #[must_use]
+    pub fn is_pager(&self, integration: &IntegrationId) -> bool {
+        self.flags.pagers.contains(&integration.receiver, &integration.kind)
+    }
+
+    /// Returns true if the receiver of this route of an Alertmanager has a pager.
+    #[must_use]
+    pub fn has_pager(&self, plan: &Plan, route: usize) -> bool {
+        plan.integrations_of(route).any(|id| self.is_pager(id))
+    }
+
+    /// Returns true if the alert never pages, whatever its routes.
+    #[must_use]
+    pub fn is_exempt(labels: &LabelSet) -> bool {
+        labels.get("alertname").is_some_and(|name| NEVER_PAGING.contains(&name))
+    }
+
+    #[must_use]
+    pub fn of(&self, labels: &LabelSet) -> Pages {
+        if Self::is_exempt(labels) {
+            return Pages::No(NoPage::Exempt);
+        }
+        let receiving = self.receiving(labels);
+        if receiving.iter().any(|(entry, received)| self.reaches_pager(entry, received)) {
+            return Pages::Routed;
+        }
+        if receiving.is_empty() && !self.entries.is_empty() {
+            return Pages::No(NoPage::Dropped);
+        }
+        let is_known =
+            !receiving.is_empty() && receiving.iter().all(|(entry, _)| entry.is_understood());
+        if receiving
+            .iter()
+            .any(|(entry, received)| self.is_required(entry.plans(), labels, received))
+        {
+            let is_certain = is_known && self.finds_misrouted;
+            return if is_certain { Pages::Misrouted } else { Pages::InOutage };
+        }
+        let is_selected = self.flags.must_page.is_empty()
+            || self.selectors(labels).next().is_some()
+            || receiving.iter().any(|(_, received)| self.selectors(received).next().is_some());
+        if is_selected && (!is_known || self.matches_nothing) {
+            return Pages::InOutage;
+        }
+        let mut all =
+            receiving.iter().flat_map(|(entry, received)| routes(entry.plans(), received));
+        if is_known && all.all(|(plan, route)| plan.discards(route)) {
+            Pages::No(NoPage::Discarded)
+        } else {
+            Pages::No(NoPage::NoPager)
+        }
+    }
+
+    /// The Alertmanagers' receivers of an alert, as in `chat (slack)` or `null (no integrations)`.
+    #[must_use]
+    pub fn receivers(&self, labels: &LabelSet) -> BTreeSet<String> {
+        let mut receivers = BTreeSet::new();
+        for (entry, received) in self.receiving(labels) {
+            for (plan, index) in routes(entry.plans(), &received) {
+                let Some(route) = plan.routes.get(index) else { continue };
+                let kinds: BTreeSet<&str> =
+                    plan.integrations_of(index).map(|id| &*id.kind).collect();
+                let kinds = if kinds.is_empty() {
+                    "no integrations".to_owned()
+                } else {
+                    Vec::from_iter(kinds).join(", ")
+                };
+                receivers.insert(format!("{} ({kinds})", route.options.receiver));
+            }
+        }
+        receivers
+    }
+
+    /// The entries that receive an alert, each with the labels that it receives.
+    fn receiving(&self, labels: &LabelSet) -> Vec<(&PagingEntry, LabelSet)> {
+        self.entries.iter().filter_map(|entry| Some((entry, entry.receives(labels)?))).collect()
+    }
+
+    /// The entries on which an alert's page depends: those that route it to a pager, or else those
+    /// that may do so, or else all that receive it.
+    pub(in crate::engine) fn responsible(
+        &self,
+        labels: &LabelSet,
+    ) -> Vec<(&PagingEntry, LabelSet)> {
+        let (paging, others): (Vec<_>, Vec<_>) = (self.receiving(labels).into_iter())
+            .partition(|(entry, received)| self.reaches_pager(entry, received));
+        if !paging.is_empty() {
+            return paging;
+        }
+        let (known, unknown): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|(entry, _)| entry.is_understood());
+        if unknown.is_empty() { known } else { unknown }
+    }
+
+    fn reaches_pager(&self, entry: &PagingEntry, received: &LabelSet) -> bool {
+        routes(entry.plans(), received).any(|(plan, route)| self.has_pager(plan, route))
+    }
+
+    /// Returns true if the alert must page even if an entry with these `plans` routes it to no pager.
+    pub(in crate::engine) fn is_required(
+        &self,
+        plans: &[Arc<Plan>],
+        labels: &LabelSet,
+        received: &LabelSet,
+    ) -> bool {
+        let is_followed = self.flags.pagers.are_followed();
+        if is_followed && self.flags.fallback_on.iter().any(|trigger| trigger.matches(labels)) {
+            return true;
+        }
+        if labels.get("alertname") == Some(RULE_ENGINE_SILENT)
+            && (is_followed || !self.flags.must_page.is_empty())
+            && !routes(plans, received).any(|(plan, route)| discards_by_name(plan, route))
+        {
+            return true;
+        }
+        if self.selectors(received).next().is_none() {
+            return false;
+        }
+        plans.is_empty()
+            || routes(plans, received)
+                .any(|(plan, route)| !self.is_discarded(plan, route, received))
+    }
+
+    /// The `--delivery.must-page` selectors that match.
+    fn selectors<'a>(&'a self, labels: &'a LabelSet) -> impl Iterator<Item = &'a Matchers> {
+        self.flags.must_page.iter().filter(|selector| selector.matches(labels))
+    }
+
+    /// Returns true if the route discards an alert deliberately. That is believed of an alert that
+    /// must page only if the route is narrower than each `--delivery.must-page` that matches.
+    #[must_use]
+    pub fn is_discarded(&self, plan: &Plan, route: usize, received: &LabelSet) -> bool {
+        let is_narrower = |selector: &Matchers| {
+            plan.matchers_to(route).any(|matcher| !implies(selector, matcher))
+        };
+        plan.discards(route) && self.selectors(received).all(is_narrower)
+    }
+}
+
+/// The routes that an alert with the `received` labels matches, in every plan.
+fn routes<'a>(
+    plans: &'a [Arc<Plan>],
+    received: &'a LabelSet,
+) -> impl Iterator<Item = (&'a Plan, usize)> {
+    plans.iter().flat_map(|plan| {
+        plan.routes.matching(received).into_iter().map(move |route| (&**plan, route))
+    })
+}
+
+/// Returns true if every alert that `selector` matches is known to satisfy `matcher`.
+fn implies(selector: &Matchers, matcher: &Matcher) -> bool {
+    selector.iter().any(|own| {
+        let fixes_value = own.kind() == MatchType::Equal && own.name() == matcher.name();
+        own == matcher || (fixes_value && matcher.matches_value(own.value()))
+    })
+}
+
+fn discards_by_name(plan: &Plan, route: usize) -> bool {
+    let is_by_name =
+        |matcher: &Matcher| matcher.name() == "alertname" && matcher.kind().is_positive();
+    plan.discards(route) && plan.matchers_to(route).any(is_by_name)
+}

@@ -1,0 +1,209 @@
+//! Short outages, moving Alertmanagers and restarts repeat no page, and lose none.
+
+use super::alertmanager::Link;
+use super::outages::{
+    fire_all, kill_alertmanagers, numbered, paged, protected, spared, unread, usual,
+};
+use super::scenarios::NOTHING;
+use super::world::{MINUTE, World};
+use crate::engine::Spared;
+use crate::engine::tests::sim::{Answer, START, secs};
+
+pub(super) const CUT: [Link; 4] = [Link::Push, Link::Status, Link::ClusterPort, Link::Groups];
+
+fn cut_off(world: &mut World) {
+    world.alertmanagers.iter_mut().for_each(|it| it.broken.extend(CUT));
+}
+
+fn with_grace() -> World {
+    let mut world = unread(&usual());
+    world.grace = 15 * MINUTE;
+    world.start();
+    world.run(1);
+    world
+}
+
+/// What the Alertmanagers have sent about an alert, in order.
+fn sent_upstream(world: &World, name: &str) -> Vec<String> {
+    let mut sent: Vec<_> = world.alertmanagers.iter().flat_map(|it| &it.sim.sent).collect();
+    sent.sort_by_key(|sent| sent.at);
+    let names = sent.into_iter().flat_map(|sent| sent.names());
+    names.filter(|listed| listed.trim_start_matches('-') == name).collect()
+}
+
+#[test]
+fn a_short_outage_pages_only_for_the_new_alert() {
+    let mut world = protected(&usual());
+    fire_all(&mut world, &numbered("page", 50));
+    world.run(5);
+    kill_alertmanagers(&mut world);
+    world.fire("page-new");
+    world.run(8);
+    let until = Some(START + secs(10 * MINUTE));
+    assert_eq!(spared(&world, "page7"), Some(Spared::AlreadyPaged { until }));
+    let now = world.sidecar.now;
+    world.alertmanagers.iter_mut().for_each(|it| it.restart(now));
+    world.run(30);
+    assert_eq!(world.pages(), ["7:00 page-new"]);
+}
+
+#[test]
+fn a_long_outage_pages_again_when_alertmanager_would_close_the_incident() {
+    for (mut world, pages) in [
+        (protected(&usual()), ["10:00 page", "15:00 page"]),
+        (with_grace(), ["25:00 page", "30:00 page"]),
+    ] {
+        world.fire("page");
+        world.run(5);
+        cut_off(&mut world);
+        world.run(65);
+        let resolves = world.alertmanagers.iter().flat_map(|it| &it.sim.sent);
+        let resolved_at = resolves.filter(|sent| sent.names() == ["-page"]).map(|sent| sent.at);
+        assert!(resolved_at.max().unwrap() < world.sidecar.sent.last().unwrap().at);
+        assert_eq!(world.pages(), pages);
+    }
+}
+
+#[test]
+fn restarts_during_an_outage_do_not_postpone_the_second_page() {
+    let mut world = protected(&usual());
+    world.fire("page");
+    world.run(5);
+    cut_off(&mut world);
+    for minute in 7..15 {
+        world.run(minute);
+        world.kill_sidecar();
+    }
+    assert_eq!(world.pages(), ["10:00 page"]);
+}
+
+#[test]
+fn an_upgrade_pages_no_one_and_reopens_no_incident() {
+    for restarts_tocsin in [true, false] {
+        let mut world = with_grace();
+        fire_all(&mut world, &["page", "page-ended", "source", "page-target"]);
+        world.fire_elsewhere("page-ended");
+        world.run(5);
+        let mut firing = std::mem::take(&mut world.firing);
+        if restarts_tocsin {
+            world.kill_sidecar();
+        }
+        world.run(6);
+        world.resolve_elsewhere("page-ended");
+        firing.remove("page-ended");
+        // The resolve is logged at 6:30, after the last regular read.
+        (0..8).for_each(|_| world.step());
+        world.move_alertmanager(0);
+        world.run(8);
+        world.move_alertmanager(1);
+        world.run(13);
+        world.firing = firing;
+        world.run(40);
+        assert_eq!(world.pages(), NOTHING);
+        assert_eq!(sent_upstream(&world, "page-ended"), ["page-ended", "-page-ended"]);
+    }
+}
+
+#[test]
+fn nothing_is_stranded_while_prometheus_starts_and_its_alertmanagers_move() {
+    let mut world = with_grace();
+    world.silence("page-silenced", 3600);
+    fire_all(&mut world, &["page", "page-silenced"]);
+    world.run(5);
+    let firing = std::mem::take(&mut world.firing);
+    cut_off(&mut world);
+    world.run(8);
+    assert_eq!(spared(&world, "page"), Some(Spared::AlreadyPaged { until: None }));
+    assert!(matches!(spared(&world, "page-silenced"), Some(Spared::WasMuted { .. })));
+    world.run(9);
+    fire_all(&mut world, &Vec::from_iter(firing.into_keys()));
+    (0..3).for_each(|_| world.step());
+    (0..2).for_each(|index| world.move_alertmanager(index));
+    world.run(40);
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
+fn an_alert_that_was_muted_waits_for_a_push_or_for_15_minutes() {
+    let mut world = protected(&usual());
+    world.silence("page", 6 * MINUTE);
+    world.silence("page-once", 6 * MINUTE);
+    world.fire("page");
+    world.sidecar.fire(&[("alertname", "page-once"), ("name", "page-once")]);
+    world.run(5);
+    kill_alertmanagers(&mut world);
+    world.run(12);
+    assert_eq!(world.pages(), ["8:00 page"]);
+    world.run(21);
+    world.pages();
+    world.run(23);
+    assert_eq!(world.pages(), ["22:00 page-once"]);
+}
+
+#[test]
+fn an_alert_that_is_pushed_once_pages_if_its_alertmanager_dies_before_notifying() {
+    let mut world = protected(&usual());
+    world.fire("page");
+    world.firing.clear();
+    kill_alertmanagers(&mut world);
+    world.run(4);
+    assert_eq!(world.pages(), ["3:00 page"]);
+}
+
+#[test]
+fn an_alert_that_only_the_grace_keeps_firing_is_not_paged() {
+    let mut world = with_grace();
+    world.answer("team", Answer::Never);
+    world.fire("page");
+    world.firing.clear();
+    world.run(4);
+    kill_alertmanagers(&mut world);
+    world.run(10);
+    assert_eq!(spared(&world, "page"), Some(Spared::Ended));
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
+fn a_new_firing_pages_although_tocsin_restarts_before_and_after_it() {
+    for times_out in [false, true] {
+        let mut world = protected(&usual());
+        world.fire("page");
+        world.run(5);
+        world.silence("page", 30 * MINUTE);
+        if times_out {
+            world.firing.clear();
+        } else {
+            world.resolve("page");
+        }
+        world.run(60);
+        world.kill_sidecar();
+        world.run(125);
+        world.fire("page");
+        world.run(127);
+        world.kill_sidecar();
+        world.run(140);
+        assert_eq!(sent_upstream(&world, "page"), ["page"]);
+        assert_eq!(paged(&mut world), ["page"]);
+    }
+}
+
+#[test]
+fn an_older_log_neither_confirms_a_new_firing_nor_withdraws_a_page() {
+    let mut world = protected(&usual());
+    world.fire("page-again");
+    world.run(3);
+    let old_state = world.alertmanagers[0].state();
+    world.fire("page");
+    world.run(6);
+    world.resolve("page-again");
+    world.run(8);
+    let now = world.sidecar.now;
+    for alertmanager in &mut world.alertmanagers {
+        alertmanager.restart_with(old_state.clone(), now);
+    }
+    world.answer("team", Answer::Refuse);
+    world.kill_sidecar();
+    world.fire("page-again");
+    world.run(30);
+    assert_eq!(paged(&mut world), ["page-again"]);
+}

@@ -1,0 +1,58 @@
+//! What the fallback stores from confirmation, with every enum variant.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::values::{self, at};
+use crate::engine::Spared;
+use crate::engine::fallback::evidence::{Ends, Evidence, EvidenceChanges, Mark, Pauses};
+use crate::engine::fallback::spared::SparedAlerts;
+use crate::engine::pagers::copies::{ConfigCopy, Copies};
+use crate::model::AlertId;
+
+fn pauses() -> Pauses {
+    Pauses { ended_at: Some(at(70)), earlier: Some((at(71), at(72))) }
+}
+
+fn marks() -> impl Iterator<Item = (AlertId, Mark)> {
+    let marks = variants!(Mark: Paged(at(73)), PagedOrMuted, Muted, Ended(at(74)), RoutedOtherwise);
+    (1..).map(AlertId).zip(marks.into_iter().map(|(_, mark)| mark))
+}
+
+fn copies() -> Copies {
+    let (_, keys) = super::snapshot::silence_owners().remove(0);
+    let copy = ConfigCopy { plans: vec![Arc::new(values::plan())], is_current: true };
+    let entries = keys.into_iter().map(|key| ([1; 16], (key, copy.clone()))).collect();
+    Copies { entries, matched: Some(".*/pagerduty".to_owned()) }
+}
+
+pub(super) fn changes() -> EvidenceChanges {
+    EvidenceChanges {
+        copies: Some(copies()),
+        marks: marks().map(|(id, mark)| (id, 8, Some(mark))).collect(),
+        pauses: vec![(9, Some(pauses())), (10, None)],
+        newest: vec![(11, Some(at(75))), (12, None)],
+    }
+}
+
+pub(super) fn evidence() -> Evidence {
+    let ends = Ends { pauses: [(9, pauses())].into(), newest: [(11, at(75))].into() };
+    Evidence { copies: copies(), marks: marks().collect(), ends: Arc::new(ends) }
+}
+
+/// The fields are private, so they are set by name.
+pub(super) fn spared() -> SparedAlerts {
+    let reasons = variants!(Spared:
+        DoesNotPage,
+        Ended,
+        AlreadyPaged { until: Some(at(76)) },
+        WasMuted { until: at(77) },
+        Inhibited { source: "ZoneDown".into() },
+        TimeMuted { interval: "night".into() },
+    );
+    let reasons = (1..).zip(reasons).map(|(id, (_, reason))| (format!("{id}"), json!(reason)));
+    let reasons = serde_json::Map::from_iter(reasons);
+    let fields = json!({"reasons": reasons, "timers": [[at(76), 3]], "abandoned": [7]});
+    serde_json::from_value(fields).unwrap()
+}
