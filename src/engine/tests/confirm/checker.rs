@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::alertmanager::{Alertmanager, Link};
 use super::world::{DEADLINE, FALLBACK_AFTER, MINUTE, STEP, World, labels_of};
 use crate::engine::tests::sim::{START, Sent, secs};
-use crate::model::{Change, Timestamp};
+use crate::model::Timestamp;
 
 /// An alert is certain to meet a flush of its group in this time.
 const GROUP_INTERVAL: u64 = 5 * MINUTE;
@@ -33,7 +33,7 @@ struct Watched {
     fired_at: Timestamp,
     /// The last step in which it fired.
     fired_until: Timestamp,
-    /// Whether it has ended by an explicit resolve.
+    /// Whether it has ended. These alerts name no rule engine, so a timeout counts at once.
     is_resolved: bool,
     accepted_at: Option<Timestamp>,
     silenced_at: Timestamp,
@@ -41,14 +41,14 @@ struct Watched {
     excused_at: Timestamp,
     /// The last moment at which another replica had it firing.
     elsewhere_at: Timestamp,
-    /// The last time for which it was explicitly resolved for longer than a deadline.
+    /// The last time for which it had ended for longer than a deadline.
     long_pause: Option<Range<Timestamp>>,
     /// The start of the first in a series of closely spaced firings, and their time before this one.
     series_at: Timestamp,
     earlier: Duration,
     /// How long the previous firing certainly waited, if this one followed it closely.
     credit: Duration,
-    /// The explicit end of the last firing that an Alertmanager accepted. Firings that none accepted
+    /// The end of the last firing that an Alertmanager accepted. Firings that none accepted
     /// do not shorten the pause after it.
     resolved_at: Option<Timestamp>,
     /// The start of the last firing that was accepted more than a deadline after that.
@@ -166,7 +166,7 @@ impl Checker {
                 watched.fired_until = now;
                 result = self.check_alert(world, name, &mut watched);
             } else {
-                watched.is_resolved |= stored.is_some_and(|it| it.phase == Change::Resolved);
+                watched.is_resolved |= stored.is_some_and(|it| !it.is_firing_at(now));
             }
             result.map_err(|error| {
                 let (states, notified) = (world.states(name), world.alertmanagers.iter().flat_map(|it| &it.sim.sent));
