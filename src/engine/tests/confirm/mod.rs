@@ -5,6 +5,8 @@ mod alertmanager;
 mod checker;
 mod firings;
 mod must_page;
+mod outage_checker;
+mod outage_simulation;
 mod outages;
 mod rules;
 mod scenarios;

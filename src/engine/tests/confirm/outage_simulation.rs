@@ -1,0 +1,177 @@
+//! Random outages, moves and restarts with `--delivery.pagers`, judged against an Alertmanager that
+//! never fails.
+
+use std::collections::BTreeMap;
+
+use fastrand::Rng;
+
+use super::alertmanager::Alertmanager;
+use super::must_page::route;
+use super::outage_checker::OutageChecker;
+use super::outages::{unread, with_routes};
+use super::upgrades::CUT;
+use super::world::{MINUTE, STEP, World};
+use crate::engine::tests::sim::{Answer, START, secs};
+use crate::engine::tests::simulation::long_seeds;
+use crate::engine::{DeliveryEvent, Event, RouteDefinition};
+use crate::model::{Alert, Timestamp};
+
+const ALERTS: [&str; 7] =
+    ["page", "page-flapping", "page-target", "page-night", "source", "warning", "Watchdog"];
+
+struct Run {
+    world: World,
+    /// It gets every push and silence.
+    model: Alertmanager,
+    checker: OutageChecker,
+    random: Rng,
+    /// While Prometheus restarts: what it will resend.
+    paused: Option<BTreeMap<&'static str, Timestamp>>,
+    /// What each Alertmanager last wrote to its disk.
+    saved: Vec<Vec<DeliveryEvent>>,
+}
+
+impl Run {
+    fn new(seed: u64) -> Self {
+        let mut random = Rng::with_seed(seed);
+        let mute_time_intervals = vec!["noon".into()];
+        let night = RouteDefinition { mute_time_intervals, ..route("name=page-night", "team") };
+        let definition = with_routes(vec![night, route("name=~page.*|Watchdog", "team")]);
+        let mut world = unread(&definition);
+        world.grace = random.u64(..2) * 15 * MINUTE;
+        world.read_phase = random.u64(..MINUTE / STEP) * STEP;
+        world.start();
+        let model = Alertmanager::new(definition, 0, START);
+        let saved = vec![Vec::new(); world.alertmanagers.len()];
+        Self { world, model, checker: OutageChecker::default(), random, paused: None, saved }
+    }
+
+    /// Returns true once in `minutes`, on average.
+    fn every(&mut self, minutes: u64) -> bool {
+        self.random.u64(..minutes * MINUTE / STEP) == 0
+    }
+
+    fn change_alerts(&mut self) {
+        if self.paused.is_some() {
+            if self.every(3) {
+                self.world.firing = self.paused.take().unwrap();
+                // Their resolves were never sent.
+                self.world.firing.retain(|_, _| self.random.u8(..4) > 0);
+            }
+            return;
+        }
+        if self.every(60) {
+            self.paused = Some(std::mem::take(&mut self.world.firing));
+            return;
+        }
+        for name in ALERTS {
+            let is_firing = self.world.firing.contains_key(name);
+            let minutes = match (name, is_firing) {
+                ("page-flapping", false) => 3,
+                ("page-flapping" | "source", true) | (_, false) => 12,
+                (_, true) => 30,
+            };
+            match (self.every(minutes), is_firing) {
+                (false, _) => {}
+                (true, false) => self.world.fire(name),
+                (true, true) => self.world.resolve(name),
+            }
+            if self.every(120) {
+                let until = self.world.elapsed() + self.random.u64(60..1200);
+                let silence = self.world.silence(name, until);
+                self.model.sim.handle(Event::Delivery(silence.clone()));
+                self.world.sidecar.handle(Event::Delivery(silence));
+            }
+        }
+    }
+
+    fn inject_faults(&mut self) {
+        let now = self.world.sidecar.now;
+        if self.every(25) {
+            let answer = self.random.choice([Answer::Ok, Answer::Ok, Answer::Refuse]).unwrap();
+            self.world.answer("team", answer);
+        }
+        let is_cut = !self.world.alertmanagers[0].broken.is_empty();
+        if self.every(if is_cut { 12 } else { 70 }) {
+            for alertmanager in &mut self.world.alertmanagers {
+                alertmanager.broken = if is_cut { [].into() } else { CUT.into() };
+            }
+        }
+        let all_die = self.every(70);
+        for index in 0..self.world.alertmanagers.len() {
+            let is_up = self.world.alertmanagers[index].started_at.is_some();
+            if is_up && self.world.elapsed().is_multiple_of(15 * MINUTE) {
+                self.saved[index] = self.world.alertmanagers[index].state();
+            }
+            if is_up && (all_die || self.every(150)) {
+                self.world.alertmanagers[index].started_at = None;
+            } else if is_up && !is_cut && self.every(90) {
+                self.world.move_alertmanager(index);
+            } else if !is_up && self.every(15) {
+                // It has crashed, so its log is up to 15m old. The operator restores the silences.
+                let mut state = self.saved[index].clone();
+                let silences = self.model.state().into_iter();
+                state.extend(silences.filter(|it| matches!(it, DeliveryEvent::PeerSilence { .. })));
+                self.world.alertmanagers[index].restart_with(state, now);
+            }
+        }
+        if self.every(50) {
+            self.world.kill_sidecar();
+            self.checker.restarted_at = now;
+        }
+    }
+
+    /// Passes the pushes of this moment on to the model.
+    fn mirror_pushes(&mut self) {
+        let stored = self.world.sidecar.engine.alerts().iter().map(|stored| &stored.alert);
+        let pushed = stored.filter(|alert| alert.updated_at == self.model.sim.now);
+        let alerts: Vec<Alert> = pushed.map(|alert| Alert::clone(alert)).collect();
+        if !alerts.is_empty() {
+            self.model.sim.handle(Event::Alerts { alerts, path: None });
+        }
+    }
+
+    fn play(&mut self) -> Result<(), String> {
+        while self.world.elapsed() < 90 * MINUTE {
+            // Before the first read, tocsin cannot tell what pages.
+            if self.world.elapsed() > MINUTE {
+                self.change_alerts();
+                self.inject_faults();
+            }
+            self.mirror_pushes();
+            self.world.step();
+            self.model.advance(secs(STEP));
+            self.mirror_pushes();
+            self.checker.check(&self.world, &self.model, &ALERTS)?;
+        }
+        Ok(())
+    }
+}
+
+fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    let mut failures = Vec::new();
+    for seed in seeds.clone() {
+        let mut run = Run::new(seed);
+        if let Err(error) = run.play() {
+            failures.push(format!("seed {seed}: {error}"));
+        }
+        for (what, count) in run.checker.counts {
+            *counts.entry(what).or_default() += count;
+        }
+    }
+    println!("{counts:?}");
+    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
+    assert!(counts["demanded of the fallback"] >= seeds.count() / 4);
+}
+
+#[test]
+fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else() {
+    simulate(0..20);
+}
+
+#[test]
+#[ignore = "long"]
+fn long_outages() {
+    simulate(long_seeds());
+}
