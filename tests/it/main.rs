@@ -52,6 +52,7 @@ mod notify_test;
 mod ntfy;
 mod odd_input;
 mod operations;
+mod pagers;
 mod paging;
 mod protection;
 mod real_peers;
