@@ -62,6 +62,9 @@ pub enum Event {
         id: AlertId,
         reason: String,
     },
+    /// The sender that `--prometheus.url` polls. The daemon decides when that one is silent, so the
+    /// engine does not.
+    PolledSender(Option<Box<str>>),
     /// An `alertmanager.yml` was loaded.
     PlanApplied(Arc<Plan>),
     /// The `alertmanager.yml` was removed, which ends local delivery. Silences and the notification
@@ -144,4 +147,6 @@ pub enum DeliveryEvent {
     Overdue(OverdueChanges),
     /// In fallback mode: what else a round of confirmation has learned.
     Evidence(Box<EvidenceChanges>),
+    /// In fallback mode: these alerts have timed out, and their rules show that they have ended.
+    TimeoutsConfirmed(Vec<AlertId>),
 }

@@ -93,6 +93,10 @@ impl Engine {
                 let record = is_known.then(|| record::rejected(now, &destination, id, &reason));
                 Handled { record, ..Handled::default() }
             }
+            Event::PolledSender(name) => {
+                self.rule_engines.set_polled(name);
+                Handled::default()
+            }
             Event::PlanApplied(plan) => {
                 let applied = DeliveryRecord::Plan(plan.encode());
                 self.apply_plan(now, plan);
@@ -151,6 +155,11 @@ impl Engine {
             }
             DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
             DeliveryEvent::Evidence(changes) => self.track_evidence(now, changes),
+            DeliveryEvent::TimeoutsConfirmed(ids) => {
+                if let Some(coverage) = &mut self.delivery.coverage {
+                    coverage.timeouts.confirm(now, ids, &self.alerts);
+                }
+            }
             DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, *by);

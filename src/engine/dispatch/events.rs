@@ -21,7 +21,9 @@ impl LocalDelivery {
             DeliveryEvent::SilenceGone(id) => self.forget_silence(&id, now),
             DeliveryEvent::SilenceOwners(owners) => self.silences.set_owners(owners),
             // The engine has applied it, because it needs the store.
-            DeliveryEvent::Overdue(_) | DeliveryEvent::Evidence(_) => self.coverage.is_some(),
+            DeliveryEvent::Overdue(_)
+            | DeliveryEvent::Evidence(_)
+            | DeliveryEvent::TimeoutsConfirmed(_) => self.coverage.is_some(),
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
             DeliveryEvent::ReceiversReloaded => self.restart_retries(now),

@@ -3,7 +3,7 @@
 //! A timeout may mean only that the rule engine is down, or has restarted and waits for the rule's
 //! `for`. It is *confirmed* once that rule engine has pushed for three of the alert's validities
 //! without it, or after a day. A pause that is longer than the validity restarts the count, and so
-//! does such a downtime of tocsin.
+//! does such a downtime of tocsin. The daemon may also confirm it from the polled Prometheus's rules.
 //!
 //! Snapshots store these types, so the order of their fields is part of the journal format.
 
@@ -94,6 +94,16 @@ impl Timeouts {
         self.record_sender(now, name);
         if self.scan_at <= now {
             self.scan(now, alerts);
+        }
+    }
+
+    /// Confirms the timeouts of these alerts, unless they have been pushed again meanwhile.
+    pub(in crate::engine) fn confirm(&mut self, now: Timestamp, ids: &[AlertId], alerts: &Alerts) {
+        self.confirmed.retain(|id| alerts.get_by_id(*id).is_some());
+        for id in ids {
+            if alerts.get_by_id(*id).is_some_and(|stored| stored.valid_until() <= now) {
+                self.confirmed.insert(*id);
+            }
         }
     }
 

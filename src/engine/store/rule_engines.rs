@@ -9,6 +9,7 @@
 //! `http://prometheus-0:9090`. These senders are not watched:
 //!
 //! - those that omit `generatorURL` or `endsAt`, and so need not resend;
+//! - the one that `--prometheus.url` polls, for which the daemon has better evidence;
 //! - those that have pushed only once;
 //! - those whose alerts another sender has taken over, as a replaced pod does.
 //!
@@ -48,7 +49,11 @@ pub struct SilentRuleEngine {
 
 /// The rule engines that have firing alerts or are silent.
 #[derive(Debug, Default)]
-pub(crate) struct RuleEngines(BTreeMap<Box<str>, RuleEngine>);
+pub(crate) struct RuleEngines {
+    known: BTreeMap<Box<str>, RuleEngine>,
+    /// The one that never counts as silent here.
+    polled: Option<Box<str>>,
+}
 
 #[derive(Debug)]
 struct RuleEngine {
@@ -67,6 +72,10 @@ struct RuleEngine {
 }
 
 impl RuleEngines {
+    pub(crate) fn set_polled(&mut self, name: Option<Box<str>>) {
+        self.polled = name;
+    }
+
     /// Records a push. Returns the senders that were silent or unknown, whose `RuleEngineSilent`
     /// alerts must be resolved.
     pub(crate) fn record_push(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Box<str>> {
@@ -75,8 +84,8 @@ impl RuleEngines {
             let firing =
                 alerts.iter().filter(|alert| is_resent(alert) && !alert.is_resolved_at(now));
             let validity = firing.map(|alert| alert.ends_at.since(now)).max();
-            let is_full = self.0.len() >= MAX_RULE_ENGINES;
-            let Some(known) = self.0.get_mut(name) else {
+            let is_full = self.known.len() >= MAX_RULE_ENGINES;
+            let Some(known) = self.known.get_mut(name) else {
                 returned.push(name.into());
                 if let Some(validity) = validity.filter(|_| !is_full) {
                     let known = RuleEngine {
@@ -88,7 +97,7 @@ impl RuleEngines {
                         has_resent: false,
                         is_replaced: false,
                     };
-                    self.0.insert(name.into(), known);
+                    self.known.insert(name.into(), known);
                 }
                 continue;
             };
@@ -113,9 +122,9 @@ impl RuleEngines {
             return None;
         }
         let former = name(before)?;
-        let known = self.0.get_mut(former)?;
+        let known = self.known.get_mut(former)?;
         if known.left_firing > 0 {
-            self.0.remove(former);
+            self.known.remove(former);
             return Some(former.into());
         }
         known.is_replaced = true;
@@ -124,12 +133,12 @@ impl RuleEngines {
 
     /// After downtime or a clock step, forgets the rule engines that are not already silent.
     pub(crate) fn forget(&mut self) {
-        self.0.retain(|_, known| known.left_firing > 0);
+        self.known.retain(|_, known| known.left_firing > 0);
     }
 
     /// When [`Self::check`] next has work.
     pub(crate) fn next_check(&self) -> Option<Timestamp> {
-        self.0.values().map(|known| known.check_at).min()
+        self.known.values().map(|known| known.check_at).min()
     }
 
     /// Checks the rule engines that have not pushed for a validity period. Returns those that have
@@ -150,7 +159,11 @@ impl RuleEngines {
         for stored in firing {
             let Some(name) = name(&stored.alert) else { continue };
             let valid_until = stored.valid_until();
-            if self.0.get(name).filter(is_due).is_some_and(|known| valid_until > known.last_push_at)
+            if self
+                .known
+                .get(name)
+                .filter(is_due)
+                .is_some_and(|known| valid_until > known.last_push_at)
             {
                 let (count, last) = fired.entry(name).or_insert((0, Timestamp::ZERO));
                 *count += 1;
@@ -158,7 +171,7 @@ impl RuleEngines {
             }
         }
         let mut silent = Vec::new();
-        self.0.retain(|name, known| {
+        self.known.retain(|name, known| {
             if known.check_at > now {
                 return true;
             }
@@ -168,6 +181,7 @@ impl RuleEngines {
                 || known.timed_out == 0
                 || !known.has_resent
                 || known.is_replaced
+                || self.polled.as_ref() == Some(name)
             {
                 return false;
             }
@@ -189,7 +203,7 @@ impl RuleEngines {
 
     /// The silent rule engines, sorted by name.
     pub(crate) fn silent(&self) -> impl Iterator<Item = SilentRuleEngine> {
-        self.0.iter().filter(|(_, known)| known.left_firing > 0).map(|(name, known)| {
+        self.known.iter().filter(|(_, known)| known.left_firing > 0).map(|(name, known)| {
             SilentRuleEngine {
                 name: name.clone(),
                 last_push_at: known.last_push_at,

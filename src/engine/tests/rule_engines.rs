@@ -86,6 +86,16 @@ fn a_silent_rule_engine_is_notified_and_resolved_when_it_returns() {
 }
 
 #[test]
+fn the_polled_sender_is_left_to_the_daemon() {
+    let mut sim = sim();
+    sim.handle(Event::PolledSender(Some("http://one:9090".into())));
+    repeat(&mut sim, ONE, &["a"], 3);
+    repeat(&mut sim, OTHER, &["b"], 3);
+    sim.advance(secs(1800));
+    assert_eq!(silent(&sim), [("http://other:9090".to_owned(), 1)]);
+}
+
+#[test]
 fn a_shadow_logs_a_silent_rule_engine_and_raises_no_alert() {
     let mut definition = plan(vec![root(&["alertname"])]);
     definition.options.shadow = true;

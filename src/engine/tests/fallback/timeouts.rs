@@ -2,7 +2,7 @@
 
 use super::{MINUTE, START, Site, fallback_plan, secs, site};
 use crate::engine::tests::sim::{labels, matcher, receiver};
-use crate::engine::{Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition};
+use crate::engine::{DeliveryEvent, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition};
 use crate::model::Alert;
 
 const PROMETHEUS: &str = "http://prometheus:9090/graph";
@@ -94,6 +94,23 @@ fn a_timeout_is_resolved_once_its_rule_engine_has_pushed_for_three_validities() 
     push_until(&mut site, PROMETHEUS, &["-b"], 68);
     site.run(2 * HOUR);
     assert_eq!(site.sent(), ["72:00 -a"]);
+}
+
+#[test]
+fn the_daemon_can_confirm_a_timeout_unless_the_alert_is_valid() {
+    let confirm = |site: &mut Site| {
+        let ids = site.sim.engine.alerts().iter().map(|stored| stored.id).collect();
+        site.sim.handle(Event::Delivery(DeliveryEvent::TimeoutsConfirmed(ids)));
+    };
+    let mut site = timed_out(PROMETHEUS);
+    push_until(&mut site, PROMETHEUS, &["a"], 19);
+    confirm(&mut site);
+    site.run(HOUR);
+    assert!(site.sent().iter().all(|sent| sent.ends_with("+a")));
+    confirm(&mut site);
+    site.restart(0);
+    site.run(2 * HOUR);
+    assert!(site.sent()[0].ends_with(" -a"));
 }
 
 #[test]

@@ -182,5 +182,6 @@ fn events() -> Named<DeliveryEvent> {
             reasons: Vec::new(),
         }),
         Evidence(Box::new(super::evidence::changes())),
+        TimeoutsConfirmed(vec![AlertId(7)]),
     )
 }
