@@ -7,10 +7,10 @@ use std::sync::Arc;
 use super::links::{self, Forwarding};
 use super::receivers::{RoutedIntegration, routed};
 use super::settings::SettingsHasher;
-use super::setup;
 use super::verdict::Finding;
+use super::{rule_engine, setup};
 use crate::daemon::confirm::Summary;
-use crate::daemon::prometheus::{Observation, Rule, is_implied, silent_labels};
+use crate::daemon::prometheus::{Observation, Rule, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::engine::{DeliveryRole, IntegrationCounts, Plan, StatusView};
@@ -79,11 +79,12 @@ impl Facts {
         let forwarding = Forwarding { active, queues, stuck_before: now - options.fallback_after };
         let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
         let polled = prometheus.as_ref();
-        let mut alertmanagers = alertmanagers(polled, &forwarding, &prepared);
+        let mut alertmanagers =
+            links::alertmanager_findings(polled, &forwarding, &prepared.config, is_fallback);
         alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
         let observed = Observed {
             configuration: setup::configuration(daemon, options),
-            rule_engine: rule_engine(daemon, polled, address, has_pushed, now),
+            rule_engine: rule_engine::findings(daemon, polled, address, has_pushed, now),
             alertmanagers,
             peers: setup::peers(daemon, options),
             ..Observed::default()
@@ -136,35 +137,4 @@ impl Facts {
 
 fn fallback_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
     prepared.plan.as_ref().filter(|plan| plan.options().fallback_after.is_some())
-}
-
-fn rule_engine(
-    daemon: &Handle,
-    polled: Option<&Observation>,
-    address: Option<SocketAddr>,
-    has_pushed: bool,
-    now: Timestamp,
-) -> Vec<Finding> {
-    let own = match polled {
-        Some(observed) => links::prometheus(observed, &daemon.pushes, address, now),
-        None => links::rule_engine(&daemon.pushes, has_pushed, now),
-    };
-    // Prometheus's API is better evidence than the timeout of its alerts.
-    let polled = polled.map(Observation::name);
-    let silent = daemon.engine.silent_rule_engines();
-    let others = silent.iter().filter(|engine| Some(&*engine.name) != polled);
-    others.map(|engine| links::silent(engine, now)).chain([own]).collect()
-}
-
-fn alertmanagers(
-    polled: Option<&Observation>,
-    forwarding: &Forwarding,
-    prepared: &PreparedDelivery,
-) -> Vec<Finding> {
-    if is_implied(&prepared.config)
-        && let Some(finding) = polled.and_then(links::unusable_list)
-    {
-        return vec![finding];
-    }
-    forwarding.findings(&prepared.config, fallback_of(prepared).is_some())
 }

@@ -15,6 +15,7 @@ mod lapse;
 mod links;
 mod receivers;
 mod routes;
+mod rule_engine;
 mod settings;
 mod setup;
 mod task;

@@ -169,7 +169,7 @@ impl Handle {
     }
 
     fn rule_engines_state(&self) -> String {
-        let silent = self.engine.silent_rule_engines();
+        let silent = self.silent_rule_engines();
         if silent.is_empty() {
             return "none is silent".to_owned();
         }
