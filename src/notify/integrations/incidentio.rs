@@ -1,5 +1,7 @@
 //! incident.io: posts the webhook JSON to an alert source.
 
+use std::collections::BTreeMap;
+
 use ::http::{HeaderValue, Method, header};
 use serde::Deserialize;
 
@@ -62,10 +64,12 @@ impl Notifier for Incidentio {
             None => None,
         };
         let mut request = attempt.fit_request(MAX_MESSAGE_BYTES, |attempt| {
-            let is_kept = !self.metadata.is_empty() && attempt.includes("metadata", Part::Routing);
-            let metadata = self.metadata.iter().filter(|_| is_kept);
-            let metadata =
-                metadata.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
+            let mut metadata = BTreeMap::new();
+            if !self.metadata.is_empty() && attempt.includes("metadata", Part::Routing) {
+                for (name, field) in &self.metadata {
+                    metadata.insert(name.as_str(), attempt.render(field));
+                }
+            }
             let json = webhook_message::json(attempt, VERSION, &metadata);
             service::encoded_json_request(Method::POST, url.expose(), json)
         })?;
