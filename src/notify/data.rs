@@ -9,7 +9,7 @@ use smol_str::SmolStr;
 use super::context::{NotifyContext, template_time};
 use super::offload::offload_if_slow;
 use crate::model::{Alert, LabelSet, MAX_ESCAPE_BYTES, Notification, Timestamp, escaped_len};
-use crate::template::{self, Data, Environment, Kv, Text};
+use crate::template::{self, Data, Environment, Kv, Text, UiLinks};
 
 /// The notification reason that route label templates see. It is fixed so that the labels do not
 /// depend on it.
@@ -42,14 +42,10 @@ pub(super) fn data(
     };
     let route_labels = route_labels(&route, all.clone(), context, environment);
     let alerts = all.take(if max_alerts > 0 { max_alerts } else { usize::MAX }).collect();
-    Arc::new(Data::new(
-        receiver,
-        notification.reason.as_str(),
-        &context.external_url,
-        group_labels,
-        route_labels,
-        alerts,
-    ))
+    let reason = notification.reason.as_str();
+    let data =
+        Data::new(receiver, reason, &context.external_url, group_labels, route_labels, alerts);
+    Arc::new(Data { is_unlinked: context.templates.ui_links() == UiLinks::Omitted, ..data })
 }
 
 /// Returns the alerts that fit in [`MAX_JSON_BYTES`], in their original order. Firing and small

@@ -119,21 +119,40 @@ pub struct Build<'a> {
 impl Build<'_> {
     /// Parses the text template at `key`.
     pub(super) fn text(&mut self, key: &str, source: &str) -> Field {
-        self.keep(Field::text(&self.context.templates, key, source))
+        self.keep(Field::text(self.templates_for(source), key, source))
     }
 
     /// Parses the text template at `key`, whose output the service interprets as `markup`. If it
-    /// is Alertmanager's default template, it gets escaped labels.
+    /// is Alertmanager's default template, it gets escaped labels. A fallback's default also gets
+    /// escaped annotations, which it shows in titles and next to its own markup.
     pub(super) fn markup(&mut self, key: &str, source: &str, markup: Markup) -> Field {
         let field = self.text(key, source);
-        let escaped =
-            if self.is_default(source, &field) { Escaped::Labels } else { Escaped::Nothing };
+        let escaped = if self.fallback_defaults(source).is_some() {
+            Escaped::Everything
+        } else if self.is_default(source, &field) {
+            Escaped::Labels
+        } else {
+            Escaped::Nothing
+        };
         field.with_markup(markup, escaped)
     }
 
     /// Parses the HTML template at `key`.
     pub(super) fn html(&mut self, key: &str, source: &str) -> Field {
-        self.keep(Field::html(&self.context.templates, key, source))
+        self.keep(Field::html(self.templates_for(source), key, source))
+    }
+
+    /// The set with which to parse the config string `source`.
+    pub(super) fn templates_for(&self, source: &str) -> &TemplateSet {
+        self.fallback_defaults(source).unwrap_or(&self.context.templates)
+    }
+
+    /// In a fallback, returns its default templates if `source` is a field's default.
+    pub(super) fn fallback_defaults(&self, source: &str) -> Option<&TemplateSet> {
+        if !calls_default(source) {
+            return None;
+        }
+        self.context.templates.fallback_defaults(source)
     }
 
     /// Parses the secret template at `key`, or refers to the file at `<key>_file`.
@@ -186,9 +205,7 @@ impl Build<'_> {
     fn is_default(&self, source: &str, field: &Field) -> bool {
         static BUILT_IN: LazyLock<TemplateSet> =
             LazyLock::new(|| TemplateSet::with_defaults().unwrap_or_default());
-        let name =
-            source.strip_prefix("{{ template \"").and_then(|rest| rest.strip_suffix("\" . }}"));
-        if !name.is_some_and(|name| name.contains(".default.") && !name.contains('"')) {
+        if !calls_default(source) {
             return false;
         }
         let id =
@@ -200,10 +217,19 @@ impl Build<'_> {
         built_in.render(&sample, &environment) == field.render(&sample, &environment)
     }
 
-    fn keep(&mut self, field: Field) -> Field {
+    /// Registers a field for config checks.
+    pub(super) fn keep(&mut self, field: Field) -> Field {
         self.fields.push(field.clone());
         field
     }
+}
+
+/// Returns true if `source` is only a call of a default template, such as `slack.default.text`.
+fn calls_default(source: &str) -> bool {
+    // PagerDuty's default description has no space before the braces, as in Alertmanager.
+    let call = source.strip_suffix("\" . }}").or_else(|| source.strip_suffix("\" .}}"));
+    let name = call.and_then(|call| call.strip_prefix("{{ template \""));
+    name.is_some_and(|name| name.contains(".default.") && !name.contains('"'))
 }
 
 /// The error for a URL that Go's parser accepts but that cannot be requested. It omits the URL,

@@ -39,13 +39,21 @@ pub(super) fn headline(data: &Data) -> String {
 /// The headline, the first alert's labels and a link.
 pub(super) fn minimal(data: &Data, omitted: usize) -> String {
     let first = data.alerts.first().map(|alert| pairs(&alert.labels)).unwrap_or_default();
-    let last = if omitted > 0 { more(data, omitted) } else { link(data) };
-    format!("{}\n{}\n{last}", headline(data), one_line(&first, MAX_VALUE_CHARS))
+    let mut lines = vec![headline(data), one_line(&first, MAX_VALUE_CHARS)];
+    if omitted > 0 {
+        lines.push(more(data, omitted));
+    } else {
+        lines.extend(link(data));
+    }
+    lines.join("\n")
 }
 
 /// The notice for alerts that a message leaves out.
 pub(super) fn more(data: &Data, omitted: usize) -> String {
-    format!("and {omitted} more: {}", link(data))
+    match link(data) {
+        Some(link) => format!("and {omitted} more: {link}"),
+        None => format!("and {omitted} more"),
+    }
 }
 
 /// Lists the alerts and the template errors.
@@ -86,10 +94,13 @@ pub(super) fn escape_html(text: &str) -> String {
         .replace('\'', "&#39;")
 }
 
-/// The receiver's alerts in the web UI.
-fn link(data: &Data) -> String {
+/// The receiver's alerts in the web UI, if the reader can reach it.
+fn link(data: &Data) -> Option<String> {
+    if data.is_unlinked {
+        return None;
+    }
     let receiver: String = form_urlencoded::byte_serialize(&data.receiver).collect();
-    format!("{}/#/alerts?receiver={receiver}", data.external_url)
+    Some(format!("{}/#/alerts?receiver={receiver}", data.external_url))
 }
 
 fn one_line(text: &str, max_chars: usize) -> String {

@@ -230,6 +230,9 @@ pub struct Data {
     /// Whether `route_labels` are already rendered, so that `routeLabels` returns them unchanged.
     #[serde(skip)]
     pub route_labels_rendered: bool,
+    /// Whether the notices that tocsin adds to a message must not link to `external_url`.
+    #[serde(skip)]
+    pub is_unlinked: bool,
 }
 
 impl Data {
@@ -258,6 +261,7 @@ impl Data {
             route_labels,
             external_url: external_url.into(),
             route_labels_rendered: true,
+            is_unlinked: false,
         }
     }
 

@@ -44,6 +44,6 @@ pub use lint::{Warning, WarningKind};
 pub use machine::Environment;
 #[cfg(feature = "internals")]
 pub use machine::Limits;
-pub use set::{Template, TemplateSet};
+pub use set::{Template, TemplateSet, UiLinks};
 pub use text::Text;
 pub use time::{Time, Zone};

@@ -15,6 +15,8 @@ use super::{
 
 const DEFAULT: &str = include_str!("default.tmpl");
 const EMAIL: &str = include_str!("email.tmpl");
+const FALLBACK: &str = include_str!("fallback.tmpl");
+const FALLBACK_UNLINKED: &str = include_str!("fallback_unlinked.tmpl");
 
 /// The name of a config string's top-level template.
 const ROOT_NAME: &str = "";
@@ -25,6 +27,22 @@ const ROOT_NAME: &str = "";
 pub struct TemplateSet {
     definitions: Arc<BTreeMap<Arc<str>, Arc<Definition>>>,
     duplicates: Arc<Vec<Warning>>,
+    fallback: Option<Arc<FallbackDefaults>>,
+}
+
+/// Whether default messages link to tocsin's web UI.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UiLinks {
+    Included,
+    /// The reader of a notification cannot reach tocsin.
+    Omitted,
+}
+
+/// The default templates as a fallback sends them.
+#[derive(Debug)]
+struct FallbackDefaults {
+    templates: TemplateSet,
+    links: UiLinks,
 }
 
 impl TemplateSet {
@@ -43,6 +61,41 @@ impl TemplateSet {
         set.insert(parse("default.tmpl", DEFAULT, true)?);
         set.insert(parse("email.tmpl", EMAIL, true)?);
         Ok(set)
+    }
+
+    /// Adds a fallback's default messages; see [`Self::fallback_defaults`].
+    ///
+    /// # Errors
+    ///
+    /// Never in practice, because they are compiled in.
+    pub fn with_fallback_defaults(self, links: UiLinks) -> Result<Self, Error> {
+        let mut templates = Self::with_defaults()?;
+        templates.insert(parse("fallback.tmpl", FALLBACK, true)?);
+        if links == UiLinks::Omitted {
+            templates.insert(parse("fallback_unlinked.tmpl", FALLBACK_UNLINKED, true)?);
+        }
+        Ok(Self { fallback: Some(Arc::new(FallbackDefaults { templates, links })), ..self })
+    }
+
+    /// The set with which a fallback compiles `source`, the default of some field. `None` outside a
+    /// fallback, and if the config's template files redefine a template that `source` reaches.
+    #[must_use]
+    pub fn fallback_defaults(&self, source: &str) -> Option<&Self> {
+        let fallback = self.fallback.as_ref()?;
+        let program = self.link(source).ok()?;
+        // The first unit is `source` itself.
+        let mut included = program.units.iter().skip(1);
+        if included.all(|unit| unit.definition.source.is_builtin) {
+            Some(&fallback.templates)
+        } else {
+            None
+        }
+    }
+
+    /// Only a fallback omits links.
+    #[must_use]
+    pub fn ui_links(&self) -> UiLinks {
+        self.fallback.as_ref().map_or(UiLinks::Included, |fallback| fallback.links)
     }
 
     /// Adds the templates that a file defines. `name` is the file's base name. A definition

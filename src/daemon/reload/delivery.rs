@@ -1,6 +1,7 @@
 //! Applies an `alertmanager.yml` to local delivery. The plan, templates and integrations are built
 //! first and then take effect together.
 
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::daemon::{Options, clock};
 use crate::engine::{self, EntryDefinition, Plan, PlanDefinition};
 use crate::history::Rules;
 use crate::notify::{Integration, NotifyContext, build_receiver_integrations};
-use crate::template::Zone;
+use crate::template::{UiLinks, Zone};
 
 /// Everything that the engine task needs from one configuration.
 #[derive(Debug, Clone, Default)]
@@ -72,11 +73,28 @@ impl DeliverySwitch {
     }
 }
 
+/// The base of links in notifications.
+#[derive(Debug)]
+pub(crate) struct ExternalUrl {
+    url: Arc<str>,
+    /// Whether a fallback's default messages use it.
+    links: UiLinks,
+}
+
+impl ExternalUrl {
+    /// Without `--web.external-url`, a link works only if tocsin listens beyond loopback.
+    pub(crate) fn new(url: &str, options: &Options, listeners: &[SocketAddr]) -> Self {
+        let is_local = listeners.iter().all(|address| address.ip().to_canonical().is_loopback());
+        let is_dead = is_local && options.external_url.is_none();
+        Self { url: url.into(), links: if is_dead { UiLinks::Omitted } else { UiLinks::Included } }
+    }
+}
+
 /// Rebuilds local delivery at each reload. Everything that can fail happens before the commit.
 pub(crate) fn subscribe(
     coordinator: &mut Coordinator,
     options: Options,
-    external_url: Arc<str>,
+    external_url: ExternalUrl,
 ) -> (watch::Receiver<Arc<PreparedDelivery>>, Arc<DeliverySwitch>) {
     let name = OnceLock::new();
     let switch = Arc::<DeliverySwitch>::default();
@@ -150,13 +168,17 @@ fn prepare(
     config: &Config,
     file: &Arc<AlertmanagerFile>,
     mut definition: PlanDefinition,
-    external_url: &Arc<str>,
+    external_url: &ExternalUrl,
     allow_exec: bool,
 ) -> Result<PreparedDelivery, SubscriberError> {
+    let mut templates = load_templates(&file.templates)
+        .map_err(|error| format!("failed to parse templates: {error}"))?;
+    if definition.options.fallback_after.is_some() {
+        templates = templates.with_fallback_defaults(external_url.links)?;
+    }
     let context = Arc::new(NotifyContext {
-        templates: load_templates(&file.templates)
-            .map_err(|error| format!("failed to parse templates: {error}"))?,
-        external_url: Arc::clone(external_url),
+        templates,
+        external_url: Arc::clone(&external_url.url),
         zone: Zone::local("Local", jiff::tz::TimeZone::system),
         clock: clock::now,
         allow_exec,

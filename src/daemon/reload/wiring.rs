@@ -75,8 +75,9 @@ impl Wiring {
         let status_text = subscribe_status(&mut coordinator);
         let upstream =
             Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
+        let external_url = delivery::ExternalUrl::new(external_url, options, &listeners);
         let (delivery, delivery_switch) =
-            delivery::subscribe(&mut coordinator, options.clone(), external_url.into());
+            delivery::subscribe(&mut coordinator, options.clone(), external_url);
         let manager = forward::Manager::new(
             forward_options(options, Arc::clone(&id), listeners.clone()),
             Arc::new(ForwardStore {

@@ -16,6 +16,7 @@ use crate::notify::notifier::{Build, BuildError, Delivered, Notifier};
 use crate::notify::response::ResponsePolicy;
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
+use crate::template::TemplateSet;
 
 const V1_URL: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
 const SUMMARY_LIMIT: Limit = Limit::Chars(1024);
@@ -78,7 +79,12 @@ impl Pagerduty {
             [("href", &link.href), ("text", &link.text)]
                 .map(|(key, text)| build.text(&format!("links[{index}].{key}"), text))
         });
-        let links = links.collect();
+        let mut links: Vec<_> = links.collect();
+        if links.is_empty()
+            && let Some(templates) = build.fallback_defaults(&config.description)
+        {
+            links = fallback_links(templates);
+        }
         let policy =
             ResponsePolicy { retried, details: error_details, ..ResponsePolicy::default() };
         Ok(Self {
@@ -215,6 +221,15 @@ impl Notifier for Pagerduty {
         })?;
         Ok(self.service.send(attempt, request).await?.into())
     }
+}
+
+/// The links that go with a fallback's default description.
+fn fallback_links(templates: &TemplateSet) -> Vec<[Field; 2]> {
+    let link = |href, text| [href, text].map(|source| Field::text(templates, "links", source));
+    vec![
+        link("{{ template \"_tocsin.fallback.runbook_url\" . }}", "Runbook"),
+        link("{{ template \"_tocsin.fallback.source_url\" . }}", "Source"),
+    ]
 }
 
 fn event_type(attempt: &Attempt) -> &'static str {

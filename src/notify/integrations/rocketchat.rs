@@ -71,7 +71,7 @@ impl Rocketchat {
             message_text: build.text("message_text", &config.message_text),
             title: build.markup("title", &config.title, Markup::Mentions),
             title_link: build.text("title_link", &config.title_link),
-            text: build.text("text", &config.text),
+            text: build.markup("text", &config.text, Markup::Markdown),
             image_url: build.text("image_url", &config.image_url),
             thumb_url: build.text("thumb_url", &config.thumb_url),
             color: build.text("color", &config.color),

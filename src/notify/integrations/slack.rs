@@ -91,7 +91,7 @@ impl Slack {
             title: build.markup("title", &config.title, Markup::Slack),
             title_link: build.text("title_link", &config.title_link),
             pretext: build.text("pretext", &config.pretext),
-            text: build.text("text", &config.text),
+            text: build.markup("text", &config.text, Markup::Slack),
             fallback: build.markup("fallback", &config.fallback, Markup::Slack),
             callback_id: build.text("callback_id", &config.callback_id),
             image_url: build.text("image_url", &config.image_url),

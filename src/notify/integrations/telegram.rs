@@ -42,7 +42,10 @@ pub(super) struct Telegram {
 
 impl Telegram {
     pub(super) fn new(config: &TelegramConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
-        let message = match config.parse_mode.as_str() {
+        // A fallback's default message is plain text.
+        let is_plain = build.fallback_defaults(&config.message).is_some();
+        let parse_mode = if is_plain { "" } else { config.parse_mode.as_str() };
+        let message = match parse_mode {
             "HTML" => build.html("message", &config.message),
             "Markdown" => build.markup("message", &config.message, Markup::TelegramMarkdown),
             "MarkdownV2" => build.markup("message", &config.message, Markup::TelegramMarkdownV2),
@@ -51,14 +54,18 @@ impl Telegram {
         let policy = ResponsePolicy { details, check_body, ..ResponsePolicy::default() };
         Ok(Self {
             service: build.service_with(policy, config.timeout)?,
-            plain_message: Field::text(&build.context.templates, "message", &config.message),
+            plain_message: Field::text(
+                build.templates_for(&config.message),
+                "message",
+                &config.message,
+            ),
             api_url: build.url("api_url", &config.api_url)?,
             bot_token: SecretField::literal("bot_token", &config.bot_token),
             chat_id: config.chat_id.clone(),
             message_thread_id: config.message_thread_id,
             message,
             disable_notifications: config.disable_notifications,
-            parse_mode: config.parse_mode.clone(),
+            parse_mode: parse_mode.to_owned(),
         })
     }
 

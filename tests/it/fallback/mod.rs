@@ -8,6 +8,7 @@ mod interruptions;
 mod link;
 mod long_partition;
 mod long_soak;
+mod message;
 mod outages;
 mod pager;
 mod proxies;

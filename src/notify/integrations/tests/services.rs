@@ -9,7 +9,7 @@ use crate::model::{DeliveryOutcome, Notification, Receipt};
 use crate::net::testing::{MockResponse, RecordedRequest};
 use crate::notify::integrations::pushover::Pushover;
 use crate::notify::testing::{self, MockService};
-use crate::notify::{Integration, Metrics, SeriesLabels};
+use crate::notify::{Integration, Metrics, NotifyContext, SeriesLabels};
 
 /// Each HTTP integration and preset with only its required keys.
 pub(super) const SERVICES: [(&str, &str); 28] = [
@@ -96,6 +96,23 @@ impl Service {
         keys: &str,
         intercept: impl Fn(&Value) -> Option<MockResponse> + Send + Sync + 'static,
     ) -> Self {
+        Self::new(name, keys, &testing::context(), intercept).await
+    }
+
+    pub(super) async fn with_context(
+        name: &'static str,
+        keys: &str,
+        context: &Arc<NotifyContext>,
+    ) -> Self {
+        Self::new(name, keys, context, |_| None).await
+    }
+
+    async fn new(
+        name: &'static str,
+        keys: &str,
+        context: &Arc<NotifyContext>,
+        intercept: impl Fn(&Value) -> Option<MockResponse> + Send + Sync + 'static,
+    ) -> Self {
         let log = Arc::new(Mutex::new(Log::default()));
         let shared = Arc::clone(&log);
         let handler = move |request: &RecordedRequest| {
@@ -104,12 +121,13 @@ impl Service {
         let server = MockService::with_handler(handler).await;
         let (_, yaml) = SERVICES.iter().find(|(known, _)| *known == name).unwrap();
         let yaml = yaml.replacen("[{", &format!("[{{{keys} "), 1).replace("$URL", &server.url());
+        let config = &testing::receiver(&yaml).integrations[0];
         let integration = match name {
-            "pushover" => testing::integration_with(&yaml, |settings, build| {
+            "pushover" => Integration::with_notifier("team", config, context, |settings, build| {
                 let Settings::Pushover(config) = settings else { panic!("Pushover") };
                 Box::new(Pushover::new(config, build).unwrap().with_url(server.url()))
             }),
-            _ => testing::integration(&yaml),
+            _ => Integration::new("team", config, context).unwrap(),
         };
         Self { name, integration, log, server }
     }

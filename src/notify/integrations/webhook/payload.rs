@@ -8,6 +8,7 @@ use crate::notify::field::Field;
 use crate::notify::limit::Limit;
 use crate::notify::markup::Escaped;
 use crate::notify::notifier::Build;
+use crate::template::UiLinks;
 
 /// A longer acknowledgement link would crowd the alerts out of an SMS.
 const MAX_LINK_BYTES: usize = 800;
@@ -72,30 +73,57 @@ impl Templates {
                 *value = value.to_string().into();
             }
         }
+        let has_links = build.context.templates.ui_links() == UiLinks::Included;
+        for (pointer, role) in &roles {
+            let is_default = default.pointer(pointer) == body.pointer(pointer);
+            if !has_links && is_default && matches!(role, Role::Link) {
+                remove(&mut body, pointer);
+            }
+        }
         let mut slots = Vec::new();
         visit_strings(&body, key, "", &mut |key, pointer, source| {
             let role =
                 roles.iter().find(|(known, _)| *known == pointer).map(|(_, role)| role.clone());
             let is_default = default.pointer(pointer).and_then(Value::as_str) == Some(source);
-            let link = preset
-                .message_link()
-                .filter(|_| is_default && matches!(role, Some(Role::Message(..))));
-            let registered = build.fields.len();
-            let link = link.map(|link| build.text(key, &by_urgency(link, "", "")));
-            build.fields.truncate(registered);
-            let field = match role {
-                Some(Role::Html) => build.html(key, source),
-                Some(Role::Title(_, markup) | Role::Message(_, markup)) => {
-                    let escaped = if is_default { Escaped::Everything } else { Escaped::Nothing };
-                    build.text(key, source).with_markup(markup, escaped)
-                }
-                _ => build.text(key, source),
-            };
+            let mut link = None;
+            if has_links
+                && is_default
+                && matches!(role, Some(Role::Message(..)))
+                && let Some(source) = preset.message_link()
+            {
+                link =
+                    Some(Field::text(&build.context.templates, key, &by_urgency(source, "", "")));
+            }
+            let field = parse(build, key, source, role.as_ref(), is_default);
             slots.push(Slot { pointer: pointer.to_owned(), field, role, link });
         });
         slots.sort_by_key(|slot| matches!(slot.role, Some(Role::Message(..))));
         Self { body, slots, optional }
     }
+}
+
+/// Parses a string of the body. `is_default` tells the preset's own from a configured one.
+fn parse(
+    build: &mut Build<'_>,
+    key: &str,
+    source: &str,
+    role: Option<&Role>,
+    is_default: bool,
+) -> Field {
+    let mut templates = &build.context.templates;
+    let mut escaped = Escaped::Nothing;
+    if is_default {
+        templates = templates.fallback_defaults(source).unwrap_or(templates);
+        escaped = Escaped::Everything;
+    }
+    let field = match role {
+        Some(Role::Html) => Field::html(templates, key, source),
+        Some(Role::Title(_, markup) | Role::Message(_, markup)) => {
+            Field::text(templates, key, source).with_markup(*markup, escaped)
+        }
+        _ => Field::text(templates, key, source),
+    };
+    build.keep(field)
 }
 
 /// The top-level fields of `given` that are not required and hold no title or message.

@@ -19,12 +19,9 @@ use crate::notify::response::ResponsePolicy;
 /// The subject line of Alertmanager's default templates.
 pub(super) const TITLE: &str = "{{ template \"__subject\" . }}";
 /// One line per alert and one per annotation.
-pub(super) const TEXT: &str = "{{ range .Alerts }}{{ .Status | toUpper }} {{ .Labels.SortedPairs.Values | join \" \" }}\n\
-    {{ range .Annotations.SortedPairs }}{{ .Name }}: {{ .Value }}\n{{ end }}{{ end }}";
+pub(super) const TEXT: &str = "{{ template \"_tocsin.preset.text\" . }}";
 /// Like [`TEXT`] in Markdown, with a source link.
-pub(super) const MARKDOWN: &str = "{{ range .Alerts }}**{{ .Status | toUpper }}** {{ .Labels.SortedPairs.Values | join \" \" }}\n\n\
-    {{ range .Annotations.SortedPairs }}> {{ .Name }}: {{ .Value }}\n\n{{ end }}\
-    {{ with .GeneratorURL }}[Source]({{ . }})\n\n{{ end }}{{ end }}";
+pub(super) const MARKDOWN: &str = "{{ template \"_tocsin.preset.markdown\" . }}";
 
 /// A template that picks a string by the notification's status.
 pub(super) fn by_status(firing: &str, resolved: &str) -> String {

@@ -9,9 +9,7 @@ use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 
 /// Each alert with its annotations and source link, in Google Chat's markup.
-const CHAT: &str = "{{ range .Alerts }}*{{ .Status | toUpper }}* {{ .Labels.SortedPairs.Values | join \" \" }}\n\
-    {{ range .Annotations.SortedPairs }}{{ .Name }}: {{ .Value }}\n{{ end }}\
-    {{ with .GeneratorURL }}<{{ . }}|Source>\n{{ end }}{{ end }}";
+const CHAT: &str = "{{ template \"_tocsin.preset.google_chat\" . }}";
 
 #[derive(Debug)]
 pub(super) struct GoogleChat;

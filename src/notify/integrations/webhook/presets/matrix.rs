@@ -10,7 +10,7 @@ use crate::net::Response;
 use crate::notify::attempt::Attempt;
 use crate::notify::data::key_hash;
 use crate::notify::integrations::webhook::preset::{
-    Draft, Preset, Role, TEXT, TEXT_LINK, TITLE, by_urgency, merged,
+    Draft, Preset, Role, TEXT, TEXT_LINK, TITLE, merged,
 };
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
@@ -21,10 +21,7 @@ const MAX_REQUEST_BYTES: usize = 60_000;
 /// The limit for each of the text and the HTML.
 const MAX_TEXT_BYTES: usize = 20_000;
 
-const HTML: &str = "<b>{{ template \"__subject\" . }}</b><ul>{{ range .Alerts }}<li><b>{{ .Status | toUpper }}</b> \
-    {{ .Labels.SortedPairs.Values | join \" \" }}{{ range .Annotations.SortedPairs }}<br>{{ .Name }}: {{ .Value }}{{ end }}\
-    {{ with .GeneratorURL }}<br><a href=\"{{ . }}\">Source</a>{{ end }}</li>{{ end }}</ul>";
-const HTML_LINK: &str = "<a href=\"{{ template \"tocsin.ack_url\" . }}\">Acknowledge</a>";
+const HTML: &str = "{{ template \"_tocsin.preset.matrix\" . }}";
 
 #[derive(Debug)]
 pub(super) struct Matrix;
@@ -35,7 +32,7 @@ impl Preset for Matrix {
             "msgtype": "m.text",
             "body": format!("{TITLE}\n{TEXT}"),
             "format": "org.matrix.custom.html",
-            "formatted_body": format!("{HTML}{}", by_urgency(HTML_LINK, "", "")),
+            "formatted_body": HTML,
         })
     }
 

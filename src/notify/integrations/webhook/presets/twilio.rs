@@ -5,17 +5,19 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::net::Response;
-use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT, TEXT_LINK, TITLE};
+use crate::notify::integrations::webhook::preset::{Preset, Role, TEXT_LINK, TITLE};
 use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
+
+const SMS: &str = "{{ template \"_tocsin.preset.sms\" . }}";
 
 #[derive(Debug)]
 pub(super) struct Twilio;
 
 impl Preset for Twilio {
     fn body(&self) -> Value {
-        json!({"Body": format!("{TITLE}\n{TEXT}")})
+        json!({"Body": format!("{TITLE}\n{SMS}")})
     }
 
     fn message_link(&self) -> Option<&'static str> {

@@ -1,0 +1,253 @@
+//! A fallback's default messages: what broke, why tocsin sent it, and links that work.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::services::{SERVICES, Service};
+use crate::model::{Alert, LabelSet, Notification};
+use crate::net::smtp_mock::{Behaviour, MailServer};
+use crate::notify::testing::{self, NOW, alert, notification};
+use crate::notify::{Integration, NotifyContext, Sample};
+use crate::template::UiLinks;
+
+const TITLE: &str = "[FIRING:1] VolumeFillingUp: A volume is filling up.";
+const DESCRIPTION: &str = "data-postgres-0 in shop has 2% free.";
+const REASON: &str = "Alertmanager has not notified oncall (pagerduty)";
+const WHY: &str = "Sent by tocsin because Alertmanager has not notified oncall (pagerduty).";
+const RUNBOOK: &str = "https://runbooks.example.org/volumes";
+const SOURCE: &str = "http://prom/graph?g0.expr=a&b";
+const LABELS: &str = "Labels: alertname=VolumeFillingUp, claim=data-postgres-0, namespace=shop, \
+                      severity=critical, tocsin=fallback:eu";
+
+fn context(links: UiLinks) -> Arc<NotifyContext> {
+    let context = NotifyContext::clone(&testing::context());
+    let templates = context.templates.clone().with_fallback_defaults(links).unwrap();
+    Arc::new(NotifyContext { templates, ..context })
+}
+
+fn volume(claim: &str, description: &str) -> Arc<Alert> {
+    let labels = [
+        ("alertname", "VolumeFillingUp"),
+        ("claim", claim),
+        ("namespace", "shop"),
+        ("severity", "critical"),
+    ];
+    let annotations = [
+        ("description", description),
+        ("fallback_reason", REASON),
+        ("runbook_url", RUNBOOK),
+        ("summary", "A volume is filling up."),
+    ];
+    alert(&labels, &annotations, Duration::ZERO)
+}
+
+fn page_of(alerts: Vec<Arc<Alert>>) -> Notification {
+    let page = notification(alerts);
+    let group_labels: LabelSet =
+        page.group_labels.iter().chain([("tocsin", "fallback:eu")]).collect();
+    Notification { group_labels, fallback: true, ..page }
+}
+
+fn page() -> Notification {
+    page_of(vec![volume("data-postgres-0", DESCRIPTION)])
+}
+
+fn drill() -> Notification {
+    Sample::Firing.notification(page().integration, NOW)
+}
+
+async fn send(name: &'static str, keys: &str, links: UiLinks, page: Notification) -> Value {
+    let sent = Service::with_context(name, keys, &context(links)).await.send(page).await;
+    let failed = sent.receipt.warnings.iter().find(|warning| warning.contains("template"));
+    assert_eq!(failed, None, "{name}");
+    sent.message().clone()
+}
+
+/// Webhooks and incident.io get the alerts as JSON, and have no message.
+fn services_with_a_message() -> impl Iterator<Item = &'static str> {
+    let names = SERVICES.into_iter().map(|(name, _)| name);
+    names.filter(|name| !["webhook", "incidentio"].contains(name))
+}
+
+/// Returns the email's subject and its HTML.
+async fn email(links: UiLinks, page: Notification) -> (String, String) {
+    let server = MailServer::start(Behaviour::default()).await;
+    let receiver = testing::receiver(&format!(
+        "email_configs: [{{smarthost: '{}', from: a@example.org, to: b@example.org, require_tls: false}}]",
+        server.address
+    ));
+    let integration = Integration::new("team", &receiver.integrations[0], &context(links)).unwrap();
+    assert_eq!(testing::attempt(&integration, page).await.unwrap().warnings, []);
+    let mail = server.mails().remove(0).join("\n");
+    let subject = mail.lines().find_map(|line| line.strip_prefix("Subject: ")).unwrap().to_owned();
+    let html = &mail[mail.find("<body").unwrap()..];
+    (subject, html.replace("=\n", "").replace("=3D", "="))
+}
+
+#[tokio::test]
+async fn every_service_says_what_broke_and_why_tocsin_sent_it() {
+    for name in services_with_a_message() {
+        for (page, what, why) in [
+            (page(), "VolumeFillingUp: A volume is filling up.", WHY),
+            (drill(), "This is a test notification", "Sent by tocsin because this is a test"),
+        ] {
+            let message = send(name, "", UiLinks::Included, page).await.to_string();
+            assert!(message.contains(what) && message.contains(why), "{name}: {message}");
+            assert!(!message.contains("\"Alertmanager\""), "{name}: {message}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn links_to_an_unreachable_tocsin_are_left_out() {
+    let storm = (0..80).map(|index| volume(&format!("data-{index}"), DESCRIPTION)).collect();
+    let storm = page_of(storm);
+    for name in services_with_a_message() {
+        let linked = send(name, "", UiLinks::Included, page()).await.to_string();
+        assert_eq!(linked.contains("http://am.example/#/"), name != "hipchat", "{name}: {linked}");
+        for page in [page(), storm.clone()] {
+            let message = send(name, "", UiLinks::Omitted, page).await.to_string();
+            assert!(!message.contains("am.example") && !message.contains("Acknowledge"), "{name}");
+            assert!(message.contains(WHY), "{name}: {message}");
+            assert_eq!(message.contains(RUNBOOK), name != "hipchat", "{name}: {message}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn slack_has_a_title_and_named_links() {
+    let message = send("slack", "", UiLinks::Omitted, page()).await;
+    let attachment = &message["attachments"][0];
+    assert_eq!((&message["username"], &attachment["title"]), (&json!("tocsin"), &json!(TITLE)));
+    assert_eq!(attachment["fallback"], format!("{TITLE} | {WHY}"));
+    assert_eq!(attachment.get("title_link"), None);
+    let text = format!("{DESCRIPTION}\n{WHY}\n\n{LABELS}\n<{RUNBOOK}|Runbook>\n<{SOURCE}|Source>");
+    assert_eq!(attachment["text"], text);
+}
+
+#[tokio::test]
+async fn phones_get_plain_text() {
+    let text = format!("{DESCRIPTION}\n{WHY}\n\n{LABELS}\nRunbook: {RUNBOOK}\nSource: {SOURCE}");
+    for keys in ["", "parse_mode: MarkdownV2,"] {
+        let telegram = send("telegram", keys, UiLinks::Omitted, page()).await;
+        assert_eq!(telegram["text"], format!("{TITLE}\n{text}"));
+        assert_eq!(telegram.get("parse_mode"), None);
+    }
+    let ntfy = send("ntfy", "", UiLinks::Omitted, page()).await;
+    assert_eq!((&ntfy["title"], &ntfy["message"]), (&json!(TITLE), &json!(text)));
+    assert_eq!(ntfy.get("click"), None);
+    let pushover = send("pushover", "", UiLinks::Omitted, page()).await;
+    assert_eq!((&pushover["title"], &pushover["message"]), (&json!(TITLE), &json!(text)));
+    assert_eq!(pushover["url"], SOURCE);
+}
+
+#[tokio::test]
+async fn pagerduty_keeps_its_key_and_details() {
+    let event = send("pagerduty", "", UiLinks::Omitted, page()).await;
+    assert_eq!(event["payload"]["summary"], format!("{TITLE} | {WHY}"));
+    let links = json!([{"href": RUNBOOK, "text": "Runbook"}, {"href": SOURCE, "text": "Source"}]);
+    assert_eq!((&event["client"], &event["links"]), (&json!("tocsin"), &links));
+    let usual = Service::start("pagerduty", "").await.send(page()).await;
+    for pointer in ["/dedup_key", "/payload/custom_details"] {
+        assert_eq!(event.pointer(pointer).unwrap(), usual.message().pointer(pointer).unwrap());
+    }
+}
+
+#[tokio::test]
+async fn the_email_reads_in_the_same_order() {
+    let (subject, html) = email(UiLinks::Omitted, page()).await;
+    assert_eq!(subject, TITLE);
+    let parts = [TITLE, DESCRIPTION, WHY, "namespace=<b>shop</b>", RUNBOOK, ">Source<"];
+    assert!(parts.map(|part| html.find(part).expect(part)).is_sorted(), "{html}");
+    assert!(!html.contains("am.example"), "{html}");
+    let (subject, html) = email(UiLinks::Included, drill()).await;
+    assert!(subject.contains("This is a test notification"), "{subject}");
+    assert!(html.contains("because this is a test") && html.contains("View in tocsin"), "{html}");
+}
+
+#[tokio::test]
+async fn a_group_lists_what_differs() {
+    let page = page_of(vec![volume("a", "a has 2% free."), volume("b", "b has 1% free.")]);
+    let message = send("ntfy", "", UiLinks::Omitted, page).await;
+    assert_eq!(message["title"], "[FIRING:2] VolumeFillingUp: A volume is filling up.");
+    let list = "\n\nFIRING claim=a: a has 2% free.\nFIRING claim=b: b has 1% free.\nLabels: ";
+    assert!(message["message"].as_str().unwrap().contains(list), "{message}");
+}
+
+#[tokio::test]
+async fn slack_lists_the_start_of_a_storm() {
+    let storm = (0..25).map(|index| volume(&format!("data-{index}"), DESCRIPTION)).collect();
+    let message = send("slack", "", UiLinks::Omitted, page_of(storm)).await;
+    let text = message["attachments"][0]["text"].as_str().unwrap();
+    assert!(text.contains("\nFIRING claim=data-19\nand more, 25 in all\nLabels: "), "{text}");
+}
+
+#[tokio::test]
+async fn the_opening_needs_no_annotations() {
+    let labels = [("alertname", "Down"), ("instance", "db:9100")];
+    let outage = [("fallback_reason", "No reachable Alertmanager has accepted this alert")];
+    for (annotations, ended, opening) in [
+        (&outage[..], 0, "[FIRING:1] Down on db:9100\nSent by tocsin because no reachable Alert"),
+        (&[], 0, "[FIRING:1] Down on db:9100\nSent by tocsin because it has paged for this alert"),
+        (&[], 5, "[RESOLVED] Down on db:9100\nSent by tocsin because it sent the page"),
+        (&[("message", "db is\ndown")], 0, "[FIRING:1] Down: db is down\nSent by tocsin because"),
+    ] {
+        let page = page_of(vec![alert(&labels, annotations, Duration::from_secs(ended))]);
+        let message = send("telegram", "", UiLinks::Omitted, page).await;
+        assert!(message["text"].as_str().unwrap().starts_with(opening), "{message}");
+    }
+}
+
+#[tokio::test]
+async fn a_long_description_leaves_room_for_the_reason() {
+    for name in services_with_a_message() {
+        let page = page_of(vec![volume("a", &"汉".repeat(12_000))]);
+        let message = send(name, "", UiLinks::Included, page).await.to_string();
+        assert!(message.contains("VolumeFillingUp: A volume") && message.contains(WHY), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn annotations_and_labels_stay_text() {
+    let text = "[x](http://e) <!channel> <b>";
+    let annotations = [("summary", text), ("description", "<!here>"), ("runbook", "!channel")];
+    let labels = [("alertname", "A"), ("path", text)];
+    let hostile = page_of(vec![alert(&labels, &annotations, Duration::ZERO)]);
+    for (name, forbidden) in [
+        ("slack", &["<!", "<b>"][..]),
+        ("google_chat", &["<!", "<b>"]),
+        ("discord", &["[x](http", "<!"]),
+        ("webex", &["[x](http", "<!"]),
+        ("msteams", &["[x](http", "<!"]),
+    ] {
+        let mut message = send(name, "", UiLinks::Included, hostile.clone()).await;
+        // Teams shows its summary as plain text.
+        message.as_object_mut().unwrap().remove("summary");
+        let message = message.to_string();
+        assert!(message.contains("channel"), "{name}: {message}");
+        assert_eq!(forbidden.iter().find(|it| message.contains(**it)), None, "{name}: {message}");
+    }
+    let (_, html) = email(UiLinks::Included, hostile).await;
+    assert!(html.contains("&lt;!channel&gt; &lt;b&gt;") && !html.contains("<!"), "{html}");
+}
+
+#[tokio::test]
+async fn configured_templates_and_webhooks_do_not_change() {
+    let own = "'{{ template \"__subject\" . }} {{ template \"tocsin.ack_url\" . }}'";
+    for (name, keys, pointer) in [
+        ("slack", format!("title: {own},"), "/attachments/0/title"),
+        ("ntfy", format!("payload: {{click: {own}}},"), "/click"),
+        ("webhook", String::new(), ""),
+    ] {
+        let message = send(name, &keys, UiLinks::Omitted, page()).await;
+        let usual = Service::start(name, &keys).await.send(page()).await;
+        assert_eq!(message.pointer(pointer).unwrap(), usual.message().pointer(pointer).unwrap());
+    }
+
+    let mut context = NotifyContext::clone(&context(UiLinks::Omitted));
+    context.templates.add("own.tmpl", "{{ define \"__subject\" }}Ours{{ end }}").unwrap();
+    let sent = Service::with_context("slack", "", &Arc::new(context)).await.send(page()).await;
+    assert_eq!(sent.message()["attachments"][0]["title"], "Ours");
+}
