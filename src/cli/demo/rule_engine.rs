@@ -50,8 +50,16 @@ const INCIDENTS: [Incident; 14] = [
         summary: "/var/lib/postgresql on db-1 has 4% free",
         hours: -2.5..9.0,
     },
-    // A bad release that is rolled back at once.
-    payments_fail(0.1..0.4),
+    // A bad release that is rolled back at once. It is only a warning, because the demo breaks the
+    // pager now, and a page this short would resolve before the fallback's deadline.
+    Incident {
+        name: "SlowRequests",
+        severity: "warning",
+        labels: &[("service", "search")],
+        expression: "histogram_quantile(0.99, rate(http_request_duration_seconds_bucket[5m])) > 2",
+        summary: "p99 latency of search is 2.1s",
+        hours: 0.1..0.4,
+    },
     Incident {
         name: "NodeDown",
         severity: "critical",
@@ -71,7 +79,14 @@ const INCIDENTS: [Incident; 14] = [
         summary: "p99 latency of checkout is 2.3s",
         hours: 8.5..11.0,
     },
-    payments_fail(9.2..10.5),
+    Incident {
+        name: "PaymentsFailing",
+        severity: "critical",
+        labels: &[("service", "checkout")],
+        expression: "rate(payments_failed_total[5m]) / rate(payments_total[5m]) > 0.05",
+        summary: "7% of payments are failing",
+        hours: 9.2..10.5,
+    },
     Incident {
         name: "ReplicationLag",
         severity: "warning",
@@ -105,17 +120,6 @@ const INCIDENTS: [Incident; 14] = [
         hours: 22.0..23.5,
     },
 ];
-
-const fn payments_fail(hours: Range<f32>) -> Incident {
-    Incident {
-        name: "PaymentsFailing",
-        severity: "critical",
-        labels: &[("service", "checkout")],
-        expression: "rate(payments_failed_total[5m]) / rate(payments_total[5m]) > 0.05",
-        summary: "7% of payments are failing",
-        hours,
-    }
-}
 
 const fn pod_not_ready(labels: &'static [(&'static str, &'static str)]) -> Incident {
     Incident {
@@ -182,13 +186,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn incidents_with_equal_labels_do_not_overlap() {
+    fn incidents_have_different_labels() {
         for (number, one) in INCIDENTS.iter().enumerate() {
-            for other in
-                INCIDENTS[number + 1..].iter().filter(|other| other.labels() == one.labels())
-            {
-                assert!(one.hours.end < other.hours.start, "{} fires twice at once", one.name);
-            }
+            let others = &INCIDENTS[number + 1..];
+            assert!(others.iter().all(|other| other.labels() != one.labels()), "{}", one.name);
+        }
+    }
+
+    /// The fallback needs about 7s, and an hour of the demo's day takes 12s.
+    #[test]
+    fn every_page_lasts_until_the_fallback_sends_it() {
+        for page in INCIDENTS.iter().filter(|incident| incident.severity == "critical") {
+            assert!(page.hours.end - page.hours.start >= 1.0, "{}", page.name);
         }
     }
 }
