@@ -11,20 +11,20 @@ use crate::harness::{MockServer, Reply, Sink, Tocsin, TocsinBuilder, eventually,
 const FAST: &str = "--prometheus.poll-interval=100ms";
 
 /// An external dead man's switch.
-pub(super) struct Switch {
+pub(crate) struct Switch {
     server: MockServer,
     status: Arc<AtomicU16>,
 }
 
 impl Switch {
-    pub(super) async fn start() -> Self {
+    pub(crate) async fn start() -> Self {
         let status = Arc::new(AtomicU16::new(200));
         let shared = Arc::clone(&status);
         let respond = move |_: &_| (shared.load(Ordering::Relaxed), Vec::new(), String::new());
         Self { server: MockServer::start(respond).await, status }
     }
 
-    pub(super) fn url(&self, token: &str) -> String {
+    pub(crate) fn url(&self, token: &str) -> String {
         format!("http://{}/ping/{token}", self.server.address())
     }
 
@@ -32,13 +32,13 @@ impl Switch {
         self.server.requests().len()
     }
 
-    pub(super) async fn wait_for_beat(&self) {
+    pub(crate) async fn wait_for_beat(&self) {
         let before = self.beats();
         eventually("a heartbeat", || async { (self.beats() > before).then_some(()) }).await;
     }
 
     /// `period` is the heartbeat's. One request may still be in flight.
-    pub(super) async fn assert_stopped(&self, period: Duration) {
+    pub(crate) async fn assert_stopped(&self, period: Duration) {
         let before = self.beats();
         tokio::time::sleep(period * 3).await;
         assert!(self.beats() <= before + 1, "{before} heartbeats, then {}", self.beats());

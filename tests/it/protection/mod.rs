@@ -1,7 +1,7 @@
 //! `--prometheus.url` and `tocsin check`.
 
 mod changes;
-mod heartbeat;
+pub(crate) mod heartbeat;
 mod mistakes;
 mod modes;
 mod recipe;
@@ -32,7 +32,7 @@ fn rules(is_firing: bool) -> String {
 }
 
 /// Pages `path` of the sink for critical alerts. It suits both an Alertmanager and the fallback.
-fn paging(sink: &Sink, path: &str) -> String {
+pub(crate) fn paging(sink: &Sink, path: &str) -> String {
     format!(
         "route:
   receiver: none
@@ -47,7 +47,7 @@ receivers: [{{name: none}}, {{name: pager, webhook_configs: [{{url: 'http://{}{p
 }
 
 /// The flags of the recipe with short timers, except those that `changed` replaces.
-fn flags(prometheus: &str, changed: &[&str]) -> Vec<String> {
+pub(crate) fn flags(prometheus: &str, changed: &[&str]) -> Vec<String> {
     let usual = [
         format!("--prometheus.url=http://{prometheus}"),
         MUST_PAGE.to_owned(),
@@ -98,7 +98,7 @@ impl Site {
     }
 }
 
-async fn start_alertmanager(sink: &Sink, flags: &[String]) -> Alertmanager {
+pub(crate) async fn start_alertmanager(sink: &Sink, flags: &[String]) -> Alertmanager {
     let mut all = vec!["--cluster.settle-timeout=0s".to_owned()];
     if !flags.iter().any(|flag| flag.starts_with("--cluster.listen-address")) {
         all.push(format!("--cluster.listen-address={}", free_addr()));
@@ -140,20 +140,20 @@ fn notified(sink: &Sink, path: &str) -> Vec<String> {
 }
 
 /// As [`notified`], without drills.
-fn pages(sink: &Sink, path: &str) -> Vec<String> {
+pub(crate) fn pages(sink: &Sink, path: &str) -> Vec<String> {
     let mut all = notified(sink, path);
     all.retain(|alert| !alert.ends_with("TocsinTestNotification"));
     all
 }
 
-async fn wait_for_pages(sink: &Sink, path: &str, wanted: &[&str]) {
+pub(crate) async fn wait_for_pages(sink: &Sink, path: &str, wanted: &[&str]) {
     let what = format!("{wanted:?} at {path}");
     let enough = || async { Some(pages(sink, path)).filter(|all| all.len() >= wanted.len()) };
     assert_eq!(eventually(&what, enough).await, wanted);
 }
 
 /// Repeats `tocsin check` until it exits with `code` and prints all of `parts`.
-async fn wait_for_check(tocsin: &Tocsin, code: i32, parts: &[&str]) -> String {
+pub(crate) async fn wait_for_check(tocsin: &Tocsin, code: i32, parts: &[&str]) -> String {
     let deadline = Instant::now() + DEADLINE;
     loop {
         let output = tocsin.command(&["check"]).await;
@@ -172,7 +172,7 @@ async fn wait_for_check(tocsin: &Tocsin, code: i32, parts: &[&str]) -> String {
 }
 
 /// Runs the drill, and waits for PROTECTED.
-async fn prove(tocsin: &Tocsin) {
+pub(crate) async fn prove(tocsin: &Tocsin) {
     let output = tocsin.command(&["check", "--drill", "--wait=1m"]).await;
     assert!(output.status.success(), "{}{output:?}", String::from_utf8_lossy(&output.stdout));
 }
