@@ -123,6 +123,20 @@ fn an_alert_waits_becomes_overdue_and_is_confirmed() {
 }
 
 #[test]
+fn failed_requests_are_named_and_recorded() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(490));
+    set(&mut tocsin, &alert, "oncall", overdue());
+    assert!(!tocsin.explain("Disk").to_string().contains("requests"));
+    let changed = vec![Confirmation { requests_failed: true, ..of("oncall", overdue()) }];
+    tocsin.note(Report::Confirmations { alert, changed });
+    tocsin.resolve("Disk", 0);
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "overdue", 1, "Alertmanager reported failed pagerduty requests");
+    assert_eq!(response["confirmations"][0]["requestsFailed"], true);
+}
+
+#[test]
 fn each_current_state_has_its_verdict() {
     let (mut tocsin, _) = sidecar();
     let source = tocsin.fire("Down").alert.fingerprint().to_string();

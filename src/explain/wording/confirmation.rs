@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::sentences::Sentences;
 use super::text::{Event, Zone, capitalize, event, host, list, seconds, sentence};
-use crate::explain::evidence::{Evidence, Mode, receiver_of};
+use crate::explain::evidence::{Evidence, Mode, distinct, receiver_of};
 use crate::explain::verdict::Cause;
 use crate::history::AlertHistory;
 use crate::model::{
@@ -71,6 +71,20 @@ impl Sentences<'_> {
             .iter()
             .map(|((state, resolve), names)| self.state(state, *resolve, &list(names)));
         limited(states.collect())
+    }
+
+    /// Names the integration types whose requests fail, by the Alertmanagers' metrics. Those count
+    /// by type, and not by receiver.
+    pub(super) fn failed_requests(&self) -> String {
+        let failed = self.verdict.unconfirmed.iter().filter(|one| one.requests_failed);
+        let kinds = distinct(failed.filter_map(|one| match &one.subject {
+            Subject::Integration(id) => Some(&*id.kind),
+            _ => None,
+        }));
+        if kinds.is_empty() {
+            return String::new();
+        }
+        format!("Alertmanager reported failed {} requests: its log has the error.", list(&kinds))
     }
 
     /// Returns the times of the most serious state that has missed its deadline.
@@ -345,7 +359,8 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
                 } else {
                     zone.time_from(*deadline, *seen_at)
                 };
-                state("failed", "Overdue", &format!("not notified by {by}"))
+                let why = if one.requests_failed { "; its requests failed" } else { "" };
+                state("failed", "Overdue", &format!("not notified by {by}{why}"))
             }
             (State::Misrouted { .. }, _) => {
                 state("failed", "Misrouted", "no route leads to a pager")
@@ -382,8 +397,12 @@ fn state_name(state: &State) -> &'static str {
 }
 
 /// Returns an item of the JSON field `confirmations`.
-pub(super) fn to_json(Confirmation { url, subject, state, .. }: &Confirmation) -> Value {
+pub(super) fn to_json(confirmation: &Confirmation) -> Value {
+    let Confirmation { url, subject, state, requests_failed } = confirmation;
     let mut json = json!({ "alertmanager": url, "state": state_name(state) });
+    if *requests_failed {
+        json["requestsFailed"] = json!(true);
+    }
     if let Some(receiver) = receiver_of(subject) {
         json["receiver"] = json!(receiver);
     }

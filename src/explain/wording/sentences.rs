@@ -70,7 +70,8 @@ impl Sentences<'_> {
             parts.extend(doubt);
         }
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.extend([self.deadlines(), self.before_interruption(), self.period()]);
+        parts.extend([self.failed_requests(), self.deadlines()]);
+        parts.extend([self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());
         parts
     }

@@ -19,6 +19,9 @@ use crate::model::{
 /// The column `integration` of [`Subject::Pager`]. A real integration has an index.
 const PAGER: &str = "pager";
 
+/// The column `cause` of an overdue state with [`Confirmation::requests_failed`].
+pub(crate) const REQUESTS_FAILED: &str = "requests_failed";
+
 /// The column `cause` of a notification with resolved alerts.
 pub(crate) const fn resolves(are_sent: bool) -> &'static str {
     if are_sent { "send_resolved: true" } else { "send_resolved: false" }
@@ -59,7 +62,9 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
         Stored::UpstreamUnknown => State::Unknown(text("reason")?.into()),
         _ => return Ok(None),
     };
-    Ok(Some(Confirmation::new(text("file")?.into(), subject(row)?, state)))
+    let requests_failed = state.missed_deadline().is_some() && text("cause")? == REQUESTS_FAILED;
+    let confirmation = Confirmation::new(text("file")?.into(), subject(row)?, state);
+    Ok(Some(Confirmation { requests_failed, ..confirmation }))
 }
 
 /// Reads a row for an alert that it lists as `firing` or resolved. Returns `None` unless it stores

@@ -24,7 +24,7 @@ type Changed<'a> = (Timestamp, &'a Alert, &'a [Confirmation]);
 /// An alert in a log entry: its label hash, the entry's time and the integration.
 type Listed = (u64, i64, IntegrationId);
 /// The last state of each alert and subject, with its time.
-type LastStates = BTreeMap<(u64, Subject), (i64, State)>;
+type LastStates = BTreeMap<(u64, Subject), (i64, Confirmation)>;
 
 impl RowWriter<'_> {
     /// Writes the batch's reports about Alertmanagers. It runs after the other events, which
@@ -107,10 +107,9 @@ impl RowWriter<'_> {
         for &(at, alert, changed) in round {
             let key = hash_labels(&alert.labels);
             for new in changed {
-                let old = last.insert((key, new.subject.clone()), (millis(at), new.state.clone()));
+                let old = last.insert((key, new.subject.clone()), (millis(at), new.clone()));
                 let is_known = old.is_some_and(|(since, old)| {
-                    since >= millis(alert.starts_at.min(alert.updated_at))
-                        && is_same(&old, &new.state)
+                    since >= millis(alert.starts_at.min(alert.updated_at)) && is_same(&old, new)
                 });
                 if is_known {
                     continue;
@@ -128,7 +127,11 @@ impl RowWriter<'_> {
 
 /// Only a new deadline changes a wait. A repeated notification has its own row, and a restart
 /// changes the times of an overdue alert.
-fn is_same(old: &State, new: &State) -> bool {
+fn is_same(old: &Confirmation, new: &Confirmation) -> bool {
+    if new.requests_failed && !old.requests_failed {
+        return false;
+    }
+    let (old, new) = (&old.state, &new.state);
     match (old, new) {
         (State::Waiting { deadline: old, .. }, State::Waiting { deadline: new, .. }) => {
             millis(*old) == millis(*new)
@@ -144,7 +147,8 @@ fn row<'a>(url: &str, subject: &'a Subject) -> NotificationRow<'a> {
     NotificationRow { receiver, integration, rule, ..NotificationRow::default() }
 }
 
-fn state_row(Confirmation { url, subject, state, .. }: &Confirmation) -> NotificationRow<'_> {
+fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
+    let Confirmation { url, subject, state, requests_failed } = confirmation;
     let mut row = NotificationRow { outcome: upstream::outcome(state), ..row(url, subject) };
     match state {
         State::Waiting { accepted_at, deadline }
@@ -179,6 +183,10 @@ fn state_row(Confirmation { url, subject, state, .. }: &Confirmation) -> Notific
         State::NoIntegrations => "Alertmanager's receiver has no integrations".to_owned(),
         State::Unknown(reason) => reason.to_string(),
     };
+    if *requests_failed {
+        upstream::REQUESTS_FAILED.clone_into(&mut row.cause);
+        row.reason.push_str("; it reports failed requests");
+    }
     row
 }
 
@@ -224,10 +232,11 @@ fn last_states(connection: &Connection, changes: &[Changed<'_>]) -> rusqlite::Re
     for row in rows.chunk_by(|one, other| one.0.id == other.0.id) {
         let Some((entry, _)) = row.first() else { continue };
         let found = query.query_row([entry.id], upstream::confirmation).optional()?.flatten();
-        let Some(Confirmation { subject, state, .. }) = found else { continue };
+        let Some(found) = found else { continue };
         for (_, alert) in row {
             // The rows are newest first.
-            last.entry((*alert, subject.clone())).or_insert_with(|| (entry.at, state.clone()));
+            last.entry((*alert, found.subject.clone()))
+                .or_insert_with(|| (entry.at, found.clone()));
         }
     }
     Ok(last)
