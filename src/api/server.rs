@@ -262,6 +262,7 @@ impl Api {
                     .await
             }
             Route::UiGroups => v1::groups::list(daemon, tables, query, headers, mode).await,
+            Route::Timeline => v1::timeline::get(daemon, tables, query, headers, mode).await,
             Route::Acknowledgements => {
                 v1::acknowledgements::list(daemon, tables, query, headers, mode).await
             }

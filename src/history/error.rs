@@ -17,6 +17,8 @@ pub enum HistoryError {
     Timeout,
     #[error("the period exceeds the memory limit; use a shorter --since")]
     TooLarge,
+    #[error("the alerts have too many events to draw; select fewer of them")]
+    TooManyEvents,
     #[error(
         "the server uses a different history format; run the export with the same tocsin \
          version as the server"

@@ -35,6 +35,7 @@ pub use query::outages::Outage;
 pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};
 pub use query::shadow::{ShadowPeriod, ShadowRecord};
+pub use query::timeline::{Slots, Strip, Timeline, TimelineRequest};
 pub use query::transfer::ExportWriter;
 pub use query::upstream::UpstreamHistory;
 pub use rebuild::replay_journal;

@@ -1,11 +1,13 @@
-//! What counts as a page, for `explain` and `report` alike.
+//! What counts as a page, for `explain`, `report` and the web UI's strips alike.
 //!
 //! A *page* is a delivered notification that had a firing alert, by tocsin, a peer or an
 //! Alertmanager. A receiver with several integrations is paged once per flush.
 
 use std::time::Duration;
 
+use super::format::upstream::integration_kind;
 use super::records::NotificationOutcome;
+use crate::engine::Pagers;
 use crate::model::Timestamp;
 
 /// A log has a separate time for each integration. Entries this close belong to one flush.
@@ -49,6 +51,15 @@ pub(crate) struct PagePart<'a> {
     pub(crate) sender: Sender,
     /// A hash of the firing alerts.
     pub(crate) alerts: u64,
+}
+
+impl PagePart<'_> {
+    /// Returns false if it is an Alertmanager's, for an integration that is not one of the `pagers`.
+    pub(crate) fn is_to(&self, pagers: &Pagers) -> bool {
+        self.sender != Sender::Alertmanager
+            || integration_kind(self.integration)
+                .is_none_or(|kind| pagers.contains(self.receiver, kind))
+    }
 }
 
 impl Page {

@@ -146,11 +146,13 @@ async function callEverything(tocsin) {
   for (const path of ['/compare', '/report']) await call(tocsin, path, { since, tz });
   await call(tocsin, '/groups', { state, filter, text: 'down', limit: 20, expand: 'job' });
   await call(tocsin, '/groups', { state, group: 'job', open: '{"job":"db"}', offset: 1 });
+  await call(tocsin, '/timeline', { state, group: 'job', open: '{"job":"db"}', slots: 24 });
   await call(tocsin, '/acknowledgements', { state, filter });
   await call(tocsin, '/preview/silence', { filter });
   for (const name of NAMES) await call(tocsin, '/explain', { filter: `alertname=${name}`, verbose: true, tz });
   const { fingerprint } = (await call(tocsin, '/explain', { filter })).alert;
   await call(tocsin, '/explain/{fingerprint}', { fingerprint });
+  await call(tocsin, '/timeline', { fingerprint });
   await call(tocsin, '/history', { filter: 'alertname=Resolved', since });
   const { events } = await call(tocsin, '/history', { labels: true, hours: 2 });
   for (const { id } of events) await call(tocsin, '/history/{id}', { id });

@@ -15,7 +15,7 @@ static REGEX_QUERIES: Semaphore = Semaphore::const_new(2);
 /// Limits the concurrent requests without regexes.
 static PLAIN_QUERIES: Semaphore = Semaphore::const_new(2);
 
-/// Reports and comparisons take seconds and much memory, so they run one at a time, and no other
+/// Reports, comparisons and timelines can take seconds and much memory, so they run one at a time, and no other
 /// request waits for them.
 pub(crate) static SUMMARIES: Semaphore = Semaphore::const_new(1);
 

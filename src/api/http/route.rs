@@ -42,6 +42,8 @@ pub enum Route {
     Report,
     /// `GET /api/v1/groups`: firing alerts for the web UI
     UiGroups,
+    /// `GET /api/v1/timeline`: their last 24 hours
+    Timeline,
     /// `GET /api/v1/acknowledgements`
     Acknowledgements,
     /// `GET /api/v1/silenced`
@@ -89,11 +91,11 @@ pub enum NoRoute {
 impl Route {
     /// Returns true if `--web.get-concurrency` does not apply. A rejected probe would make tocsin
     /// look dead (`tocsin queues` is one), and one missing file leaves the web UI blank. Reports
-    /// wait for their turn, and must not hold slots meanwhile.
+    /// and timelines wait for their turn, and must not hold slots meanwhile.
     #[must_use]
     pub(crate) const fn is_exempt_from_get_limit(self) -> bool {
         matches!(self, Self::Root | Self::UiFile | Self::Healthy | Self::Ready | Self::Metrics)
-            || matches!(self, Self::Queues | Self::Report | Self::Compare)
+            || matches!(self, Self::Queues | Self::Report | Self::Compare | Self::Timeline)
     }
 
     /// The value of the `handler` metric label.
@@ -118,6 +120,7 @@ impl Route {
             Self::Compare => "/api/v1/compare",
             Self::Report => "/api/v1/report",
             Self::UiGroups => "/api/v1/groups",
+            Self::Timeline => "/api/v1/timeline",
             Self::Acknowledgements => "/api/v1/acknowledgements",
             Self::Silenced => "/api/v1/silenced",
             Self::PreviewSilence => "/api/v1/preview/silence",
@@ -169,6 +172,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/api/v1/compare" => read(Route::Compare),
         "/api/v1/report" => read(Route::Report),
         "/api/v1/groups" => read(Route::UiGroups),
+        "/api/v1/timeline" => read(Route::Timeline),
         "/api/v1/acknowledgements" => read(Route::Acknowledgements),
         "/api/v1/silenced" => read(Route::Silenced),
         "/api/v1/preview/silence" => read(Route::PreviewSilence),

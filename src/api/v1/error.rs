@@ -30,7 +30,9 @@ pub(super) fn history_disabled() -> Box<Response> {
 
 pub(super) fn history_error(error: &HistoryError) -> Box<Response> {
     let status = match error {
-        HistoryError::Timeout | HistoryError::TooLarge => StatusCode::BAD_REQUEST,
+        HistoryError::Timeout | HistoryError::TooLarge | HistoryError::TooManyEvents => {
+            StatusCode::BAD_REQUEST
+        }
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
     error_response(status, &error.to_string())

@@ -186,6 +186,35 @@ pub(super) fn in_row(
         .collect()
 }
 
+/// One row of the list.
+pub(super) struct ListedRow {
+    pub(super) key: String,
+    /// The indexes of its alerts.
+    pub(super) alerts: Vec<usize>,
+    /// The positions in `alerts` that the `open` row lists. Empty for the other rows.
+    pub(super) open: Range<usize>,
+}
+
+/// Returns the rows that `GET /api/v1/groups` lists for this query.
+pub(super) fn listed_rows(
+    table: &AlertTable,
+    query: &Query,
+    mode: MatcherMode,
+) -> Result<Vec<ListedRow>, Box<Response>> {
+    let options = ListOptions::read(query)?;
+    let mut listed = Selection::read(query, mode)?.find(table)?;
+    listed.retain(|index| options.states.contains(&table.entries[*index].state));
+    let rows = Rows::of(table, &listed, options.group.as_deref());
+    let (rows, _) = rows.most_urgent(table, &listed, options.limit);
+    let rows = rows.into_iter().map(|(labels, alerts)| {
+        let key = row_key(&labels);
+        let is_open = options.open.as_ref() == Some(&key);
+        let open = if is_open { page(table, &alerts, options.offset) } else { 0..0 };
+        ListedRow { key, alerts, open }
+    });
+    Ok(rows.collect())
+}
+
 fn row_key(labels: &LabelSet) -> String {
     serde_json::to_string(labels).unwrap_or_default()
 }

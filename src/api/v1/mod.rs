@@ -24,3 +24,4 @@ pub mod report;
 pub mod routes;
 mod selection;
 pub mod silences;
+pub mod timeline;

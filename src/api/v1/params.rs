@@ -8,6 +8,7 @@ use super::error::error_response;
 use crate::api::http::query::Query;
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
+use crate::engine::Pagers;
 use crate::model::{MatcherMode, Matchers, RegexBudget, Timestamp};
 
 /// Parses the `filter` parameter as a list of matchers.
@@ -34,6 +35,11 @@ pub(super) fn number<T: FromStr>(query: &Query, name: &str) -> Result<Option<T>,
     text.map(str::parse).transpose().map_err(|_error| {
         error_response(StatusCode::BAD_REQUEST, &format!("{name} must be a non-negative integer"))
     })
+}
+
+/// Returns which of the Alertmanagers' integrations are pagers.
+pub(super) fn pagers(daemon: &Handle) -> Pagers {
+    daemon.paging().map(|paging| paging.flags().pagers.clone()).unwrap_or_default()
 }
 
 /// Returns true if a cluster peer may send notifications instead of this instance.

@@ -11,4 +11,5 @@ mod reasons;
 mod report;
 mod rules;
 mod simulation;
+mod timeline;
 mod verdicts;

@@ -8,12 +8,12 @@ use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
 use super::instance::{Instance, Reply, at, destination, labels};
-use crate::engine::{Engine, Event, Options, Report, Scheduled, VirtualRun};
+use crate::engine::{Engine, Event, Options, Pagers, Report, Scheduled, VirtualRun};
 use crate::history::{Scope, Search};
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState, ConfirmationSubject, EscalateWhen,
     ForwardOutcome, IntegrationId, LabelSet, Matchers, Notification, NotificationReason as Reason,
-    Outcome, Timestamp, UpstreamMute, UpstreamNotification,
+    Outcome, Regex, Timestamp, UpstreamMute, UpstreamNotification,
 };
 use crate::report::Request;
 
@@ -131,12 +131,21 @@ fn a_plain_sidecar_knows_firings_but_no_pages() {
     assert_note(&report, "without --delivery.confirm");
 }
 
-fn pagerduty(index: u32) -> IntegrationId {
+pub(super) fn named_pagers(regex: &str) -> Pagers {
+    Pagers::Followed(Regex::matcher(regex).unwrap())
+}
+
+pub(super) fn pagerduty(index: u32) -> IntegrationId {
     IntegrationId { receiver: "oncall".into(), kind: "pagerduty".into(), index }
 }
 
 /// Reports a log entry for each of two integrations, a second apart.
-fn log(tocsin: &mut Instance, second: u64, firing: &[&Arc<Alert>], resolved: &[&Arc<Alert>]) {
+pub(super) fn log(
+    tocsin: &mut Instance,
+    second: u64,
+    firing: &[&Arc<Alert>],
+    resolved: &[&Arc<Alert>],
+) {
     tocsin.run_until(at(second + 10));
     for index in 0..2 {
         tocsin.note(Report::NotifiedByAlertmanager(Box::new(UpstreamNotification {

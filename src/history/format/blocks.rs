@@ -219,11 +219,21 @@ pub(crate) fn firings(
 }
 
 /// Returns the firings that overlap a period, oldest first. Stops early with more than `max`.
+pub(crate) fn firings_between(
+    connection: &Connection,
+    period: (i64, i64),
+    max: usize,
+) -> rusqlite::Result<Vec<Span>> {
+    some_firings_between(connection, |_| true, period, max)
+}
+
+/// Like [`firings_between`], for the alerts whose label hashes are wanted.
 ///
 /// A later change can reopen a firing, so all of an alert's changes are needed. To limit the memory,
 /// each pass reads those of some alerts.
-pub(crate) fn firings_between(
+pub(crate) fn some_firings_between(
     connection: &Connection,
+    is_wanted: impl Fn(u64) -> bool,
     (since, until): (i64, i64),
     max: usize,
 ) -> rusqlite::Result<Vec<Span>> {
@@ -233,7 +243,7 @@ pub(crate) fn firings_between(
     let overlaps = |span: &Span| span.times.resolved_at.is_none_or(|at| millis(at) >= since);
     let mut found = Vec::new();
     for pass in 0..passes {
-        let spans = firings(connection, |alert| alert % passes == pass, until)?;
+        let spans = firings(connection, |alert| alert % passes == pass && is_wanted(alert), until)?;
         found.extend(spans.into_iter().filter(overlaps));
         if found.len() > max {
             break;

@@ -200,6 +200,14 @@ pub(crate) fn until(connection: &Connection) -> rusqlite::Result<Option<Timestam
     Ok((until != 0).then(|| from_nanos(until)))
 }
 
+/// Returns when the history began, regardless of retention, or `None` if it is empty.
+pub(crate) fn began_at(connection: &Connection) -> rusqlite::Result<Option<Timestamp>> {
+    let query = "SELECT min(at) FROM (SELECT min(at) AS at FROM plans UNION ALL \
+                 SELECT min(at) FROM configurations UNION ALL SELECT min(until) FROM changes)";
+    let began: Option<i64> = connection.query_row(query, [], |row| row.get(0))?;
+    Ok(began.map(timestamp))
+}
+
 /// Returns the value of an `alert` column.
 pub(crate) fn key(labels: &LabelSet) -> i64 {
     hash_labels(labels).cast_signed()

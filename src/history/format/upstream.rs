@@ -100,6 +100,11 @@ pub(crate) fn integration_name(stored: &str) -> &str {
     if stored == PAGER { "" } else { stored }
 }
 
+/// Returns `webhook` for the column `integration` of `webhook[0]`. A misrouted alert has none.
+pub(crate) fn integration_kind(stored: &str) -> Option<&str> {
+    stored.rsplit_once('[').map(|(kind, _)| kind)
+}
+
 fn subject(row: &Row<'_>) -> rusqlite::Result<Subject> {
     let receiver: Arc<str> = row.get::<_, String>("receiver")?.into();
     let integration: String = row.get("integration")?;

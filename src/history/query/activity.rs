@@ -11,7 +11,7 @@ use crate::history::error::HistoryError;
 use crate::history::format::details::{self, NewAlerts};
 use crate::history::format::lists::{self, Alerts};
 use crate::history::format::notified::{self, IndexEntry};
-use crate::history::format::schema::{millis, timestamp};
+use crate::history::format::schema::{self, millis, timestamp};
 use crate::history::format::texts::ContentReader;
 use crate::history::format::{blocks, forwarded};
 use crate::history::handle::History;
@@ -125,10 +125,7 @@ impl History {
         {
             return Ok(None);
         }
-        let began = "SELECT min(at) FROM (SELECT min(at) AS at FROM plans UNION ALL \
-                     SELECT min(at) FROM configurations UNION ALL SELECT min(until) FROM changes)";
-        let began: Option<i64> = connection.query_row(began, [], |row| row.get(0))?;
-        activity.began_at = began.map(timestamp);
+        activity.began_at = schema::began_at(&connection)?;
         let first = "SELECT since, min(at), alert FROM acknowledged GROUP BY alert, since";
         let mut query = connection.prepare(first)?;
         let mut rows = query.query([])?;

@@ -1,0 +1,126 @@
+//! Tests the web UI's strips with the same engine and history as `explain`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::instance::{Instance, Reply, at, destination, labels};
+use super::report::{log, named_pagers, pagerduty};
+use crate::engine::{Pagers, Report};
+use crate::history::{Slots, Strip, TimelineRequest};
+use crate::model::{
+    Confirmation, ConfirmationState as State, ConfirmationSubject, UpstreamMute, hash_labels,
+};
+
+const SLOT: u64 = 600;
+const BY_NAME: &str = "route: {receiver: pager, group_by: [alertname]}";
+
+/// Returns the six slots of the first hour for one row of `alerts`.
+fn strip_with(
+    tocsin: &Instance,
+    alerts: &[&str],
+    change: impl FnOnce(&mut TimelineRequest),
+) -> Strip {
+    let mut request = TimelineRequest {
+        slots: Slots { since: at(0), length: Duration::from_secs(SLOT), count: 6 },
+        now: tocsin.now,
+        strips: vec![alerts.iter().map(|alert| hash_labels(&labels(alert))).collect()],
+        unmuted: Default::default(),
+        pagers: Pagers::All,
+    };
+    change(&mut request);
+    tocsin.sources().history.unwrap().timeline(&request).unwrap().strips.remove(0)
+}
+
+fn strip(tocsin: &Instance, alerts: &[&str]) -> Strip {
+    strip_with(tocsin, alerts, |_| {})
+}
+
+#[test]
+fn a_storm_raises_firing_and_a_flapping_alert_raises_started() {
+    let mut tocsin = Instance::new("route: {receiver: both, group_by: [alertname]}");
+    for start in [60, 200, 400, 2 * SLOT + 60] {
+        tocsin.run_until(at(start));
+        tocsin.fire("Flap");
+        tocsin.run_until(at(start + 60));
+        tocsin.resolve("Flap", start);
+    }
+    tocsin.run_until(at(3 * SLOT + 60));
+    let storm = ["Down pod=a", "Down pod=b", "Down pod=c"];
+    for alert in storm {
+        tocsin.fire(alert);
+    }
+    tocsin.run_until(at(4 * SLOT + 60));
+    let flap = strip(&tocsin, &["Flap"]);
+    assert_eq!([flap.firing, flap.started], [[1, 0, 1, 0, 0, 0], [3, 0, 1, 0, 0, 0]]);
+    let storm = strip(&tocsin, &storm);
+    assert_eq!([storm.firing, storm.started], [[0, 0, 0, 3, 3, 0], [0, 0, 0, 3, 0, 0]]);
+    // One message about three alerts to two integrations.
+    assert_eq!([storm.pages, storm.missed], [[0, 0, 0, 1, 0, 0], [0; 6]]);
+}
+
+#[test]
+fn a_failed_or_truncated_page_is_missed() {
+    for (reply, pages) in [(Reply::BadRequest, 0), (Reply::FirstAlertOnly, 1)] {
+        let mut tocsin = Instance::new(BY_NAME);
+        tocsin.replies.insert(("pager", 0), reply);
+        let alerts = ["Disk node=a", "Disk node=b"];
+        for alert in alerts {
+            tocsin.fire(alert);
+        }
+        tocsin.run_until(at(60));
+        let strip = strip(&tocsin, &alerts);
+        assert_eq!([strip.pages[0], strip.missed[0]], [pages, 1], "{reply:?}");
+    }
+}
+
+#[test]
+fn a_mute_ends_with_its_silence() {
+    let mut tocsin = Instance::new(BY_NAME);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(SLOT + 60));
+    tocsin.silence("Disk", Duration::from_secs(SLOT));
+    tocsin.run_until(at(5 * SLOT));
+    assert_eq!(strip(&tocsin, &["Disk"]).muted, [0, 1, 1, 0, 0, 0]);
+    // Its start is before the period.
+    let later = strip_with(&tocsin, &["Disk"], |request| request.slots.since = at(2 * SLOT));
+    assert_eq!([later.muted, later.started], [[1, 0, 0, 0, 0, 0], [0; 6]]);
+}
+
+#[test]
+fn a_mute_whose_end_is_not_recorded_is_not_drawn_up_to_now() {
+    let mut tocsin = Instance::new(&format!(
+        "{BY_NAME}\ninhibit_rules: [{{source_matchers: [alertname=Down], target_matchers: [alertname=Disk]}}]"
+    ));
+    tocsin.fire("Down");
+    tocsin.fire("Disk");
+    tocsin.run_until(at(2 * SLOT + 60));
+    assert_eq!(strip(&tocsin, &["Disk"]).muted, [1, 1, 1, 0, 0, 0]);
+    let unmuted = strip_with(&tocsin, &["Disk"], |request| {
+        request.unmuted.insert(hash_labels(&labels("Disk")));
+    });
+    assert_eq!(unmuted.muted, [1, 0, 0, 0, 0, 0]);
+}
+
+#[test]
+fn a_sidecar_draws_what_the_alertmanagers_pagers_did() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let alert = tocsin.fire("Disk").alert;
+    let overdue = State::Overdue { accepted_at: at(0), deadline: at(450) };
+    let silenced = State::Muted(UpstreamMute::Silence("id".into()));
+    let waiting = State::Waiting { accepted_at: at(0), deadline: at(4 * SLOT) };
+    for (second, state) in [(460, overdue), (SLOT + 60, silenced), (2 * SLOT + 60, waiting)] {
+        tocsin.run_until(at(second));
+        let subject = ConfirmationSubject::Integration(pagerduty(0));
+        let changed = vec![Confirmation::new(destination("am").url, subject, state)];
+        tocsin.note(Report::Confirmations { alert: Arc::clone(&alert), changed });
+    }
+    log(&mut tocsin, 3 * SLOT + 60, &[&alert], &[]);
+    let of = |pagers| strip_with(&tocsin, &["Disk"], |it| it.pagers = named_pagers(pagers));
+    let Strip { missed, muted, pages, .. } = of("oncall/pagerduty");
+    assert_eq!(
+        [missed, muted, pages],
+        [[1, 0, 0, 0, 0, 0], [0, 1, 1, 0, 0, 0], [0, 0, 0, 1, 0, 0]]
+    );
+    let chat = of("other/pagerduty");
+    assert_eq!([chat.missed, chat.pages], [[0; 6]; 2]);
+}

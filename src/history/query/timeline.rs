@@ -1,0 +1,259 @@
+//! Divides a period into slots, and counts what happened to some alerts in each of them.
+
+use std::collections::{BTreeMap, HashSet};
+use std::ops::Range;
+use std::time::Duration;
+
+use rusqlite::{Connection, OptionalExtension as _};
+use serde::Serialize;
+use smol_str::SmolStr;
+
+use super::muted_periods;
+use crate::engine::Pagers;
+use crate::history::error::HistoryError;
+use crate::history::format::lists::Alerts;
+use crate::history::format::notified::{self, IndexEntry};
+use crate::history::format::schema::{self, millis, timestamp};
+use crate::history::format::{blocks, details};
+use crate::history::handle::History;
+use crate::history::pages::{PagePart, Sender, one_per_page};
+use crate::history::records::NotificationOutcome;
+use crate::model::{EscalateWhen, HashedMap, Timestamp};
+
+/// The most firings that one timeline reads, and the most notifications and mutes.
+const MAX_EVENTS: usize = 200_000;
+/// The memory of one such event, for a process that cannot spare that many.
+const EVENT_BYTES: usize = 250;
+
+/// Consecutive periods of one length.
+#[derive(Debug, Clone, Copy)]
+pub struct Slots {
+    pub since: Timestamp,
+    pub length: Duration,
+    pub count: usize,
+}
+
+impl Slots {
+    fn of(&self, at: Timestamp) -> Option<usize> {
+        let slot = self.index(at);
+        if at >= self.since && slot < self.count { Some(slot) } else { None }
+    }
+
+    fn index(&self, at: Timestamp) -> usize {
+        (at.since(self.since).as_secs() / self.length.as_secs().max(1)) as usize
+    }
+
+    /// Counts an alert once in each slot that one of its `periods` touches. They are oldest first.
+    fn count_once(&self, counts: &mut [u32], periods: &[Range<Timestamp>]) {
+        let mut next = 0;
+        for period in periods.iter().filter(|period| period.end >= self.since) {
+            let end = self.index(period.end) + 1;
+            for count in counts.iter_mut().take(end).skip(self.index(period.start).max(next)) {
+                *count += 1;
+            }
+            next = next.max(end);
+        }
+    }
+}
+
+/// What to draw. Alerts are identified by their label hashes.
+#[derive(Debug)]
+pub struct TimelineRequest {
+    pub slots: Slots,
+    pub now: Timestamp,
+    /// The alerts of each strip.
+    pub strips: Vec<Vec<u64>>,
+    /// Those that are firing, and that nothing mutes at present.
+    pub unmuted: HashSet<u64>,
+    pub pagers: Pagers,
+}
+
+#[derive(Debug)]
+pub struct Timeline {
+    /// When the history began, regardless of retention. `None` if it is empty.
+    pub began_at: Option<Timestamp>,
+    /// In the order of the request.
+    pub strips: Vec<Strip>,
+}
+
+/// One count for each slot, oldest first.
+#[derive(Debug, Serialize)]
+pub struct Strip {
+    /// The alerts that fired at some time in the slot.
+    pub firing: Vec<u32>,
+    /// The firings that began in it.
+    pub started: Vec<u32>,
+    /// The alerts that were muted for all their receivers at some time in it.
+    pub muted: Vec<u32>,
+    pub pages: Vec<u32>,
+    /// The pages that failed, left the alerts out, or were overdue at an Alertmanager.
+    pub missed: Vec<u32>,
+}
+
+/// One integration's part of a page, as it concerns one strip.
+struct Mark {
+    at: Timestamp,
+    receiver: SmolStr,
+    integration: SmolStr,
+    sender: Sender,
+    /// The sum of the label hashes of the strip's alerts in it.
+    alerts: u64,
+}
+
+impl Mark {
+    fn part(&self) -> PagePart<'_> {
+        let Self { at, receiver, integration, sender, alerts } = self;
+        PagePart { at: *at, receiver, integration, sender: *sender, alerts: *alerts }
+    }
+}
+
+/// The marks of each strip, by its index and whether the page was missed.
+type Marks = BTreeMap<(usize, bool), Vec<Mark>>;
+
+impl History {
+    /// Reads the indexes once for all strips. Blocks on I/O.
+    pub fn timeline(&self, request: &TimelineRequest) -> Result<Timeline, HistoryError> {
+        let connection = self.open()?;
+        let snapshot = connection.unchecked_transaction()?;
+        let limit = (self.query_bytes / EVENT_BYTES).min(MAX_EVENTS);
+        let mut strips_of: HashedMap<Vec<usize>> = HashedMap::default();
+        for (index, alerts) in request.strips.iter().enumerate() {
+            for alert in alerts {
+                strips_of.entry(*alert).or_default().push(index);
+            }
+        }
+        let firings = firings(&snapshot, request, &strips_of, limit)?;
+        let muted = muted_periods::read(&snapshot, &firings, &request.unmuted, request.now, limit)?;
+        let marks = marks(&snapshot, request, &strips_of, limit)?;
+        let slots = request.slots;
+        let mut strips = Vec::new();
+        for (index, alerts) in request.strips.iter().enumerate() {
+            let mut strip = Strip {
+                firing: vec![0; slots.count],
+                started: vec![0; slots.count],
+                muted: vec![0; slots.count],
+                pages: count_pages(slots, marks.get(&(index, false))),
+                missed: count_pages(slots, marks.get(&(index, true))),
+            };
+            for periods in alerts.iter().filter_map(|alert| firings.get(alert)) {
+                slots.count_once(&mut strip.firing, periods);
+                for slot in periods.iter().filter_map(|period| slots.of(period.start)) {
+                    strip.started[slot] += 1;
+                }
+            }
+            for periods in alerts.iter().filter_map(|alert| muted.get(alert)) {
+                slots.count_once(&mut strip.muted, periods);
+            }
+            strips.push(strip);
+        }
+        Ok(Timeline { began_at: schema::began_at(&snapshot)?, strips })
+    }
+}
+
+/// Returns each alert's firings, oldest first. One that has not ended lasts until now.
+fn firings(
+    connection: &Connection,
+    request: &TimelineRequest,
+    strips_of: &HashedMap<Vec<usize>>,
+    limit: usize,
+) -> Result<HashedMap<Vec<Range<Timestamp>>>, HistoryError> {
+    let period = (millis(request.slots.since), millis(request.now));
+    let is_wanted = |alert| strips_of.contains_key(&alert);
+    let spans = blocks::some_firings_between(connection, is_wanted, period, limit)?;
+    if spans.len() > limit {
+        return Err(HistoryError::TooManyEvents);
+    }
+    let mut firings: HashedMap<Vec<Range<Timestamp>>> = HashedMap::default();
+    for span in spans {
+        let periods = firings.entry(span.alert).or_default();
+        let end = span.times.resolved_at.unwrap_or(request.now);
+        // An alert that timed out may return with its old `startsAt`.
+        let start = match periods.last() {
+            Some(previous) if span.times.began() < previous.end => span.times.accepted_at,
+            _ => span.times.began(),
+        };
+        periods.push(start..end.max(start));
+    }
+    Ok(firings)
+}
+
+fn marks(
+    connection: &Connection,
+    request: &TimelineRequest,
+    strips_of: &HashedMap<Vec<usize>>,
+    limit: usize,
+) -> Result<Marks, HistoryError> {
+    use NotificationOutcome::{Failed, Notified, UpstreamNotified};
+    let mut marks = Marks::new();
+    let (mut count, mut result) = (0, Ok(()));
+    notified::visit(connection, millis(request.slots.since), |entry, alerts| {
+        let is_page = matches!(entry.outcome, Notified | Failed | UpstreamNotified)
+            || entry.outcome.is_overdue();
+        if !is_page || count > limit || result.is_err() {
+            return;
+        }
+        if !alerts.iter().any(|(alert, firing)| firing && strips_of.contains_key(&alert)) {
+            return;
+        }
+        match marks_of(connection, entry, alerts, strips_of) {
+            Ok(found) => {
+                for (key, mark) in found {
+                    if mark.part().is_to(&request.pagers) {
+                        marks.entry(key).or_default().push(mark);
+                        count += 1;
+                    }
+                }
+            }
+            Err(error) => result = Err(error),
+        }
+    })?;
+    result?;
+    if count > limit { Err(HistoryError::TooManyEvents) } else { Ok(marks) }
+}
+
+/// Splits a notification by strip.
+fn marks_of(
+    connection: &Connection,
+    entry: IndexEntry,
+    alerts: Alerts<'_>,
+    strips_of: &HashedMap<Vec<usize>>,
+) -> rusqlite::Result<BTreeMap<(usize, bool), Mark>> {
+    let mut query = connection.prepare_cached(
+        "SELECT why, receiver, integration, escalated_when, omitted FROM notifications WHERE id = ?",
+    )?;
+    let has_failed = entry.outcome == NotificationOutcome::Failed || entry.outcome.is_overdue();
+    let marks = query.query_row([entry.id], |row| {
+        let mut marks = BTreeMap::new();
+        if row.get_ref(3)?.as_str_or_null()? == Some(EscalateWhen::Acknowledged.as_str()) {
+            return Ok(marks);
+        }
+        let sender = Sender::of(entry.outcome, row.get_ref(0)?.as_str()?);
+        let (receiver, integration) = (row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
+        let omitted = details::omitted(row)?;
+        for (alert, _) in alerts.iter().filter(|(_, firing)| *firing) {
+            let is_missed = has_failed || omitted.contains(&alert);
+            for strip in strips_of.get(&alert).into_iter().flatten() {
+                let mark = marks.entry((*strip, is_missed)).or_insert_with(|| Mark {
+                    at: timestamp(entry.at),
+                    receiver: receiver.into(),
+                    integration: integration.into(),
+                    sender,
+                    alerts: 0,
+                });
+                mark.alerts = mark.alerts.wrapping_add(alert);
+            }
+        }
+        Ok(marks)
+    });
+    Ok(marks.optional()?.unwrap_or_default())
+}
+
+fn count_pages(slots: Slots, marks: Option<&Vec<Mark>>) -> Vec<u32> {
+    let mut counts = vec![0; slots.count];
+    for page in one_per_page(marks.into_iter().flatten().collect(), Mark::part) {
+        if let Some(slot) = slots.of(page.at) {
+            counts[slot] += 1;
+        }
+    }
+    counts
+}
