@@ -65,6 +65,7 @@ async fn sources(daemon: &Handle) -> Option<Sources> {
         rules: daemon.rules(),
         alertmanager_plans: Vec::new(),
         confirmations: None,
+        paging: None,
         logs_read_at: None,
         has_failed_reload: daemon.has_failed_reload(),
         drops: Vec::new(),

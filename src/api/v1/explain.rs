@@ -38,6 +38,7 @@ pub(crate) async fn get(
         rules: daemon.rules(),
         alertmanager_plans: daemon.alertmanager_plans(),
         confirmations: daemon.confirmation().map(|it| it.states.clone()),
+        paging: daemon.paging(),
         logs_read_at: daemon.confirmation().and_then(|it| it.read_at),
         has_failed_reload: daemon.has_failed_reload(),
         drops,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::confirmation::Confirmations;
 use super::current::CurrentState;
 use super::episode::{reconcile, take_earlier};
+use super::following::Following;
 use super::lookup::{absence, find, last_dropped};
 use super::near_misses;
 use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
@@ -215,6 +216,7 @@ fn of_alert(
         alertmanagers: alertmanagers(sources, question),
         confirmations: Confirmations::recorded(&past)
             .with_routes(&sources.alertmanager_plans, labels),
+        following: Following::of(sources.paging.as_deref(), labels),
         is_resolve_held: question.at.is_none()
             && live.held.iter().any(|held| held.labels == *labels),
         disagreement: (live.disagreements.iter())

@@ -4,6 +4,7 @@ mod confirmation;
 mod current;
 mod decisions;
 mod episode;
+mod following;
 mod gather;
 mod lookup;
 mod near_misses;

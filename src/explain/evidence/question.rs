@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::routing::distinct;
-use crate::engine::{ConfirmationStates, Plan, StatusView};
+use crate::engine::{ConfirmationStates, Paging, Plan, StatusView};
 use crate::explain::relabel_drops::RelabelDrop;
 use crate::history::{Dropped, Gap, History, HistoryError, Rules};
 use crate::model::{LabelSet, Matchers, Timestamp};
@@ -34,6 +34,8 @@ pub(crate) struct Sources {
     pub(crate) alertmanager_plans: Vec<Arc<Plan>>,
     /// `None` without `--delivery.confirm`.
     pub(crate) confirmations: Option<ConfirmationStates>,
+    /// `None` without confirmation.
+    pub(crate) paging: Option<Arc<Paging>>,
     /// When the Alertmanagers' notification logs were last read.
     pub(crate) logs_read_at: Option<Timestamp>,
     /// True if the last reload failed, so that the files differ from `rules`.

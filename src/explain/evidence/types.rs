@@ -6,11 +6,12 @@ use std::sync::Arc;
 use super::confirmation::Confirmations;
 use super::current::{CurrentState, Mute, MuteKind};
 use super::episode::interrupted;
+use super::following::Following;
 use super::lookup::Match;
 use super::near_misses::{self, NearMiss};
 use super::routing::{MatchedRoute, Mode, Routing, Unmatched};
 use crate::daemon::UpstreamStatus;
-use crate::engine::{Disagreement, StatusView};
+use crate::engine::{Disagreement, Spared, StatusView};
 use crate::history::{
     AlertContent, AlertHistory, Dropped, ForwardRecord, Gap, NotificationOutcome,
     NotificationRecord, Outage, RecordedFiring,
@@ -41,6 +42,7 @@ pub(crate) struct Evidence {
     pub(crate) missing: Missing,
     pub(crate) alertmanagers: Alertmanagers,
     pub(crate) confirmations: Confirmations,
+    pub(crate) following: Following,
     /// True if the alert has timed out, and the fallback is holding back its resolve.
     pub(crate) is_resolve_held: bool,
     /// Set if rule engines have recently disagreed on whether the alert fires.
@@ -154,6 +156,20 @@ impl Evidence {
     pub(crate) fn is_stranded(&self) -> bool {
         self.config.routing.mode == Mode::Fallback
             && self.current.as_ref().is_some_and(|current| !current.is_covered)
+    }
+
+    /// Returns why the fallback does not page although no Alertmanager covers the alert. The engine
+    /// decides that only once `--delivery.fallback-after` has elapsed, and forgets it at the end.
+    pub(crate) fn spared(&self) -> Option<&Spared> {
+        if let Some(spared) = self.current.as_ref().and_then(|current| current.spared.as_ref()) {
+            return Some(spared);
+        }
+        let is_unaccepted = self.accepted_by().is_empty() && self.while_firing().next().is_none();
+        let is_fallback = self.config.routing.mode == Mode::Fallback;
+        if is_fallback && is_unaccepted && self.following.no_page.is_some() {
+            return Some(&Spared::DoesNotPage);
+        }
+        None
     }
 
     /// Returns the alert's routes at the time, or none if that configuration was not recorded.

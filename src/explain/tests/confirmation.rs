@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
 use crate::engine::{
-    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, Report,
+    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, Report, Spared,
     VirtualRun as _, alert_hash,
 };
 use crate::explain::{Question, Sources, gather};
@@ -307,6 +307,34 @@ fn a_fallback_page_starts_with_what_is_broken() {
     assert_verdict(&response, "notified", 0, text);
     assert!(response["verdict"]["summary"].as_str().unwrap().starts_with(text), "{response:#}");
     assert_eq!(response["verdict"]["label"], "FALLBACK");
+}
+
+#[test]
+fn a_spared_alert_starts_with_the_reason_and_promises_no_page() {
+    let (tocsin, _) = fallback();
+    for (spared, text) in [
+        (Spared::Inhibited { source: "Down".into() }, "by Alertmanager's rule while Down fires."),
+        (Spared::TimeMuted { interval: "nights".into() }, "time interval nights mutes the alert."),
+        (Spared::AlreadyPaged { until: Some(at(240)) }, "tocsin repeats it at 12:04:00 UTC"),
+        (Spared::WasMuted { until: at(900) }, "waits until 12:15:00 UTC, because"),
+        (Spared::Ended, "has since expired or resolved there."),
+    ] {
+        let mut evidence = tocsin.evidence("Disk");
+        evidence.current.as_mut().unwrap().spared = Some(spared);
+        let verdict = rendered(&evidence)["verdict"].take();
+        assert!(verdict["summary"].as_str().unwrap().contains(text), "{verdict:#}");
+        assert!(!verdict.to_string().contains("the fallback notifies"), "{verdict:#}");
+    }
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "the fallback notifies pager.");
+}
+
+#[test]
+fn a_page_for_an_alert_that_alertmanager_had_muted_says_why() {
+    let (mut tocsin, alert) = fallback();
+    set(&mut tocsin, &alert, "oncall", State::Muted(UpstreamMute::Time("nights".into())));
+    tocsin.run_until(at(200));
+    let text = "had been muted by nights. The fallback applies Alertmanager's inhibition rules";
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
 }
 
 #[test]

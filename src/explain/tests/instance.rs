@@ -303,6 +303,7 @@ impl Instance {
             rules: self.rules.clone(),
             alertmanager_plans: Vec::new(),
             confirmations: None,
+            paging: None,
             logs_read_at: None,
             has_failed_reload: false,
             drops: Vec::new(),

@@ -217,6 +217,10 @@ impl Sentences<'_> {
             (State::Misrouted { .. }, _) => {
                 format!("Alertmanager {has} no route to a pager for this must-page alert.")
             }
+            (State::Excluded { .. }, _) if self.evidence.following.is_enabled => format!(
+                "Alertmanager {has} not notified {to}. That is not one of --delivery.pagers, so the \
+                 fallback does not stand in for it."
+            ),
             (State::Excluded { .. }, _) => format!(
                 "Alertmanager {has} not notified {to}, which --delivery.confirm-only excludes from \
                  the fallback."
@@ -239,6 +243,7 @@ impl Sentences<'_> {
                 let to = if to.is_empty() { "anyone" } else { to };
                 let is_idle = self.evidence.config.routing.mode == Mode::Fallback
                     && self.verdict.local.is_none()
+                    && self.evidence.spared().is_none()
                     && matches!(self.verdict.cause, Cause::Upstream(_));
                 let so = if is_idle { ", so the fallback does not page" } else { "" };
                 let cause = sentence(&format!("The cause: {reason}"));

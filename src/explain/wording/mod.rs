@@ -7,6 +7,7 @@ mod json;
 mod period;
 mod reasons;
 mod sentences;
+mod spared;
 mod text;
 mod timeline;
 mod waits;

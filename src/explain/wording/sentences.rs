@@ -45,6 +45,9 @@ impl Sentences<'_> {
         let upstream = self.upstream();
         let place = self.local_place(&upstream);
         let mut parts = Vec::new();
+        if !self.verdict.is_notified() {
+            parts.extend(self.spared());
+        }
         if place == LocalPlace::First {
             parts.extend(self.local(place));
         }
@@ -65,6 +68,10 @@ impl Sentences<'_> {
         }
         if place == LocalPlace::Last {
             parts.extend(self.local(place));
+        }
+        if self.verdict.is_notified() {
+            parts.extend(self.spared());
+            parts.extend(self.unapplied_mute());
         }
         if !is_doubt_first {
             parts.extend(doubt);

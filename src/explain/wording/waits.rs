@@ -66,7 +66,7 @@ impl Sentences<'_> {
     /// Ends a sentence with the recorded reason why each receiver had not been notified.
     pub(super) fn why_withheld(&self) -> String {
         let evidence = self.evidence;
-        if evidence.config.routing.mode == Mode::Never {
+        if evidence.config.routing.mode == Mode::Never || evidence.spared().is_some() {
             return ".".to_owned();
         }
         let last = evidence.while_firing().next().and_then(|record| evidence.mute_of(record));

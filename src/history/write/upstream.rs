@@ -172,8 +172,7 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
         State::Overdue { .. } => "Alertmanager did not notify by the deadline".to_owned(),
         State::Misrouted { .. } => "misrouted: Alertmanager has no route to a pager".to_owned(),
         State::Excluded { .. } => {
-            "Alertmanager did not notify by the deadline; excluded by --delivery.confirm-only"
-                .to_owned()
+            "Alertmanager did not notify by the deadline; not a pager".to_owned()
         }
         State::Muted(UpstreamMute::Silence(id)) => format!("Alertmanager's silence {id} matches"),
         State::Muted(UpstreamMute::Inhibition(source)) => {

@@ -1,0 +1,27 @@
+//! What `--delivery.pagers` means for an alert.
+
+use crate::engine::{NoPage, Pages, Paging};
+use crate::model::LabelSet;
+
+/// As of the Alertmanagers' present configuration. Empty without `--delivery.pagers`.
+#[derive(Debug, Default)]
+pub(crate) struct Following {
+    pub(crate) is_enabled: bool,
+    /// Set if the Alertmanagers would not page for the alert.
+    pub(crate) no_page: Option<NoPage>,
+    /// Its receivers there, as in `chat (slack)`.
+    pub(crate) receivers: Vec<String>,
+}
+
+impl Following {
+    pub(super) fn of(paging: Option<&Paging>, labels: &LabelSet) -> Self {
+        let Some(paging) = paging.filter(|paging| paging.flags().pagers.are_followed()) else {
+            return Self::default();
+        };
+        let no_page = match paging.of(labels) {
+            Pages::No(why) => Some(why),
+            Pages::Routed | Pages::Misrouted | Pages::InOutage => None,
+        };
+        Self { is_enabled: true, no_page, receivers: Vec::from_iter(paging.receivers(labels)) }
+    }
+}
