@@ -16,8 +16,7 @@ use super::time::{Since, parse_since, parse_time};
 use crate::model::{format_duration, printable, printable_line};
 
 /// The fields of `totals`, and their names.
-const TOTALS: [(&str, &str); 10] = [
-    ("pages", "Pages"),
+const TOTALS: [(&str, &str); 9] = [
     ("escalations", "Escalations"),
     ("late", "Late"),
     ("undelivered", "Not delivered"),
@@ -107,32 +106,42 @@ impl Format {
             vec![name, why, row["firings"].to_string(), last]
         };
         let mut notes: String = notes.collect();
-        if list(&report["receivers"]).count() > 1 {
+        if !report["paging"].is_object() && list(&report["receivers"]).count() > 1 {
             notes.push_str(CHAT_COUNTS);
         }
+        let problems = ["Late or not delivered", "Result", "Receiver", "Alert", "Error"];
+        let outages = ["Outage", "Lasted", "Alertmanager", "Error"];
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
-            notes,
-            self.table(&["Total", "This period", "Previous"], totals(report)),
-            self.list(report, "receivers", &["Receiver", "Pages", "Previous"], named),
-            self.list(report, "alerts", &["Alert", "Pages", "Previous"], named),
-            self.list(report, "flapping", &["Flapping alert", "Flaps", "Previous"], flapping),
-            self.list(report, "escalations", &["Escalation", "Count", "Previous"], escalation),
-            self.list(
-                report,
-                "problems",
-                &["Late or not delivered", "Result", "Receiver", "Alert", "Error"],
-                |row| self.problem(report, row),
-            ),
+            self.list(report, "problems", &problems, |row| self.problem(report, row)),
             self.list(
                 report,
                 "unnotified",
                 &["No page seen", "Why", "Firings", "Last"],
                 unnotified,
             ),
-            self.table(&["Hour", "Pages", "Previous", ""], hours(report)),
+            self.list(report, "outages", &outages, |row| self.outage(report, row)),
+            self.table(&["Total", "This period", "Previous"], totals(report)),
+            notes,
+            self.list(paging(report), "receivers", &["Receiver", "Pages", "Previous"], named),
+            self.list(paging(report), "alerts", &["Alert", "Pages", "Previous"], named),
+            self.list(report, "flapping", &["Flapping alert", "Flaps", "Previous"], flapping),
+            self.list(report, "escalations", &["Escalation", "Count", "Previous"], escalation),
+            self.table(&["Hour", "Pages", "Previous", ""], hours(paging(report))),
         ];
         sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
+    }
+
+    fn outage(self, report: &Value, outage: &Value) -> Vec<String> {
+        let [since, until] =
+            ["since", "until"].map(|field| text(&outage[field]).parse::<Timestamp>().ok());
+        let lasted = match since.zip(until) {
+            Some((since, until)) => seconds(until.duration_since(since).as_secs().unsigned_abs()),
+            None if outage["ongoing"] == true => "ongoing".to_owned(),
+            None => "until it was removed".to_owned(),
+        };
+        let [name, error] = ["alertmanager", "error"].map(|field| self.quote(text(&outage[field])));
+        vec![local_time(report, &outage["since"]), lasted, name, error]
     }
 
     fn problem(self, report: &Value, problem: &Value) -> Vec<String> {
@@ -146,6 +155,8 @@ impl Format {
             [] => result,
             names => format!("{result}; {} paged instead", names.join(", ")),
         };
+        let result =
+            if problem["pager"] == false { format!("{result} (not a pager)") } else { result };
         let name = self.quote(text(&problem["alertname"]));
         let alerts = match problem["alerts"].as_u64() {
             Some(count @ 2..) => format!("{name} and {} more", count - 1),
@@ -198,7 +209,16 @@ impl Format {
     }
 }
 
+/// Returns the part of the report that counts pages. Without named pagers, every notification is one.
+fn paging(report: &Value) -> &Value {
+    if report["paging"].is_object() { &report["paging"] } else { report }
+}
+
 fn totals(report: &Value) -> Vec<Vec<String>> {
+    let mut pages = vec![figures("Pages".to_owned(), &paging(report)["totals"]["pages"])];
+    if report["paging"].is_object() {
+        pages.push(figures("All notifications".to_owned(), &report["totals"]["pages"]));
+    }
     let rows = TOTALS.into_iter().filter_map(|(field, name)| {
         let pair = &report["totals"][field];
         let values = [&pair["current"], &pair["previous"]].map(Value::as_u64);
@@ -209,7 +229,7 @@ fn totals(report: &Value) -> Vec<Vec<String>> {
         (field != "notForwarded" || values != [None, None])
             .then(|| vec![name.to_owned(), current, previous])
     });
-    rows.collect()
+    pages.into_iter().chain(rows).collect()
 }
 
 fn hours(report: &Value) -> Vec<Vec<String>> {

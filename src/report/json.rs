@@ -8,14 +8,22 @@ use serde_json::{Value, json};
 use super::coverage::{CURRENT, Counts, Coverage, Periods};
 use super::problems::{self, Problem};
 use super::{Request, unnotified};
-use crate::history::{Activity, ActivityRecord, FLAP_WINDOW, integration_name, one_per_page};
+use crate::engine::Pagers;
+use crate::history::{
+    Activity, ActivityRecord, FLAP_WINDOW, Outage, integration_name, one_per_page,
+};
 use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
 
 /// How many rows a list has, and how many a ranking of alerts.
 const MAX_ROWS: usize = 50;
 const MAX_ALERTS: usize = 10;
 
-pub(super) fn render(request: &Request, activity: &Activity, coverage: Coverage) -> Value {
+pub(super) fn render(
+    request: &Request,
+    activity: &Activity,
+    outages: &[Outage],
+    coverage: Coverage,
+) -> Value {
     let Coverage { alerts, pages, forwarding, mut notes } = coverage;
     if let Some(receiver) = &request.scope.receiver {
         let receiver = truncate_for_display(receiver);
@@ -31,8 +39,15 @@ pub(super) fn render(request: &Request, activity: &Activity, coverage: Coverage)
         "timeZone": request.zone.iana_name().unwrap_or("UTC"),
         "notes": notes,
     });
-    add_pages(&mut report, request, activity, &pages);
-    add_problems(&mut report, activity, &pages);
+    let sent = delivered(activity, &Pagers::All);
+    add_pages(&mut report, request, activity, &sent, &pages);
+    add_escalations(&mut report, &sent, &pages);
+    if request.pagers.regex().is_some() {
+        let sent = delivered(activity, &request.pagers);
+        add_pages(&mut report["paging"], request, activity, &sent, &pages);
+    }
+    add_problems(&mut report, request, activity, &pages);
+    add_outages(&mut report, request, outages);
     add_unnotified(&mut report, activity, &pages);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
@@ -41,14 +56,26 @@ pub(super) fn render(request: &Request, activity: &Activity, coverage: Coverage)
     report
 }
 
-fn add_pages(report: &mut Value, request: &Request, activity: &Activity, periods: &Periods) {
+/// Returns one notification for each page that tocsin or one of the `pagers` delivered.
+fn delivered<'a>(activity: &'a Activity, pagers: &Pagers) -> Vec<&'a ActivityRecord> {
+    let all = activity.notifications.iter();
+    let mut sent = Vec::from_iter(all.filter(|it| it.delivered_at.is_some()));
+    sent.retain(|record| record.part().is_to(pagers));
+    sent.sort_by_key(|record| record.delivered_at);
+    one_per_page(sent, ActivityRecord::part)
+}
+
+fn add_pages(
+    report: &mut Value,
+    request: &Request,
+    activity: &Activity,
+    sent: &[&ActivityRecord],
+    periods: &Periods,
+) {
     let mut hours = [Counts::default(); 24];
     let (mut receivers, mut names) = (Tally::default(), Tally::default());
-    let (mut escalations, mut listed) = (Tally::default(), Vec::<&str>::new());
-    let mut sent =
-        Vec::from_iter(activity.notifications.iter().filter(|it| it.delivered_at.is_some()));
-    sent.sort_by_key(|record| record.delivered_at);
-    for record in one_per_page(sent, ActivityRecord::part) {
+    let mut listed = Vec::<&str>::new();
+    for record in sent {
         let at = record.delivered_at.unwrap_or(record.at);
         let Some(period) = periods.of(at) else { continue };
         let at = jiff::Timestamp::from_second(at.unix_seconds()).unwrap_or_default();
@@ -58,18 +85,24 @@ fn add_pages(report: &mut Value, request: &Request, activity: &Activity, periods
         listed.sort_unstable();
         listed.dedup();
         listed.drain(..).for_each(|name| names.add(name, period));
-        if let Some(rule) =
-            record.escalation.as_ref().filter(|_| !record.is_repeat && !record.is_resolve)
-        {
-            escalations.add((&rule.from, &record.receiver, &rule.when), period);
-        }
     }
     report["totals"]["pages"] = periods.json(receivers.total());
-    report["totals"]["escalations"] = periods.json(escalations.total());
     report["hours"] = json!(hours.map(|counts| periods.json(counts)));
     let named = |(name, counts): (&str, Counts)| json!({ "name": truncate_for_display(name), "pages": periods.json(counts) });
     add_list(report, "receivers", MAX_ROWS, receivers.ranked(), named);
     add_list(report, "alerts", MAX_ALERTS, names.ranked(), named);
+}
+
+fn add_escalations(report: &mut Value, sent: &[&ActivityRecord], periods: &Periods) {
+    let mut escalations = Tally::default();
+    for record in sent.iter().filter(|record| !record.is_repeat && !record.is_resolve) {
+        if let Some(rule) = &record.escalation
+            && let Some(period) = periods.of(record.delivered_at.unwrap_or(record.at))
+        {
+            escalations.add((&rule.from, &record.receiver, &rule.when), period);
+        }
+    }
+    report["totals"]["escalations"] = periods.json(escalations.total());
     add_list(
         report,
         "escalations",
@@ -79,7 +112,27 @@ fn add_pages(report: &mut Value, request: &Request, activity: &Activity, periods
     );
 }
 
-fn add_problems(report: &mut Value, activity: &Activity, periods: &Periods) {
+/// An Alertmanager that has left service discovery never recovers, so its outage has no known end,
+/// and belongs only to the period in which it began.
+fn add_outages(report: &mut Value, request: &Request, outages: &[Outage]) {
+    let is_ongoing = |outage: &Outage| {
+        outage.until.is_none() && request.alertmanagers.iter().any(|url| **url == *outage.url)
+    };
+    let rows = outages.iter().rev().filter(|outage| {
+        outage.until.is_some() || is_ongoing(outage) || outage.since >= request.since
+    });
+    add_list(report, "outages", MAX_ROWS, rows.collect(), |outage| {
+        json!({
+            "alertmanager": outage.url.trim_end_matches("/api/v2/alerts"),
+            "since": outage.since.to_rfc3339_millis(),
+            "until": outage.until.map(Timestamp::to_rfc3339_millis),
+            "ongoing": is_ongoing(outage),
+            "error": outage.error,
+        })
+    });
+}
+
+fn add_problems(report: &mut Value, request: &Request, activity: &Activity, periods: &Periods) {
     let mut problems = problems::find(activity);
     for (field, is_late) in [("late", true), ("undelivered", false)] {
         let of_kind = problems.iter().filter(|problem| problem.delay.is_some() == is_late);
@@ -88,7 +141,7 @@ fn add_problems(report: &mut Value, activity: &Activity, periods: &Periods) {
     }
     problems.retain(|problem| periods.of(problem.record.at) == Some(CURRENT));
     problems.reverse();
-    add_list(report, "problems", MAX_ROWS, problems, |one| problem(activity, &one));
+    add_list(report, "problems", MAX_ROWS, problems, |one| problem(request, activity, &one));
     let has_other_failures = activity.notifications.iter().any(|record| {
         record.delivered_at.is_none()
             && record.trouble.as_ref().is_some_and(|trouble| trouble.new_alerts.is_empty())
@@ -116,7 +169,7 @@ fn add_unnotified(report: &mut Value, activity: &Activity, periods: &Periods) {
     });
 }
 
-fn problem(activity: &Activity, problem: &Problem<'_>) -> Value {
+fn problem(request: &Request, activity: &Activity, problem: &Problem<'_>) -> Value {
     let Problem { record, alerts, delay, may_have_arrived, instead } = problem;
     let name = alerts.iter().map(|alert| alertname(activity, *alert)).min().unwrap_or_default();
     json!({
@@ -125,6 +178,7 @@ fn problem(activity: &Activity, problem: &Problem<'_>) -> Value {
         "sender": if record.is_upstream() { "alertmanager" } else { "tocsin" },
         "receiver": truncate_for_display(&record.receiver),
         "integration": integration_name(&record.integration),
+        "pager": record.part().is_to(&request.pagers),
         "alertname": truncate_for_display(name),
         "alerts": alerts.len(),
         "delaySeconds": delay.map(|delay| delay.as_secs()),

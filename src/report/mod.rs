@@ -9,12 +9,17 @@ mod problems;
 mod unnotified;
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 use serde_json::Value;
 
+use crate::engine::Pagers;
 use crate::history::{History, HistoryError, Rules, Scope};
 use crate::model::Timestamp;
+
+/// How many outages are read. Each move of an Alertmanager can cause one.
+const MAX_OUTAGES: u32 = 10_000;
 
 /// What to report on, and how this tocsin is deployed.
 #[derive(Debug)]
@@ -27,6 +32,9 @@ pub(crate) struct Request {
     pub(crate) rules: Rules,
     /// `--delivery.confirm`
     pub(crate) confirms: bool,
+    pub(crate) pagers: Pagers,
+    /// The push URLs of the Alertmanagers that are discovered at present.
+    pub(crate) alertmanagers: Vec<Arc<str>>,
     pub(crate) has_peers: bool,
 }
 
@@ -49,5 +57,6 @@ pub(crate) fn report(history: &History, request: &Request) -> Result<Value, Hist
         history.activity(&request.both_periods(), problems::LATE_AFTER, &request.scope)?;
     let activity = activity.ok_or(HistoryError::TooLarge)?;
     let coverage = coverage::Coverage::new(request, &activity, &gaps, &configs);
-    Ok(json::render(request, &activity, coverage))
+    let outages = history.outages(request.since, request.until, MAX_OUTAGES)?;
+    Ok(json::render(request, &activity, &outages, coverage))
 }

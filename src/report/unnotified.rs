@@ -19,15 +19,26 @@ pub(super) fn find(activity: &Activity) -> Vec<(&'static str, Timestamp, u64)> {
         .map(|(alert, firing)| ((*alert, firing.accepted_at), firing.resolved_at.is_some()))
         .collect();
     let mut firings: HashMap<(u64, bool, Timestamp), Receivers> = HashMap::new();
+    let firing_at = |alert: u64, at: Timestamp| {
+        let mut earlier = has_ended.range((alert, Timestamp::ZERO)..=(alert, at));
+        let ((_, arrived_at), has_ended) = earlier.next_back()?;
+        Some((alert, *has_ended, *arrived_at))
+    };
     for one in &activity.observed {
-        let mut earlier = has_ended.range((one.alert, Timestamp::ZERO)..=(one.alert, one.at));
-        let Some(((alert, arrived_at), has_ended)) = earlier.next_back() else { continue };
-        let receivers = firings.entry((*alert, *has_ended, *arrived_at)).or_default();
+        let Some(firing) = firing_at(one.alert, one.at) else { continue };
+        let receivers = firings.entry(firing).or_default();
         // The state of the whole alert holds only until its receivers are known.
         receivers.remove(&None);
         let last = receivers.entry(one.receiver).or_insert((one.outcome, one.at));
         if !is_notified(last.0) {
             *last = (one.outcome, one.at);
+        }
+    }
+    // What the fallback has paged for did reach a person.
+    let own = activity.notifications.iter().filter(|record| !record.is_upstream());
+    for record in own.filter(|record| record.delivered_at.is_some()) {
+        for firing in record.firing.iter().filter_map(|alert| firing_at(*alert, record.at)) {
+            firings.remove(&firing);
         }
     }
     let found = firings.into_iter().filter_map(|((alert, has_ended, _), receivers)| {

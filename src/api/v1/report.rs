@@ -6,7 +6,7 @@ use http::StatusCode;
 use jiff::tz::TimeZone;
 
 use super::error::{error_response, history_disabled, history_error, shutting_down};
-use super::params::{filter, has_peers, time};
+use super::params::{filter, has_peers, pagers, time};
 use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
 use crate::daemon::{Handle, clock};
@@ -29,6 +29,7 @@ pub(crate) async fn get(
     let (query, rules, has_peers) = (Query::new(query), daemon.rules(), has_peers(daemon));
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let plans = daemon.alertmanager_plans();
+    let pagers = pagers(daemon);
     let result = run_with_permit(SUMMARIES.acquire().await, move || {
         let now = clock::now();
         let until = time(&query, "until")?.map_or(now, |until| until.min(now));
@@ -47,7 +48,18 @@ pub(crate) async fn get(
             receiver: receiver.map(String::from),
             must_page,
         };
-        let request = Request { since, until, scope, zone, rules, confirms, has_peers };
+        let alertmanagers = live.alertmanagers.clone();
+        let request = Request {
+            since,
+            until,
+            scope,
+            zone,
+            rules,
+            confirms,
+            pagers,
+            alertmanagers,
+            has_peers,
+        };
         let mut report = report(&history, &request).map_err(|error| history_error(&error))?;
         // A receiver that has been removed may still have pages, so this is only a note.
         let unknown = receiver.and_then(|name| check_receiver(&live, &plans, name).err());

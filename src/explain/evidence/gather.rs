@@ -28,6 +28,7 @@ const DROP_LOOKBACK: Duration = Duration::from_hours(24);
 /// How many of the other matching alerts get a verdict.
 const MAX_VERDICTS: usize = 20;
 const MAX_VERBOSE_VERDICTS: usize = 100;
+const MAX_OUTAGES: u32 = 20;
 
 /// Finds the alert that `question` is about, and collects the evidence. Blocks on I/O.
 pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evidence, ExplainError> {
@@ -87,7 +88,7 @@ fn narrow(
     errors.retain(|url, _| !evidence.is_dropped_for(url));
     evidence.alertmanagers.errors = errors;
     let end = evidence.ended().unwrap_or(evidence.at);
-    let mut outages = read(sources, |history| history.outages(evidence.began, end))?;
+    let mut outages = read(sources, |history| history.outages(evidence.began, end, MAX_OUTAGES))?;
     outages.retain_mut(|outage| {
         outage.until = outage.until.filter(|until| *until <= evidence.at);
         // An Alertmanager that has left service discovery never recovers.

@@ -29,6 +29,8 @@ fn report_with(tocsin: &Instance, since: u64, change: impl FnOnce(&mut Request))
         zone: TimeZone::UTC,
         rules: sources.rules,
         confirms: false,
+        pagers: Pagers::All,
+        alertmanagers: sources.live.alertmanagers.clone(),
         has_peers: false,
     };
     change(&mut request);
@@ -562,6 +564,70 @@ fn a_page_that_alertmanager_missed_names_who_was_paged_instead() {
     tocsin.run_until(at(300));
     let report = report_with(&tocsin, 0, |request| request.confirms = true);
     assert_eq!(report["problems"][0]["pagedInstead"], json!(["pager", "quiet"]), "{report:#}");
+}
+
+/// A fallback whose Alertmanager accepts nothing, so that it pages for `Disk` after 2m.
+fn stranded() -> (Instance, Arc<Alert>) {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let (after, name) = (Some(Duration::from_mins(2)), Some("a".into()));
+    let options = Options { fallback_after: after, fallback_name: name, ..Default::default() };
+    tocsin.reload_with(BY_NAME, options);
+    let alert = tocsin.fire("Disk").alert;
+    (tocsin, alert)
+}
+
+#[test]
+fn only_named_pagers_and_the_fallback_count_as_paging() {
+    let (mut tocsin, alert) = stranded();
+    log(&mut tocsin, 300, &[&alert], &[]);
+    let of = |pagers| report_with(&tocsin, 0, |request| request.pagers = named_pagers(pagers));
+    let (paged, chat) = (of("oncall/pagerduty"), of(".*/opsgenie"));
+    for (report, pages) in [(&paged, 2), (&chat, 1)] {
+        assert_eq!(report["totals"]["pages"]["current"], 2, "{report:#}");
+        assert_eq!(report["paging"]["totals"]["pages"]["current"], pages, "{report:#}");
+        assert_eq!(report["paging"]["alerts"][0]["pages"]["current"], pages, "{report:#}");
+    }
+    assert_eq!(chat["paging"]["receivers"][0]["name"], "pager");
+    assert_eq!(report(&tocsin, 0)["paging"], Value::Null);
+}
+
+#[test]
+fn a_firing_that_the_fallback_paged_for_is_not_unnotified() {
+    let (mut tocsin, alert) = stranded();
+    let state = ConfirmationState::Muted(UpstreamMute::Silence("id".into()));
+    let subject = ConfirmationSubject::Integration(pagerduty(0));
+    let changed = vec![Confirmation::new(destination("am").url, subject, state)];
+    tocsin.note(Report::Confirmations { alert, changed });
+    for (second, rows) in [(60, 1), (300, 0)] {
+        tocsin.run_until(at(second));
+        let report = report_with(&tocsin, 0, |request| {
+            request.confirms = true;
+            request.scope.must_page = vec![matchers("alertname=Disk")];
+        });
+        assert_eq!(report["unnotified"].as_array().unwrap().len(), rows, "{report:#}");
+    }
+}
+
+#[test]
+fn outages_are_listed_and_that_of_a_removed_alertmanager_does_not_go_on() {
+    let mut tocsin = Instance::with(None, Some(&["a", "bb"]));
+    let refused = || Some("refused".to_owned());
+    for (second, host, error) in
+        [(10, "gone", refused()), (20, "a", refused()), (30, "bb", refused()), (200, "a", None)]
+    {
+        tocsin.run_until(at(second));
+        tocsin.note(Report::Outage { url: destination(host).url, error });
+    }
+    tocsin.run_until(at(400));
+    let rows = |since| {
+        let outages = report(&tocsin, since)["outages"].take();
+        let row =
+            |one: &Value| json!([one["alertmanager"], one["until"].is_string(), one["ongoing"]]);
+        Value::from_iter(outages.as_array().unwrap().iter().map(row))
+    };
+    let ongoing = json!(["http://bb", false, true]);
+    assert_eq!(rows(0), json!([ongoing, ["http://a", true, false], ["http://gone", false, false]]));
+    assert_eq!(rows(300), json!([ongoing]));
 }
 
 #[test]

@@ -7,7 +7,6 @@ use crate::model::Timestamp;
 
 /// A shorter outage is a retry, and explains nothing.
 const MIN_MILLIS: i64 = 2000;
-const MAX_RESULTS: i64 = 20;
 
 /// A period in which every request to an Alertmanager failed.
 #[derive(Debug, Clone)]
@@ -22,8 +21,13 @@ pub struct Outage {
 }
 
 impl History {
-    /// Returns the last outages that overlap a period, oldest first. Blocks on I/O.
-    pub fn outages(&self, from: Timestamp, until: Timestamp) -> Result<Vec<Outage>, HistoryError> {
+    /// Returns the last `limit` outages that overlap a period, oldest first. Blocks on I/O.
+    pub fn outages(
+        &self,
+        from: Timestamp,
+        until: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<Outage>, HistoryError> {
         let connection = self.open()?;
         let mut query = connection.prepare(
             "SELECT url, error, since, until FROM outages \
@@ -31,7 +35,7 @@ impl History {
              ORDER BY since DESC LIMIT ?4",
         )?;
         let outages =
-            query.query_map([millis(from), millis(until), MIN_MILLIS, MAX_RESULTS], |row| {
+            query.query_map([millis(from), millis(until), MIN_MILLIS, limit.into()], |row| {
                 let (url, error, since, until): (_, _, _, Option<i64>) = row.try_into()?;
                 Ok(Outage { url, error, since: timestamp(since), until: until.map(timestamp) })
             })?;
