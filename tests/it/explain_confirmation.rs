@@ -1,5 +1,7 @@
 //! What `explain` and `history` show with `--delivery.confirm`. Another tocsin is the Alertmanager.
 
+mod pagers;
+
 use serde_json::json;
 
 use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr};

@@ -12,7 +12,7 @@ use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
 use crate::daemon::{ConfirmationSummary, Handle, UpstreamSilences};
 use crate::engine::{
-    LiveAlert, LiveGroup, LiveMember, MuteReason, StatusView, Target, muted_in_all,
+    LiveAlert, LiveGroup, LiveMember, MuteReason, Paging, StatusView, Target, muted_in_all,
 };
 use crate::explain::GroupMute;
 use crate::model::{
@@ -248,6 +248,11 @@ impl AlertTable {
     /// What the Alertmanagers' logs show about an alert. Empty without `--delivery.confirm`.
     pub(super) fn confirmations(&self, alert: &LiveAlert) -> &[Confirmation] {
         self.confirmation.as_ref().map_or(&[], |summary| summary.states.of(&alert.alert.labels))
+    }
+
+    /// `None` without `--delivery.confirm`.
+    pub(super) fn paging(&self) -> Option<&Paging> {
+        self.confirmation.as_ref().map(|summary| &*summary.paging)
     }
 
     /// Iterates over the alerts with their indexes and entries.

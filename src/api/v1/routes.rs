@@ -1,4 +1,5 @@
-//! `GET /api/v1/routes`: the routing tree, and the routes that match the labels in `filter`.
+//! `GET /api/v1/routes`: the routing trees of the Alertmanagers and of tocsin, and the routes that
+//! match the labels in `filter`.
 
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
@@ -7,7 +8,7 @@ use super::error::{error_response, respond};
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
-use crate::engine::{Plan, Route};
+use crate::engine::{Paging, Plan, Route};
 use crate::model::{GroupBy, LabelSet, MatchType, MatcherMode, RegexBudget, format_duration};
 
 pub(crate) async fn show(
@@ -16,22 +17,46 @@ pub(crate) async fn show(
     headers: &HeaderMap,
     mode: MatcherMode,
 ) -> Response {
-    let Some(delivery) = daemon.delivery().await else {
+    let (delivery, plans) = (daemon.delivery().await, daemon.alertmanager_plans());
+    if delivery.is_none() && plans.is_empty() {
         return *error_response(
             StatusCode::NOT_FOUND,
             "No alertmanager.yml is loaded, so there are no routes.",
         );
-    };
+    }
+    let paging = daemon.paging().filter(|paging| paging.flags().pagers.regex().is_some());
     let query = Query::new(query);
     let result = run_query(move || {
         let labels = labels(query.last("filter").unwrap_or_default(), mode)?;
-        let plan = delivery.plan();
-        let matched = if labels.is_empty() { Vec::new() } else { plan.routes.matching(&labels) };
-        let matched =
-            matched.into_iter().filter_map(|index| plan.routes.get(index)).map(|route| &route.id);
-        Ok(json!({ "tree": tree(plan, 0), "matched": matched.collect::<Vec<_>>() }).to_string())
+        let own: Option<&Plan> = delivery.as_ref().map(|delivery| delivery.plan());
+        let mut body = match own {
+            Some(plan) => routes(plan, &labels, None),
+            None => json!({ "tree": null, "matched": [] }),
+        };
+        body["notifies"] = json!(notifies(own));
+        body["alertmanagers"] =
+            plans.iter().map(|plan| routes(plan, &labels, paging.as_deref())).collect();
+        Ok(body.to_string())
     });
     respond(headers, result.await)
+}
+
+/// Says what tocsin's own routes are for. They are a fallback's also while it is paging.
+fn notifies(own: Option<&Plan>) -> &'static str {
+    match own.map(Plan::options) {
+        None => "alertmanagers",
+        Some(options) if options.shadow => "shadow",
+        Some(options) if options.fallback_after.is_some() => "fallback",
+        Some(_) => "tocsin",
+    }
+}
+
+/// With `paging`, each route says whether it leads to a pager.
+fn routes(plan: &Plan, labels: &LabelSet, paging: Option<&Paging>) -> Value {
+    let matched = if labels.is_empty() { Vec::new() } else { plan.routes.matching(labels) };
+    let matched =
+        matched.into_iter().filter_map(|index| plan.routes.get(index)).map(|route| &route.id);
+    json!({ "tree": tree(plan, 0, paging), "matched": matched.collect::<Vec<_>>() })
 }
 
 /// Parses a list of `=` matchers as a label set.
@@ -49,12 +74,12 @@ fn labels(filter: &str, mode: MatcherMode) -> Result<LabelSet, Box<Response>> {
     Ok(matchers.iter().map(|matcher| (matcher.name(), matcher.value())).collect())
 }
 
-fn tree(plan: &Plan, index: usize) -> Value {
+fn tree(plan: &Plan, index: usize, paging: Option<&Paging>) -> Value {
     let Some(route) = plan.routes.get(index) else { return Value::Null };
     let Route { options, .. } = route;
     let matchers =
         if route.matchers.is_empty() { String::new() } else { route.matchers.to_string() };
-    json!({
+    let mut json = json!({
         "id": route.id,
         "matchers": matchers,
         "continue": route.continues,
@@ -68,6 +93,10 @@ fn tree(plan: &Plan, index: usize) -> Value {
         "repeatInterval": format_duration(options.repeat_interval),
         "muteTimeIntervals": options.mute_time_intervals,
         "activeTimeIntervals": options.active_time_intervals,
-        "routes": route.children.iter().map(|child| tree(plan, *child)).collect::<Vec<_>>(),
-    })
+        "routes": route.children.iter().map(|child| tree(plan, *child, paging)).collect::<Vec<_>>(),
+    });
+    if let Some(paging) = paging {
+        json["pager"] = json!(paging.has_pager(plan, index));
+    }
+    json
 }

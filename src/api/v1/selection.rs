@@ -10,6 +10,7 @@ use super::error::error_response;
 use super::params::filter;
 use crate::api::http::query::{MATCH_TIMEOUT, Query};
 use crate::api::http::response::Response;
+use crate::engine::Paging;
 use crate::model::{Alert, LabelSet, MatcherMode, Matchers};
 
 /// How many alerts are matched between two checks of the timeout.
@@ -44,7 +45,7 @@ impl Selection {
             }
             if self.matchers.passes_filter(&alert.alert.labels)
                 && (self.text.is_empty() || has_text(&alert.alert, &self.text))
-                && self.has_receiver(table, entry)
+                && self.has_receiver(table, &alert.alert, entry)
             {
                 found.push(index);
             }
@@ -76,10 +77,25 @@ impl Selection {
         Self { matchers: own.cloned().collect(), text: self.text.clone(), receiver }.find(table)
     }
 
-    fn has_receiver(&self, table: &AlertTable, entry: &Entry) -> bool {
+    fn has_receiver(&self, table: &AlertTable, alert: &Alert, entry: &Entry) -> bool {
         let Some(receiver) = &self.receiver else { return true };
         table.groups(entry).any(|(group, ..)| *group.options.receiver == **receiver)
+            || table.paging().is_some_and(|paging| is_routed_to(paging, &alert.labels, receiver))
     }
+}
+
+/// Returns true if an Alertmanager routes an alert with these stored labels to `receiver`.
+fn is_routed_to(paging: &Paging, labels: &LabelSet, receiver: &str) -> bool {
+    paging.entries().iter().any(|entry| {
+        let Some(received) = entry.receives(labels) else { return false };
+        let mut plans = entry.plans().iter().filter(|plan| plan.receiver(receiver).is_some());
+        plans.any(|plan| {
+            let routes = plan.routes.matching(&received).into_iter();
+            routes
+                .filter_map(|index| plan.routes.get(index))
+                .any(|route| *route.options.receiver == *receiver)
+        })
+    })
 }
 
 /// Returns true if the value of a label or an annotation contains `text`, which must be lowercase.
