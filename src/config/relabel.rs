@@ -100,8 +100,8 @@ fn decode(fields: &mut Fields<'_>, names: NameValidation) -> Option<(RelabelConf
 
 /// Warns about a valid rule that cannot do what its author meant.
 fn check_rule(fields: &mut Fields<'_>, config: &RelabelConfig) {
-    if let (Some(action @ (RelabelAction::Drop | RelabelAction::LabelDrop)), None) =
-        (config.action, &config.regex)
+    if let Some(action @ (RelabelAction::Drop | RelabelAction::LabelDrop)) = config.action
+        && config.regex.is_none()
     {
         let message = format!("without regex, {action} matches everything and drops it; add regex");
         fields.value().warn(WarningCode::DropsEverything, message);

@@ -124,7 +124,10 @@ pub fn parse_go_duration(text: &str) -> Option<Duration> {
     }
     let total = sum_nanos(rest, |unit| Some(GO_UNITS.iter().find(|(name, _)| *name == unit)?.1))?;
     let total = if negative { 0 } else { total };
-    (total <= i64::MAX as u64).then(|| Duration::from_nanos(total))
+    if total > i64::MAX as u64 {
+        return None;
+    }
+    Some(Duration::from_nanos(total))
 }
 
 /// Formats nanoseconds like Go's `Duration.String`: `1h2m3.5s`, `1.5µs`, `0s`.
@@ -207,7 +210,10 @@ fn parse_spelled(text: &str) -> Option<Duration> {
         };
         Some(seconds * 1_000_000_000)
     })?;
-    (total <= i64::MAX as u64).then(|| Duration::from_nanos(total))
+    if total > i64::MAX as u64 {
+        return None;
+    }
+    Some(Duration::from_nanos(total))
 }
 
 /// Like [`parse_flag_duration`], but rejects zero.

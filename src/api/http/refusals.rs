@@ -36,11 +36,12 @@ impl<K: Ord> LogLimit<K> {
 pub(crate) fn log(message: &'static str, client: Option<Peer>, err: &dyn Display) {
     static LIMIT: LogLimit<&str> = LogLimit(Mutex::new(BTreeMap::new()));
     if let Some(suppressed) = LIMIT.admit(message, Instant::now()) {
+        let suppressed = if suppressed > 0 { Some(suppressed) } else { None };
         tracing::warn!(
             component = "web",
             client = client.map(tracing::field::display),
             err = &*truncate_for_display(&err.to_string()),
-            suppressed = (suppressed > 0).then_some(suppressed),
+            suppressed,
             "{message}"
         );
     }
@@ -52,7 +53,8 @@ mod tests {
 
     #[test]
     fn each_kind_is_logged_once_per_interval() {
-        let (log, start) = (LogLimit::default(), Instant::now());
+        let log = LogLimit::default();
+        let start = Instant::now();
         let admit = |status, seconds| log.admit(status, start + Duration::from_secs(seconds));
         let bad = [0, 1, 9, 10].map(|seconds| admit(400, seconds));
         assert_eq!(bad, [Some(0), None, None, Some(2)]);

@@ -103,7 +103,9 @@ impl BodyLimits {
         let mut reservation = self.budget.reserve();
         // A large body gets one block only when it is complete, because the allocator reuses the
         // address space of large blocks poorly.
-        let (mut segments, mut bytes, mut size) = (Vec::new(), Vec::new(), 0);
+        let mut segments = Vec::new();
+        let mut bytes = Vec::new();
+        let mut size = 0;
         let started = Instant::now();
         loop {
             let timeout = self.timeout.min(time_allowed(size));

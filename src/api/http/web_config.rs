@@ -104,7 +104,8 @@ impl WebConfig {
         &self,
         connection: Connection,
     ) -> Result<Connection, HandshakeError> {
-        let (settings, peer) = (self.settings().await, Some(connection.peer()));
+        let settings = self.settings().await;
+        let peer = Some(connection.peer());
         let Some(tls) = &settings.tls else { return Ok(connection) };
         tls.handshake(connection).await.inspect_err(|error| match error {
             HandshakeError::Unused => {}

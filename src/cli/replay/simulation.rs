@@ -49,13 +49,16 @@ impl SentNotification {
         else {
             return None;
         };
+        if request.attempts != 1 {
+            return None;
+        }
         let id = &request.integration;
         let at = request.flushed_at;
         let alerts = request
             .alerts
             .iter()
             .map(|alert| (hash_labels(&alert.labels), !alert.is_resolved_at(at)));
-        (request.attempts == 1).then(|| Self::new(at, id.name(), alerts.collect()))
+        Some(Self::new(at, id.name(), alerts.collect()))
     }
 }
 

@@ -54,14 +54,16 @@ pub(in crate::config) fn ended_intervals(
         .map(|named| &*named.name)
         .collect();
     let finding = |what: &str, names: Vec<&str>, position| {
-        (!names.is_empty() && names.iter().all(|name| ended.contains(name))).then(|| {
-            let message = format!(
-                "this {what} will never notify again, because all dates of {} have passed; add \
-                 dates, or remove it",
-                names.join(" and ")
-            );
-            Warning::at(WarningCode::IntervalEnded, position, message)
-        })
+        let have_all_ended = names.iter().all(|name| ended.contains(name));
+        if names.is_empty() || !have_all_ended {
+            return None;
+        }
+        let message = format!(
+            "this {what} will never notify again, because all dates of {} have passed; add \
+             dates, or remove it",
+            names.join(" and ")
+        );
+        Some(Warning::at(WarningCode::IntervalEnded, position, message))
     };
     let routes = file.route.walk().filter_map(|route| {
         let names = route.active_time_intervals.iter().map(|name| name.value.as_str());

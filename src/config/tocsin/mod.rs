@@ -148,7 +148,8 @@ mod tests {
 
     #[test]
     fn the_json_schema_has_every_key() {
-        let (path, mode) = (Path::new("a.yml"), MatcherMode::default());
+        let path = Path::new("a.yml");
+        let mode = MatcherMode::default();
         let base = "{route: {receiver: a}, receivers: [{name: a}]}";
         let base = AlertmanagerFile::parse(path, base, mode).unwrap();
         let schema = include_str!("../../../schemas/tocsin.schema.json");
@@ -157,7 +158,8 @@ mod tests {
 
     #[test]
     fn a_blank_label_is_left_out() {
-        let (path, mode) = (Path::new("a.yml"), MatcherMode::default());
+        let path = Path::new("a.yml");
+        let mode = MatcherMode::default();
         let base = "{route: {receiver: a}, receivers: [{name: a}]}";
         let base = AlertmanagerFile::parse(path, base, mode).unwrap();
         let labels = "  labels:\n    team:\n    home: '~'\n";

@@ -58,7 +58,8 @@ impl JsonFile {
         &self,
         value: &T,
     ) -> impl Future<Output = io::Result<()>> + use<T> {
-        let (path, bytes) = (self.path.clone(), serde_json::to_vec(value));
+        let path = self.path.clone();
+        let bytes = serde_json::to_vec(value);
         async { spawn_blocking(move || replace_file(&path, &bytes?)).await? }
     }
 

@@ -54,7 +54,8 @@ impl LateResendLog {
             if ended.starts_at != alert.starts_at {
                 *ended = first();
             } else if alert.ends_at > ended.ends_at {
-                (ended.ends_at, ended.advances) = (alert.ends_at, ended.advances.saturating_add(1));
+                ended.ends_at = alert.ends_at;
+                ended.advances = ended.advances.saturating_add(1);
                 if ended.advances >= MIN_ADVANCES && self.admit(client, now) {
                     tracing::warn!(
                         component = "intake",

@@ -82,8 +82,11 @@ pub fn start(level: LogLevel, format: LogFormat) -> io::Result<()> {
     // The default hook writes to standard error from the thread that panics.
     std::panic::set_hook(Box::new(|panic| {
         let backtrace = Backtrace::capture();
-        let is_captured = backtrace.status() == BacktraceStatus::Captured;
-        tracing::error!(backtrace = is_captured.then(|| backtrace.to_string()), "{panic}");
+        if backtrace.status() == BacktraceStatus::Captured {
+            tracing::error!(backtrace = backtrace.to_string(), "{panic}");
+        } else {
+            tracing::error!("{panic}");
+        }
         // The process may be about to end.
         log_queue::flush();
     }));

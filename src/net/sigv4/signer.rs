@@ -69,15 +69,21 @@ impl Signer {
         let (region, source) = chain::resolve(config, env).map_err(setup)?;
         let role = Role::of(config);
         let needs_sts = role.is_some() || matches!(source, CredentialSource::WebIdentity { .. });
-        let sts = || Sts::new(endpoint("sts", &region, config.use_fips_sts_endpoint, env)?, config);
-        let sts = needs_sts.then(sts).transpose().map_err(setup)?;
+        let sts = if needs_sts {
+            let url = endpoint("sts", &region, config.use_fips_sts_endpoint, env).map_err(setup)?;
+            Some(Sts::new(url, config).map_err(setup)?)
+        } else {
+            None
+        };
         let service = config.service_name.clone();
         let endpoint = endpoint(&service, &region, false, env).map_err(setup)?;
-        // The metadata service is link-local, so it is never reached through a proxy.
-        let transport = || Transport::new(&TlsConfig::default(), None, ConnectOptions::default());
-        let metadata =
-            matches!(source, CredentialSource::Metadata(_)).then(transport).transpose()?;
-        let metadata = metadata.map(|transport| (transport, TokenCache::new()));
+        let metadata = if matches!(source, CredentialSource::Metadata(_)) {
+            // The metadata service is link-local, so it is never reached through a proxy.
+            let transport = Transport::new(&TlsConfig::default(), None, ConnectOptions::default())?;
+            Some((transport, TokenCache::new()))
+        } else {
+            None
+        };
         Ok(Self { region, service, endpoint, source, role, sts, metadata })
     }
 
@@ -96,8 +102,12 @@ impl Signer {
     ) -> Result<(), SendError> {
         let credentials = self.credentials().await.map_err(SendError::Sign)?;
         url.set_path(&sign::clean_path(url.path()));
-        let (region, service) = (&self.region, &self.service);
-        let scope = sign::Scope { credentials: &credentials, region, service, now: clock::now() };
+        let scope = sign::Scope {
+            credentials: &credentials,
+            region: &self.region,
+            service: &self.service,
+            now: clock::now(),
+        };
         sign::sign_headers(scope, method, url, headers, body).map_err(SendError::Sign)
     }
 

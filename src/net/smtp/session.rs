@@ -178,7 +178,8 @@ impl Session {
             match self.command(&format!("RCPT TO:<{address}>"), "send RCPT command", 25).await {
                 Ok(_) => {}
                 Err(SmtpError::Rejected { code, text, .. }) if code != CLOSING => {
-                    let (address, follows_accepted) = (address.clone(), rejected.len() < index);
+                    let address = address.clone();
+                    let follows_accepted = rejected.len() < index;
                     rejected.push(RejectedRecipient { address, code, text, follows_accepted });
                 }
                 Err(error) => return Err(error),

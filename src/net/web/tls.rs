@@ -95,7 +95,8 @@ impl TlsServer {
         let server = server_config(config, &material, protocols)
             .map_err(|message| NetError::Setup { position: config.position.clone(), message })?;
         let current = Mutex::new(Current { material, server, last_error: None });
-        let (config, rereader) = (config.clone(), Rereader::default());
+        let config = config.clone();
+        let rereader = Rereader::default();
         Ok(Self(Arc::new(Inner { config, protocols, component, current, rereader })))
     }
 
@@ -149,7 +150,8 @@ impl TlsServer {
 
 /// Responds in HTTP to a client that starts with a method. It could not read a TLS alert.
 async fn expect_tls(stream: &mut Stream) -> Result<(), HandshakeError> {
-    let (Stream::Tcp(stream), mut first) = (stream, [0]) else { return Ok(()) };
+    let Stream::Tcp(stream) = stream else { return Ok(()) };
+    let mut first = [0];
     if stream.peek(&mut first).await.unwrap_or(0) == 0 {
         return Err(HandshakeError::Unused);
     }

@@ -276,7 +276,8 @@ fn xml_is_told_from_a_web_page_by_its_root() {
         ("<meta http-equiv=refresh content='0; /login'>", true),
         ("<div class=login>\n<form\n>", true),
     ] {
-        let (status, headers) = (::http::StatusCode::OK, ::http::HeaderMap::new());
+        let status = ::http::StatusCode::OK;
+        let headers = ::http::HeaderMap::new();
         let response = Response { status, headers, body: body.into(), truncated: false };
         assert_eq!(response.has_html_body(), is_html, "{body}");
     }

@@ -30,12 +30,14 @@ impl Fixture {
         let tls = TlsServer::new(&server_tls(&ca.issue(&["localhost"])), true).unwrap();
         let mut listener = listener("127.0.0.1:0").await;
         let url = format!("https://localhost:{}/", listener.local_addr().unwrap().port());
-        let (held, release) = (Arc::new(watch::Sender::new(0)), watch::Sender::new(false));
+        let held = Arc::new(watch::Sender::new(0));
+        let release = watch::Sender::new(false);
         let shared = (Arc::clone(&held), release.subscribe());
         tokio::spawn(async move {
             for number in 0..1000 {
-                let (connection, tls, shared) =
-                    (listener.accept().await, tls.clone(), shared.clone());
+                let connection = listener.accept().await;
+                let tls = tls.clone();
+                let shared = shared.clone();
                 let service = service_fn(move |request: ::http::Request<_>| {
                     let (held, mut released) = shared.clone();
                     let status = request.uri().path()[1..].parse::<u16>();
@@ -64,7 +66,8 @@ impl Fixture {
 
     /// Returns the number of the connection.
     fn get(&self, path: &str) -> impl Future<Output = Bytes> + use<> {
-        let (client, url) = (self.client.clone(), self.url.join(path).unwrap());
+        let client = self.client.clone();
+        let url = self.url.join(path).unwrap();
         async move { get(&client, &url).await.unwrap().body }
     }
 
