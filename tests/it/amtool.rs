@@ -237,9 +237,6 @@ async fn run_against_tocsin(program: &Program) -> Vec<(String, Outcome)> {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn tocsin_serves_amtool_and_prints_the_same_output() {
-    if !Release::Newest.has("the current error messages", 33) {
-        return;
-    }
     let home = home();
     let path = Release::Newest.amtool();
     let real = Program { path, prefix: "amtool: error: ", home: home.path().into() };
@@ -256,9 +253,6 @@ async fn tocsin_serves_amtool_and_prints_the_same_output() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn tocsin_serves_an_older_amtool() {
-    if !Release::Newest.has("the current error messages", 33) {
-        return;
-    }
     let home = home();
     let path = Release::Middle.amtool();
     let real = Program { path, prefix: "amtool: error: ", home: home.path().into() };

@@ -186,9 +186,6 @@ async fn error_responses_match_alertmanager() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_real_alertmanager_gives_the_expected_responses() {
-    if !Release::Newest.has("the current error messages", 33) {
-        return;
-    }
     let real = Alertmanager::start(Release::Newest, CONFIG).await;
     assert_responses("Alertmanager", &Api::new(real.port())).await;
 }
@@ -303,9 +300,6 @@ async fn queries_filter_alerts_by_state() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn query_results_match_alertmanager() {
-    if !Release::Newest.has("receiver_matchers", 33) {
-        return;
-    }
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     let real = Alertmanager::start(Release::Newest, CONFIG).await;
     let api = Api::new(real.port());

@@ -136,9 +136,6 @@ async fn the_engine_matches_the_recordings_of_alertmanager() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn real_processes_match_a_subset_of_the_recordings() {
-    if !Release::Newest.has("the recorded API", 33) {
-        return;
-    }
     let mut results = Vec::new();
     for name in SUBSET {
         results.push(compare_processes(script(name)).await);

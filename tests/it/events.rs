@@ -186,9 +186,6 @@ async fn a_named_output_writes_labels_as_maps() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn tocsin_and_alertmanager_record_the_same_events() {
-    if !Release::Newest.has("the event recorder", 33) {
-        return;
-    }
     let sink = MockServer::start(|_| ok("")).await;
     let all = events_of_tocsin(&sink).await;
     let flags = ["--cluster.listen-address=", "--enable-feature=event-recorder"].map(str::to_owned);

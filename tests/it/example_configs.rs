@@ -109,9 +109,6 @@ fn a_printed_config_parses_to_the_same_config() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn amtool_accepts_a_printed_config() {
-    if !Release::Newest.has("the current config keys", 33) {
-        return;
-    }
     for file in ["blackhole.yml", "overrides.yml", "implicit-tls.yml"] {
         let text = printed(file);
         let copy = temporary(&text);

@@ -124,9 +124,6 @@ async fn responses_match_alertmanager() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_real_alertmanager_gives_the_expected_responses() {
-    if !Release::Newest.has("the current error messages", 33) {
-        return;
-    }
     let peer =
         Alertmanager::start(Release::Newest, "route: { receiver: x }\nreceivers: [{ name: x }]\n")
             .await;

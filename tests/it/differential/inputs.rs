@@ -160,9 +160,6 @@ async fn compare_queries(generator: &mut Generator, theirs: &Server, ours: &Serv
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn generated_requests_mean_the_same_as_in_alertmanager() {
-    if !Release::Newest.has("the current API", 33) {
-        return;
-    }
     let alertmanager = Alertmanager::start(Release::Newest, CONFIG).await;
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     let [mut theirs, mut ours] = [alertmanager.port(), tocsin.port()]

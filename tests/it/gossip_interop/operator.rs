@@ -119,9 +119,7 @@ impl Pod {
             let silences = self.root.path().join("alertmanager/silences").metadata();
             assert_eq!(silences.expect("a state file").uid(), 1000);
         }
-        let has_names = Release::Newest.has("--cluster.peer-name", 30);
-        let known = ARGUMENTS.iter().filter(|argument| has_names || !argument.contains("POD_NAME"));
-        let arguments = known.map(|argument| {
+        let arguments = ARGUMENTS.iter().map(|argument| {
             argument
                 .replace("$(POD_IP)", &pod_ip(self.index))
                 .replace("$(POD_NAME)", &format!("alertmanager-main-{}", self.index))

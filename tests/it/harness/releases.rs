@@ -55,12 +55,21 @@ pub(crate) fn program(package: &str, version: &str, name: &str) -> PathBuf {
     found.unwrap_or_else(|| panic!("no {package} {version}* with {name} in TOCSIN_PEERS"))
 }
 
-/// Every real Alertmanager, oldest first.
+/// The tests expect the API, config keys and error messages of Alertmanager 0.`REFERENCE_MINOR`.
+const REFERENCE_MINOR: u32 = 33;
+
+/// Every real Alertmanager, oldest first. Fails if even the newest is too old to compare with.
 pub(crate) fn alertmanagers() -> &'static [Package] {
     static ALL: LazyLock<Vec<Package>> = LazyLock::new(|| {
         let all = Package::all("prometheus-alertmanager");
         let [oldest, middle, newest] = Release::ALL.map(|release| &release.among(&all).version);
         announce(&format!("Alertmanagers: oldest {oldest}, middle {middle}, newest {newest}"));
+        assert!(
+            Release::Newest.among(&all).is_since(REFERENCE_MINOR),
+            "the tests need Alertmanager 0.{REFERENCE_MINOR} or later, but the newest in {} is \
+             {newest}: delete that directory and run tests/peers.sh",
+            peers_directory().display()
+        );
         all
     });
     &ALL
@@ -100,14 +109,5 @@ impl Release {
 
     pub(crate) fn amtool(self) -> PathBuf {
         self.package().program("amtool")
-    }
-
-    /// Returns false, and says so, if this Alertmanager predates a `feature` of 0.`minor`.
-    pub(crate) fn has(self, feature: &str, minor: u32) -> bool {
-        let package = self.package();
-        if !package.is_since(minor) {
-            announce(&format!("NOT COMPARED: Alertmanager {} lacks {feature}", package.version));
-        }
-        package.is_since(minor)
     }
 }
