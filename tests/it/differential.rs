@@ -21,20 +21,19 @@ use processes::Program;
 use script::Script;
 use transcript::Transcript;
 
-use crate::harness::Release;
 
 /// The scripts that CI runs against real processes. They cover what the virtual-time run leaves
 /// out: gossip, flags, the HTTP server, reading files on reload, the journal and real timers.
 const SUBSET: [&str; 9] = [
-    "add_silence",
-    "cluster_deduplication",
+    "classic_mode",
+    "cluster_of_three",
     "empty_labels",
-    "filter_alerts",
-    "prefix",
+    "hanging_receiver",
+    "queries",
     "reload_bad",
     "reload_group_by",
     "restart_silence",
-    "webhook_timeout",
+    "route_prefix",
 ];
 
 /// How many scripts the long tests run at once.
