@@ -22,108 +22,135 @@ fn by(names: &[&str]) -> Option<GroupBy> {
 }
 
 fn tree() -> RouteTree {
-    let plain_root =
-        RouteDefinition { receiver: Some(Arc::from("notify-def")), ..RouteDefinition::default() };
-    let definitions = vec![
-        plain_root,
-        child(0, &["owner=team-A"], Some("notify-A")),
-        RouteDefinition {
-            group_by: Some(GroupBy::All),
-            ..child(1, &["env=testing"], Some("notify-testing"))
-        },
-        RouteDefinition {
-            group_wait: Some(secs(60)),
-            continues: true,
-            ..child(1, &["env=production"], Some("notify-productionA"))
-        },
-        RouteDefinition {
-            group_wait: Some(secs(30)),
-            group_interval: Some(secs(300)),
-            repeat_interval: Some(secs(3600)),
-            group_by: by(&["job"]),
-            ..child(1, &["job=~^(?:.*)$", "env=~^(?:produ.*)$"], Some("notify-productionB"))
-        },
-        RouteDefinition {
-            group_by: by(&["foo", "bar"]),
-            group_wait: Some(secs(120)),
-            ..child(0, &["owner=~^(?:team-(B|C))$"], Some("notify-BC"))
-        },
-        RouteDefinition { group_by: by(&["role"]), ..child(0, &["group_by=role"], None) },
-        child(6, &["env=testing"], Some("notify-testing")),
-        RouteDefinition { group_wait: Some(secs(120)), ..child(7, &["wait=long"], None) },
+    let mut routes = vec![
+        child(0, &[], Some("inbox")),
+        child(0, &["audit!="], Some("archive")),
+        child(0, &["tier=storage"], Some("storage")),
+        child(2, &["site!~lab.*", "impact=~high|total"], Some("storage-pager")),
+        child(3, &["volume="], None),
+        child(2, &["impact=total"], Some("director")),
+        child(2, &["impact=~.+"], None),
+        child(0, &["tier=~storage|edge"], Some("network")),
+        child(0, &["site=oslo"], None),
+        child(8, &[], Some("oslo")),
     ];
-    RouteTree::new(&definitions).unwrap()
+    routes[0].group_by = by(&["alertname"]);
+    routes[0].group_wait = Some(secs(1));
+    routes[1].continues = true;
+    routes[1].group_by = by(&[]);
+    routes[2].group_by = by(&["volume", "site"]);
+    routes[2].group_wait = Some(secs(3));
+    routes[3].continues = true;
+    routes[4].group_by = Some(GroupBy::All);
+    routes[4].group_wait = Some(secs(5));
+    routes[6].group_wait = Some(secs(7));
+    routes[8].group_wait = Some(secs(9));
+    RouteTree::new(&routes).unwrap()
 }
 
-#[test]
-fn matches_routes_depth_first_and_in_order() {
+/// The receiver, `group_wait` and group key of each route of [`tree`] that matches the alert `Slow`
+/// with these other labels.
+///
+/// The expected receivers and their order come from `amtool config routes test` 0.33.1. The delays
+/// and keys are those of the webhooks that Alertmanager 0.33.1 sent for the same tree.
+fn routed(others: &str) -> Vec<String> {
     let tree = tree();
-    let a = "{}/{owner=\"team-A\"}";
-    let role = "{}/{group_by=\"role\"}";
-    type Case<'a> = (&'a [(&'a str, &'a str)], Vec<(String, &'a str, u64)>);
-    let cases: [Case<'_>; 8] = [
-        (&[("owner", "team-A")], vec![(a.to_owned(), "notify-A", 30)]),
-        (&[("owner", "team-A"), ("env", "unset")], vec![(a.to_owned(), "notify-A", 30)]),
-        (
-            &[("owner", "team-C")],
-            vec![("{}/{owner=~\"^(?:team-(B|C))$\"}".to_owned(), "notify-BC", 120)],
-        ),
-        (
-            &[("owner", "team-A"), ("env", "testing")],
-            vec![(format!("{a}/{{env=\"testing\"}}"), "notify-testing", 30)],
-        ),
-        (
-            &[("owner", "team-A"), ("env", "production")],
-            vec![
-                (format!("{a}/{{env=\"production\"}}"), "notify-productionA", 60),
-                (
-                    format!("{a}/{{env=~\"^(?:produ.*)$\",job=~\"^(?:.*)$\"}}"),
-                    "notify-productionB",
-                    30,
-                ),
-            ],
-        ),
-        (&[("group_by", "role")], vec![(role.to_owned(), "notify-def", 30)]),
-        (
-            &[("group_by", "role"), ("env", "testing"), ("wait", "long")],
-            vec![(format!("{role}/{{env=\"testing\"}}/{{wait=\"long\"}}"), "notify-testing", 120)],
-        ),
-        (&[("owner", "nobody")], vec![("{}".to_owned(), "notify-def", 30)]),
-    ];
-    for (pairs, expected) in cases {
-        let found: Vec<(String, &str, u64)> = tree
-            .matching(&labels(pairs))
-            .into_iter()
-            .filter_map(|index| tree.get(index))
-            .map(|route| {
-                let options = &route.options;
-                (route.key.to_string(), &*options.receiver, options.group_wait.as_secs())
-            })
-            .collect();
-        assert_eq!(found, expected, "{pairs:?}");
+    let mut pairs = vec![("alertname", "Slow")];
+    pairs.extend(others.split_whitespace().map(|pair| pair.split_once('=').unwrap()));
+    let alert = labels(&pairs);
+    let mut lines = Vec::new();
+    for index in tree.matching(&alert) {
+        let route = tree.get(index).unwrap();
+        let key = group_key(&route.key, &route.options.group_labels(&alert));
+        lines.push(format!("{} {:?} {key}", route.options.receiver, route.options.group_wait));
     }
+    lines
 }
 
 #[test]
-fn children_inherit_unset_options() {
-    let tree = tree();
-    let options: Vec<&GroupBy> = tree.iter().map(|route| &route.options.group_by).collect();
-    assert_eq!(*options[0], GroupBy::Labels(Vec::new()));
-    assert_eq!(*options[2], GroupBy::All);
-    assert_eq!(*options[8], GroupBy::Labels(vec!["role".into()]));
+fn a_route_keeps_the_alerts_that_no_child_matches() {
+    assert_eq!(routed(""), [r#"inbox 1s {}:{alertname="Slow"}"#]);
+    assert_eq!(
+        routed("tier=storage volume=v1"),
+        [r#"storage 3s {}/{tier="storage"}:{volume="v1"}"#]
+    );
+}
 
-    let all = RouteDefinition { group_by: Some(GroupBy::All), ..root(&[]) };
-    let definitions = [
-        all,
-        child(0, &["a=1"], None),
-        RouteDefinition { group_by: by(&[]), ..child(0, &["a=2"], None) },
-        RouteDefinition { group_by: by(&["b"]), ..child(0, &["a=3"], None) },
+#[test]
+fn the_first_matching_sibling_ends_the_search() {
+    assert_eq!(
+        routed("tier=edge site=oslo"),
+        [r#"network 1s {}/{tier=~"storage|edge"}:{alertname="Slow"}"#]
+    );
+    assert_eq!(
+        routed("tier=storage volume=v1 site=lab2 impact=total"),
+        [r#"director 3s {}/{tier="storage"}/{impact="total"}:{site="lab2", volume="v1"}"#]
+    );
+}
+
+#[test]
+fn continue_adds_later_siblings_but_not_the_parent() {
+    let archive = r#"archive 1s {}/{audit!=""}:{}"#;
+    assert_eq!(routed("audit=pci"), [archive]);
+    assert_eq!(
+        routed("audit=pci tier=edge"),
+        [archive, r#"network 1s {}/{tier=~"storage|edge"}:{alertname="Slow"}"#]
+    );
+    assert_eq!(
+        routed("tier=storage volume=v1 site=rome impact=high"),
+        [
+            r#"storage-pager 3s {}/{tier="storage"}/{impact=~"high|total",site!~"lab.*"}:{site="rome", volume="v1"}"#,
+            r#"storage 7s {}/{tier="storage"}/{impact=~".+"}:{site="rome", volume="v1"}"#,
+        ]
+    );
+}
+
+#[test]
+fn continue_applies_when_a_child_took_the_alert() {
+    assert_eq!(
+        routed("tier=storage site=oslo impact=total audit=pci"),
+        [
+            r#"archive 1s {}/{audit!=""}:{}"#,
+            r#"storage-pager 5s {}/{tier="storage"}/{impact=~"high|total",site!~"lab.*"}/{volume=""}:{alertname="Slow", audit="pci", impact="total", site="oslo", tier="storage"}"#,
+            r#"director 3s {}/{tier="storage"}/{impact="total"}:{site="oslo"}"#,
+        ]
+    );
+}
+
+#[test]
+fn a_regex_must_match_the_whole_value() {
+    assert_eq!(
+        routed("tier=storage volume=v1 impact=highest"),
+        [r#"storage 7s {}/{tier="storage"}/{impact=~".+"}:{volume="v1"}"#]
+    );
+    assert_eq!(
+        routed("tier=edge2 site=oslo"),
+        [r#"oslo 9s {}/{site="oslo"}/{}:{alertname="Slow"}"#]
+    );
+}
+
+#[test]
+fn each_option_comes_from_the_nearest_route_that_sets_it() {
+    let mut routes = vec![
+        child(0, &[], Some("inbox")),
+        child(0, &["tier=edge"], None),
+        child(1, &["site=oslo"], None),
+        child(2, &["impact=low"], None),
     ];
-    let tree = RouteTree::new(&definitions).unwrap();
-    let group_by: Vec<GroupBy> = tree.iter().map(|route| route.options.group_by.clone()).collect();
-    let labels =
-        |names: &[&str]| GroupBy::Labels(names.iter().map(|name| (*name).into()).collect());
-    assert_eq!(group_by, [GroupBy::All, GroupBy::All, labels(&[]), labels(&["b"])]);
+    routes[1].group_by = Some(GroupBy::All);
+    routes[1].group_interval = Some(secs(40));
+    routes[2].repeat_interval = Some(secs(900));
+    routes[3].group_by = by(&["site"]);
+    routes[3].group_interval = Some(secs(50));
+    let tree = RouteTree::new(&routes).unwrap();
+    let options = |index| {
+        let options = &tree.get(index).unwrap().options;
+        let timers = [options.group_wait, options.group_interval, options.repeat_interval];
+        (Some(options.group_by.clone()), timers.map(|timer| timer.as_secs()))
+    };
+    assert_eq!(options(0), (by(&[]), [30, 300, 14_400]));
+    assert_eq!(options(2), (Some(GroupBy::All), [30, 40, 900]));
+    assert_eq!(options(3), (by(&["site"]), [30, 50, 900]));
 }
 
 #[test]
@@ -151,30 +178,20 @@ fn time_intervals_are_not_inherited_and_labels_are_merged() {
 }
 
 #[test]
-fn ids_contain_the_index_among_siblings() {
+fn routes_with_the_same_key_have_different_ids() {
     let definitions = [
         root(&[]),
-        child(0, &["foo=bar"], None),
-        child(1, &["bar=baz"], None),
-        child(0, &["foo=bar"], None),
-        child(3, &["bar=baz"], None),
-        child(3, &["qux=corge"], None),
-        child(0, &["corge!~[0-9]+", "a!=b"], None),
+        child(0, &[], None),
+        child(0, &["tier=edge"], None),
+        child(2, &[], None),
+        child(2, &[], None),
     ];
     let tree = RouteTree::new(&definitions).unwrap();
-    let ids: Vec<&str> = tree.iter().map(|route| &*route.id).collect();
-    assert_eq!(
-        ids,
-        [
-            "{}",
-            "{}/{foo=\"bar\"}/0",
-            "{}/{foo=\"bar\"}/0/{bar=\"baz\"}/0",
-            "{}/{foo=\"bar\"}/1",
-            "{}/{foo=\"bar\"}/1/{bar=\"baz\"}/0",
-            "{}/{foo=\"bar\"}/1/{qux=\"corge\"}/1",
-            "{}/{a!=\"b\",corge!~\"[0-9]+\"}/2",
-        ]
-    );
+    let first = tree.get(3).unwrap();
+    let second = tree.get(4).unwrap();
+    assert_eq!(first.key, second.key);
+    assert_eq!(&*first.id, r#"{}/{tier="edge"}/1/{}/0"#);
+    assert_eq!(&*second.id, r#"{}/{tier="edge"}/1/{}/1"#);
 }
 
 #[test]
