@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::sim::{START as NOW, labels, matcher, plan, root, secs};
 use crate::engine::{InhibitRuleDefinition, Inhibitor, Plan};
-use crate::model::{Alert, AlertId, LabelSet};
+use crate::model::{Alert, AlertId, Fingerprint, LabelSet};
 
 fn rule(source: &[&str], target: &[&str], equal: &[&str]) -> InhibitRuleDefinition {
     InhibitRuleDefinition {
@@ -59,64 +59,67 @@ impl World {
 }
 
 #[test]
-fn a_target_is_inhibited_while_a_source_with_equal_labels_fires() {
-    let mut world = World::new(vec![rule(&["s=1"], &["t=1"], &["e"])]);
-    assert!(world.inhibitors(&[("t", "1"), ("e", "f")]).is_empty());
-    let source = [("s", "1"), ("e", "f")];
-    let id = world.fire(&source);
-    let fingerprint = crate::model::Fingerprint::of(&labels(&source)).to_string();
-    assert_eq!(world.inhibitors(&[("t", "1"), ("e", "f")]), [fingerprint]);
-    assert!(world.inhibitors(&[("t", "1"), ("e", "g")]).is_empty());
-    assert!(world.inhibitors(&[("s", "1"), ("e", "f")]).is_empty());
-    world.put(id, &source, false);
-    assert!(world.inhibitors(&[("t", "1"), ("e", "f")]).is_empty());
+fn a_source_inhibits_only_its_own_targets_and_only_while_it_fires() {
+    let mut world = World::new(vec![rule(&["layer=power"], &["layer=server"], &["room"])]);
+    let east = [("layer", "power"), ("room", "east")];
+    let west = [("layer", "power"), ("room", "west")];
+    let east_id = world.fire(&east);
+    world.fire(&west);
+    let fingerprint = |pairs| Fingerprint::of(&labels(pairs)).to_string();
+    let server = |room| [("layer", "server"), ("room", room)];
+    assert_eq!(world.inhibitors(&server("east")), [fingerprint(&east)]);
+    assert!(world.inhibitors(&server("cellar")).is_empty());
+    assert!(world.inhibitors(&[("layer", "door"), ("room", "east")]).is_empty());
+    world.put(east_id, &east, false);
+    assert!(world.inhibitors(&server("east")).is_empty());
+    assert_eq!(world.inhibitors(&server("west")), [fingerprint(&west)]);
 }
 
 #[test]
-fn a_missing_label_equals_an_empty_one() {
-    let mut world = World::new(vec![rule(&["s=1"], &["t=1"], &["e", "f"])]);
-    world.fire(&[("s", "1"), ("f", "x")]);
-    assert_eq!(world.inhibitors(&[("t", "1"), ("f", "x")]).len(), 1);
-    assert!(world.inhibitors(&[("t", "1"), ("f", "x"), ("e", "y")]).is_empty());
-    let mut world = World::new(vec![rule(&["s=1"], &["t=1"], &[])]);
-    world.fire(&[("s", "1"), ("f", "x")]);
-    assert_eq!(world.inhibitors(&[("t", "1"), ("anything", "else")]).len(), 1);
+fn a_label_of_equal_may_be_missing_on_both_sides_but_not_on_one() {
+    let mut world = World::new(vec![rule(&["layer=power"], &["layer=server"], &["room", "rack"])]);
+    world.fire(&[("layer", "power"), ("room", "east")]);
+    assert_eq!(world.inhibitors(&[("layer", "server"), ("room", "east")]).len(), 1);
+    assert!(world.inhibitors(&[("layer", "server"), ("room", "east"), ("rack", "r1")]).is_empty());
+    assert!(world.inhibitors(&[("layer", "server")]).is_empty());
 }
 
 #[test]
-fn two_sided_alerts_do_not_inhibit_each_other_or_themselves() {
-    let mut world = World::new(vec![rule(&["s=1"], &["t=1"], &["e"])]);
-    let two_sided = [("s", "1"), ("t", "1"), ("e", "f")];
-    world.fire(&two_sided);
-    assert!(world.inhibitors(&two_sided).is_empty());
-    assert_eq!(world.inhibitors(&[("t", "1"), ("e", "f")]).len(), 1);
-    // A source that is not also a target inhibits it.
-    world.fire(&[("s", "1"), ("e", "f")]);
-    assert_eq!(world.inhibitors(&two_sided).len(), 1);
-    // An empty rule has only two-sided alerts.
+fn alerts_that_match_both_sides_do_not_inhibit_each_other_or_themselves() {
+    let mut world = World::new(vec![rule(&["layer=~power|switch"], &["layer!=power"], &[])]);
+    let core = [("layer", "switch"), ("name", "core")];
+    world.fire(&core);
+    world.fire(&[("layer", "switch"), ("name", "spare")]);
+    assert!(world.inhibitors(&core).is_empty());
+    assert_eq!(world.inhibitors(&[("layer", "server")]).len(), 2);
+    world.fire(&[("layer", "power")]);
+    assert_eq!(world.inhibitors(&core).len(), 1);
+}
+
+#[test]
+fn a_rule_without_matchers_inhibits_nothing() {
     let mut world = World::new(vec![rule(&[], &[], &[])]);
-    world.fire(&[("a", "b")]);
-    assert!(
-        world.inhibitors(&[("a", "b")]).is_empty() && world.inhibitors(&[("c", "d")]).is_empty()
-    );
+    world.fire(&[("layer", "power")]);
+    assert!(world.inhibitors(&[("layer", "power")]).is_empty());
+    assert!(world.inhibitors(&[("layer", "server")]).is_empty());
 }
 
 #[test]
 fn every_source_counts_and_resolving_one_keeps_the_others() {
     let mut world = World::new(vec![
-        rule(&["s=1"], &["t=1"], &["e"]),
-        rule(&["s=~2|3"], &["t!="], &[]),
-        rule(&["s=1"], &["t=~.+"], &[]),
+        rule(&["layer=power"], &["layer=server"], &["room"]),
+        rule(&["hazard=~fire|flood"], &["layer!="], &[]),
+        rule(&["layer=power"], &["layer=~s.+"], &[]),
     ]);
-    let first = world.fire(&[("s", "1"), ("e", "f"), ("n", "1")]);
-    world.fire(&[("s", "1"), ("e", "f"), ("n", "2")]);
-    world.fire(&[("s", "3")]);
-    let target = [("t", "1"), ("e", "f")];
+    let feed = |name| [("layer", "power"), ("room", "east"), ("feed", name)];
+    let mains = world.fire(&feed("mains"));
+    let battery = world.fire(&feed("battery"));
+    world.fire(&[("hazard", "flood")]);
+    let target = [("layer", "server"), ("room", "east")];
     assert_eq!(world.inhibitors(&target).len(), 3, "each once, although two rules match it");
-    world.put(first, &[("s", "1"), ("e", "f"), ("n", "1")], false);
+    world.put(mains, &feed("mains"), false);
     assert_eq!(world.inhibitors(&target).len(), 2);
-    let set = labels(&[("s", "1"), ("e", "f"), ("n", "2")]);
-    world.inhibitor.forget(&world.plan, AlertId(2), &set);
+    world.inhibitor.forget(&world.plan, AlertId(battery), &labels(&feed("battery")));
     assert_eq!(world.inhibitors(&target).len(), 1);
 }
 

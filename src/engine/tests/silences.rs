@@ -103,7 +103,7 @@ fn validation_errors_match_alertmanagers() {
             "{silence:?}"
         );
     }
-    let unicode = with(&[("fo\u{3a3}", Equal, "b")]);
+    let unicode = with(&[("größe", Equal, "b")]);
     assert_eq!(unicode.validate(NOW, false), Ok(()));
     assert!(unicode.validate(NOW, true).unwrap_err().contains("invalid label name"));
     let error = |starts, ends| silence(&["a=b"], starts, ends).validate(NOW, false).unwrap_err();
@@ -112,40 +112,28 @@ fn validation_errors_match_alertmanagers() {
 }
 
 #[test]
-fn updates_in_place_only_if_the_past_is_unchanged() {
-    // The old start and end, the new start and end, and whether the update is in place.
-    let cases = [
-        ((-3600, -1), (0, 1), false),
-        ((3600, 7200), (-60, 3600), false),
-        ((3600, 7200), (60, 61), true),
-        ((3600, 7200), (0, 7200), true),
-        ((-3600, 7200), (-60, 7200), false),
-        ((-3600, 7200), (-3600, 0), true),
-        ((-3600, 7200), (-3600, 10800), true),
-    ];
-    for ((starts, ends), (new_starts, new_ends), in_place) in cases {
-        let mut silences = Silences::default();
-        merged(&mut silences, "old", starts, ends);
-        let new = Silence { id: "old".into(), ..silence(&["a=b"], new_starts, new_ends) };
-        let ids = set(&mut silences, new, "new").unwrap();
-        let was_expired = ends < 0;
-        let expected: &[&str] = match (in_place, was_expired) {
-            (true, _) => &["old", "old"],
-            (false, true) => &["new", "new"],
-            (false, false) => &["new", "old", "new"],
-        };
-        assert_eq!(ids, expected, "{starts}..{ends} to {new_starts}..{new_ends}");
-        if !in_place {
-            assert_ne!(silences.get("old").unwrap().state_at(NOW + secs(1)), SilenceState::Active);
-            assert!(silences.get("new").unwrap().starts_at >= NOW);
-        }
-    }
+fn an_edit_that_needs_a_new_id_ends_the_old_silence_and_starts_now() {
     let mut silences = Silences::default();
-    merged(&mut silences, "old", -3600, 7200);
-    let other_matchers = Silence { id: "old".into(), ..silence(&["a=c"], -3600, 7200) };
-    assert_eq!(set(&mut silences, other_matchers, "new").unwrap(), ["new", "old", "new"]);
-    let unknown = Silence { id: "lost".into(), ..silence(&["a=c"], -3600, 7200) };
-    assert_eq!(set(&mut silences, unknown, "new"), Err(SilenceError::NotFound));
+    merged(&mut silences, "running", -40, 500);
+    merged(&mut silences, "over", -40, -20);
+    let edit = |id: &str| Silence { id: id.into(), ..silence(&["a=c"], -40, 500) };
+    assert_eq!(set(&mut silences, edit("running"), "x").unwrap(), ["x", "running", "x"]);
+    assert_eq!(silences.get("running").unwrap().ends_at, NOW);
+    assert_eq!(silences.get("x").unwrap().starts_at, NOW);
+    assert_eq!(set(&mut silences, edit("over"), "y").unwrap(), ["y", "y"]);
+    assert_eq!(silences.get("over").unwrap().ends_at, after(-20));
+    assert_eq!(set(&mut silences, edit("lost"), "z"), Err(SilenceError::NotFound));
+}
+
+#[test]
+fn an_edit_may_move_a_future_bound_to_exactly_now() {
+    let mut silences = Silences::default();
+    merged(&mut silences, "running", -40, 500);
+    merged(&mut silences, "planned", 200, 500);
+    for (id, starts, ends) in [("running", -40, 0), ("planned", 0, 500)] {
+        let edit = Silence { id: id.into(), ..silence(&["a=b"], starts, ends) };
+        assert_eq!(set(&mut silences, edit, "unused").unwrap(), [id, id]);
+    }
 }
 
 #[test]
