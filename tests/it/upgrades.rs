@@ -2,6 +2,7 @@
 //! has the scenarios that wrote them.
 
 mod history;
+mod main_mode;
 mod unreadable;
 mod virtual_time;
 
@@ -10,9 +11,14 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::harness::{MockServer, Sink, Tocsin, TocsinBuilder, ago, eventually, ok};
+use crate::harness::{
+    MockServer, Sink, Tocsin, TocsinBuilder, ago, eventually, in_own_network, ok,
+};
 
-const RELEASES: [&str; 4] = ["e485d82", "dd421ce", "fa136ed", "06d56cfd"];
+const RELEASES: [&str; 5] = ["e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7"];
+
+/// Where the receiver listened, since 0.4.0.
+const RECEIVER: &str = "127.0.0.1:9099";
 
 /// The alerts that fire at the end of the `always` scenario.
 const FIRING: [&str; 7] =
@@ -38,6 +44,7 @@ impl Fixture {
         let first = match scenario {
             "escalation" => 2,
             "confirm" => 3,
+            "main" | "silent" => 4,
             _ => 0,
         };
         RELEASES.into_iter().skip(first).flat_map(endings).inspect(|it| println!("{it:?}"))
@@ -240,23 +247,41 @@ async fn the_binary_ends_a_fallback_and_hands_over_its_silence_before_the_alerts
     }
 }
 
+async fn check_confirm_scenario(fixture: Fixture, receiver: Sink) {
+    let alertmanager = Sink::start().await;
+    let mut tocsin = fixture
+        .builder(alertmanager.address().to_string(), &receiver)
+        .file("tocsin.yml", include_str!("../fixtures/releases/receiver-tests.yml"))
+        .flag("--config.file=tocsin.yml")
+        .flag("--delivery.confirm")
+        .start()
+        .await;
+    assert_eq!(tocsin.firing("alertname").await, ["Confirmed", "Overdue"]);
+    resend(&tocsin, &["Confirmed", "Overdue"]).await;
+    let resolve = |name| json!({ "labels": { "alertname": name }, "endsAt": ago(0) });
+    assert_eq!(tocsin.push(&json!([resolve("Confirmed"), resolve("Overdue")])).await, Ok(200));
+    receiver.wait_for_body(|body| body["status"] == "resolved").await;
+    assert_eq!(tocsin.stop().await, Some(0));
+    assert_eq!(notifications(&receiver), ["team resolved Overdue"]);
+}
+
 #[tokio::test]
 async fn the_binary_keeps_an_overdue_alert_and_the_schedule_of_receiver_tests() {
-    for fixture in Fixture::all("confirm") {
-        let (alertmanager, receiver) = (Sink::start().await, Sink::start().await);
-        let mut tocsin = fixture
-            .builder(alertmanager.address().to_string(), &receiver)
-            .file("tocsin.yml", include_str!("../fixtures/releases/receiver-tests.yml"))
-            .flag("--config.file=tocsin.yml")
-            .flag("--delivery.confirm")
-            .start()
-            .await;
-        assert_eq!(tocsin.firing("alertname").await, ["Confirmed", "Overdue"]);
-        resend(&tocsin, &["Confirmed", "Overdue"]).await;
-        let resolve = |name| json!({ "labels": { "alertname": name }, "endsAt": ago(0) });
-        assert_eq!(tocsin.push(&json!([resolve("Confirmed"), resolve("Overdue")])).await, Ok(200));
-        receiver.wait_for_body(|body| body["status"] == "resolved").await;
-        assert_eq!(tocsin.stop().await, Some(0));
-        assert_eq!(notifications(&receiver), ["team resolved Overdue"]);
+    for fixture in Fixture::all("confirm").filter(|fixture| fixture.release == "06d56cfd") {
+        check_confirm_scenario(fixture, Sink::start().await).await;
     }
+}
+
+/// Since 0.4.0 the schedule holds only for the same settings, which include the receiver's address.
+#[tokio::test]
+#[ignore = "needs root"]
+async fn an_overdue_alert_and_the_schedule_are_kept_at_the_same_address() {
+    let name = "an_overdue_alert_and_the_schedule_are_kept_at_the_same_address";
+    in_own_network(module_path!(), name, async {
+        for fixture in Fixture::all("confirm").filter(|fixture| fixture.release != "06d56cfd") {
+            let receiver = Sink::start_at(RECEIVER.parse().expect("an address")).await;
+            check_confirm_scenario(fixture, receiver).await;
+        }
+    })
+    .await;
 }

@@ -40,8 +40,8 @@ fn open(storage: &Path) -> History {
 
 #[tokio::test]
 async fn every_row_is_kept_and_every_notification_is_named() {
-    let fixtures =
-        ["always", "fallback", "escalation", "confirm"].into_iter().flat_map(Fixture::all);
+    let scenarios = ["always", "fallback", "escalation", "confirm", "main", "silent"];
+    let fixtures = scenarios.into_iter().flat_map(Fixture::all);
     let (mut named, mut versions) = (0, Vec::new());
     // The first release had no history.
     for fixture in fixtures.filter(|fixture| fixture.release != "e485d82") {

@@ -1,0 +1,142 @@
+//! Data written with `--prometheus.url`. It holds addresses, so these tests listen at the same ones
+//! in a network of their own.
+
+use serde_json::{Value, json};
+
+use super::{Fixture, RECEIVER, notifications, resend, text};
+use crate::harness::{Prometheus, Sink, Tocsin, TocsinBuilder, ago, eventually, in_own_network};
+
+const PROMETHEUS: &str = "127.0.0.1:9090";
+const ALERTMANAGER: &str = "127.0.0.1:9093";
+const STORM_SIZE: usize = 40;
+
+/// tocsin after the upgrade, with the fixture's config. Its Alertmanager accepts every alert, so
+/// only the stored data can make it page.
+struct Upgraded {
+    tocsin: Tocsin,
+    alertmanager: Sink,
+    receiver: Sink,
+}
+
+impl Upgraded {
+    async fn start(fixture: Fixture) -> Self {
+        let alertmanager = Sink::start_at(ALERTMANAGER.parse().expect("an address")).await;
+        let receiver = Sink::start_at(RECEIVER.parse().expect("an address")).await;
+        let config = include_str!("../../fixtures/releases/alertmanager.yml")
+            .replace("routes: []", "routes: [{receiver: database, matchers: [alertname=Moved]}]")
+            .replace("RECEIVER", RECEIVER);
+        let builder = TocsinBuilder::new(&config)
+            .flag(format!("--prometheus.url=http://{PROMETHEUS}"))
+            .flag("--prometheus.poll-interval=2s")
+            .flag("--delivery.must-page=severity=\"critical\"")
+            .flag("--delivery.fallback-after=1h")
+            .flag("--data.retention=36500d");
+        fixture.unpack(builder.directory());
+        Self { tocsin: builder.start().await, alertmanager, receiver }
+    }
+
+    /// Waits for the resolve of an alert, which must have the key under which the release paged it.
+    async fn wait_for_resolve(&self, name: &str) {
+        let keys = std::fs::read(self.tocsin.directory().join("group-keys.json"));
+        let keys: Value = serde_json::from_slice(&keys.expect("the group keys")).expect("JSON");
+        let resolve = eventually(&format!("the resolve of {name}"), || async {
+            self.receiver.bodies().into_iter().find(|body| {
+                body["status"] == "resolved" && body["groupLabels"]["alertname"] == name
+            })
+        })
+        .await;
+        assert_eq!(text(&resolve["groupKey"]), text(&keys[name]));
+    }
+}
+
+/// Prometheus stays down, so the Alertmanager is known only from the data.
+async fn check_main_scenario(fixture: Fixture) {
+    let mut site = Upgraded::start(fixture).await;
+    let storm: Vec<String> = (0..STORM_SIZE).map(|number| format!("Storm{number:02}")).collect();
+    let mut names = vec!["Confirmed", "Overdue"];
+    names.extend(storm.iter().map(String::as_str));
+    resend(&site.tocsin, &names).await;
+    eventually("the storm is delivered", || async {
+        (site.receiver.count() >= STORM_SIZE).then_some(())
+    })
+    .await;
+
+    let new = json!([{ "labels": { "alertname": "New" } }]);
+    assert_eq!(site.tocsin.push(&new).await, Ok(200));
+    site.alertmanager.wait_for_body(|body| body.to_string().contains("\"New\"")).await;
+
+    let resolve =
+        |name| json!({ "labels": { "alertname": name, "severity": "critical" }, "endsAt": ago(0) });
+    assert_eq!(site.tocsin.push(&json!([resolve("Confirmed"), resolve("Overdue")])).await, Ok(200));
+    site.wait_for_resolve("Overdue").await;
+
+    // The receiver `database` has been sent nothing but the release's drill.
+    let check = site.tocsin.printed(&["check"]).await;
+    assert!(check.contains("✓ Receivers") && check.contains("database (webhook)"), "{check}");
+
+    assert_eq!(site.tocsin.stop().await, Some(0));
+    let mut expected: Vec<String> =
+        storm.iter().map(|name| format!("team firing {name}")).collect();
+    expected.push("team resolved Overdue".to_owned());
+    assert_eq!(notifications(&site.receiver), expected);
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn incidents_a_storm_the_alertmanagers_and_the_drill_are_kept() {
+    let name = "incidents_a_storm_the_alertmanagers_and_the_drill_are_kept";
+    in_own_network(module_path!(), name, async {
+        for fixture in Fixture::all("main") {
+            check_main_scenario(fixture).await;
+        }
+    })
+    .await;
+}
+
+async fn check_silent_scenario(fixture: Fixture) {
+    let mut site = Upgraded::start(fixture).await;
+    let static_configs = json!([{ "targets": [ALERTMANAGER, site.tocsin.address()] }]);
+    let config = json!({
+        "global": { "evaluation_interval": "1s", "external_labels": { "site": "eu" } },
+        "rule_files": ["rules.yml"],
+        "alerting": { "alertmanagers": [{ "static_configs": static_configs }] },
+    });
+    let flags = [
+        format!("--web.listen-address={PROMETHEUS}"),
+        "--web.external-url=http://prometheus.example:9090".to_owned(),
+        "--rules.alert.resend-delay=5s".to_owned(),
+    ];
+    // The Alertmanager has restarted, so it gets no resolve until Watchdog has been resent.
+    let rules = "groups: [{name: all, rules: [{alert: Watchdog, expr: vector(1)}]}]";
+    let mut prometheus = Prometheus::start_with("3.", &config.to_string(), rules, &flags).await;
+    site.wait_for_resolve("RuleEngineSilent").await;
+
+    let labels = json!({
+        "alertname": "RuleEngineSilent",
+        "rule_engine": "http://prometheus.example:9090",
+        "severity": "critical",
+        "site": "eu",
+    });
+    eventually("the Alertmanager gets the resolve, with the release's labels", || async {
+        site.alertmanager
+            .accepted()
+            .into_iter()
+            .find(|alert| alert["labels"] == labels && text(&alert["endsAt"]) < ago(-1).as_str())
+    })
+    .await;
+    assert_eq!(site.tocsin.stop().await, Some(0));
+    prometheus.kill().await;
+    assert_eq!(notifications(&site.receiver), ["team resolved RuleEngineSilent"]);
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn rule_engine_silent_is_resolved_when_prometheus_returns() {
+    let name = "rule_engine_silent_is_resolved_when_prometheus_returns";
+    in_own_network(module_path!(), name, async {
+        for fixture in Fixture::all("silent") {
+            check_silent_scenario(fixture).await;
+        }
+    })
+    .await;
+}
