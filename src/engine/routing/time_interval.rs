@@ -107,19 +107,20 @@ mod tests {
 
     #[test]
     fn times_of_day_exclude_their_end() {
-        let office = TimeInterval {
-            times: Some(vec![TimeRange { start: 9 * 60, end: 17 * 60 }]),
-            weekdays: ranges(&[(1, 5)]),
+        let backups = TimeInterval {
+            times: Some(vec![TimeRange { start: 2 * 60 + 15, end: 3 * 60 + 45 }]),
+            weekdays: ranges(&[(3, 4)]),
             ..TimeInterval::default()
         };
+        // 2027-01-13 is a Wednesday.
         for (time, expected) in [
-            ("2020-05-04T09:00:00Z", true),
-            ("2020-05-04T08:59:59Z", false),
-            ("2020-05-04T16:59:59Z", true),
-            ("2020-05-04T17:00:00Z", false),
-            ("2020-05-10T12:00:00Z", false),
+            ("2027-01-13T02:14:59Z", false),
+            ("2027-01-13T02:15:00Z", true),
+            ("2027-01-14T03:44:59Z", true),
+            ("2027-01-14T03:45:00Z", false),
+            ("2027-01-15T03:00:00Z", false),
         ] {
-            assert_eq!(contains(&office, time), expected, "{time}");
+            assert_eq!(contains(&backups, time), expected, "{time}");
         }
     }
 
@@ -166,15 +167,15 @@ mod tests {
 
     #[test]
     fn a_location_sets_the_time_zone() {
-        let sydney = TimeInterval {
-            times: Some(vec![TimeRange { start: 9 * 60, end: 10 * 60 }]),
-            weekdays: ranges(&[(2, 2)]),
-            location: Some("Australia/Sydney".to_owned()),
+        let halifax = TimeInterval {
+            times: Some(vec![TimeRange { start: 22 * 60, end: 23 * 60 }]),
+            weekdays: ranges(&[(3, 3)]),
+            location: Some("America/Halifax".to_owned()),
             ..TimeInterval::default()
         };
-        assert!(contains(&sydney, "2020-11-02T22:30:00Z"), "Tuesday 09:30 in summer time");
-        assert!(!contains(&sydney, "2020-11-02T23:30:00Z"));
-        assert!(contains(&sydney, "2020-07-06T23:30:00Z"), "Tuesday 09:30 in winter time");
+        assert!(contains(&halifax, "2025-01-16T02:30:00Z"), "Wednesday 22:30 in winter time");
+        assert!(!contains(&halifax, "2025-07-17T02:30:00Z"));
+        assert!(contains(&halifax, "2025-07-17T01:30:00Z"), "Wednesday 22:30 in summer time");
     }
 
     #[test]
