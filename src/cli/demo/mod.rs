@@ -37,6 +37,8 @@ use crate::net::{ClientOptions, HttpClient, ListenAddress, Listener, Request};
 const STAND_INS: SocketAddr = loopback(19093);
 /// The preferred address of tocsin.
 const TOCSIN: SocketAddr = loopback(19095);
+/// `--delivery.pagers`. Every mock is a webhook, so this names the receiver and not a type.
+const PAGERS: &str = "pager/webhook";
 /// Without a terminal, the time allowed for the notifications that the demo waits for.
 const DEADLINE: Duration = Duration::from_secs(120);
 
@@ -97,7 +99,7 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let sidecar = async {
         let _stops_all = stop.drop_guard_ref();
         files::write_sidecar(directory.path(), alertmanager_address.await?, address)?;
-        run_sidecar(options(directory.path()), address, &stand_ins, &stop).await
+        run_sidecar(options(directory.path())?, address, &stand_ins, &stop).await
     };
     let (alertmanager, sidecar) = tokio::join!(alertmanager, sidecar);
     alertmanager.and(sidecar)
@@ -128,10 +130,11 @@ async fn run_sidecar(
     served.and(simulated)
 }
 
-fn options(directory: &Path) -> Options {
-    Options {
+fn options(directory: &Path) -> anyhow::Result<Options> {
+    Ok(Options {
         config_files: ["prometheus.yml", "fallback.yml"].map(|name| directory.join(name)).into(),
         storage_path: directory.join("data"),
+        pagers: Some(PAGERS.parse().map_err(anyhow::Error::msg)?),
         confirm: true,
         confirm_interval: Duration::from_secs(1),
         fallback_after: Duration::from_secs(3),
@@ -142,7 +145,7 @@ fn options(directory: &Path) -> Options {
         // Failures already show in the mocks' output.
         log_level: LogLevel::ERROR,
         ..Options::default()
-    }
+    })
 }
 
 /// Binds tocsin's socket, on a random port if `port` is taken.

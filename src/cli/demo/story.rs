@@ -8,7 +8,7 @@ use http::Method;
 use serde_json::Value;
 
 use super::stand_ins::{PAGER, StandIns};
-use super::{print_line, program, request};
+use super::{PAGERS, print_line, program, request};
 use crate::client::{Client, Endpoint, PushOptions};
 use crate::daemon::clock;
 use crate::model::{Alert, LabelSet, Timestamp};
@@ -24,8 +24,9 @@ pub(super) async fn tell(
     stand_ins: &StandIns,
 ) -> anyhow::Result<()> {
     print_line(&format!(
-        "tocsin is the sidecar of a simulated Prometheus. Its Alertmanager notifies pager and chat,\n\
-         and its own fallback notifies backup. Ctrl-C stops the demo and deletes its files.\n\n\
+        "tocsin is the sidecar of a simulated Prometheus. Its Alertmanager notifies pager and chat.\n\
+         tocsin runs with --delivery.pagers={PAGERS}, and its fallback.yml has one receiver, backup.\n\
+         Ctrl-C stops the demo and deletes its files.\n\n\
          Open http://{tocsin}/ and watch.\n\n1. A drill tests backup."
     ));
     request(tocsin, Method::POST, "/api/v1/check/drill").await?;
