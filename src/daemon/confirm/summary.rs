@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::engine::{ConfirmationCounts, ConfirmationStates, Paging, Plan};
-use crate::model::{Timestamp, Unreceived, printable_line};
+use crate::engine::{
+    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, Paging, Plan,
+};
+use crate::model::{IntegrationId, Timestamp, Unreceived, printable_line};
 
 const NO_PAGER: &str = "--delivery.pagers matches no integration of the Alertmanagers, so tocsin \
     cannot tell which alerts page. `tocsin check` lists their integrations";
@@ -22,16 +24,47 @@ pub(crate) struct Summary {
     /// The Alertmanagers by push URL, each with the reason why it cannot be read.
     pub(crate) logs: BTreeMap<Arc<str>, Option<Arc<str>>>,
     /// Why alerts are unknown although a log is readable.
-    pub(super) other_reasons: Vec<Arc<str>>,
+    pub(crate) other_reasons: Vec<Arc<str>>,
     pub(crate) excludes_all: bool,
     /// The distinct configurations of the Alertmanagers, as last read.
     pub(crate) plans: Vec<Arc<Plan>>,
     /// What pages. It is the same `Arc` until a configuration changes.
     pub(crate) paging: Arc<Paging>,
     pub(crate) unreceived: Vec<Unreceived>,
+    /// The Alertmanagers that have been read.
+    pub(crate) alertmanagers: Vec<AlertmanagerStatus>,
+    /// When each integration last delivered a firing alert.
+    pub(crate) last_pages: BTreeMap<IntegrationId, Timestamp>,
 }
 
 impl Summary {
+    /// `decision` is the last one of the round that began at `read_at`.
+    pub(crate) fn new(read_at: Timestamp, confirmer: &Confirmer, decision: &Decision) -> Self {
+        let states = confirmer.states();
+        let mut other_reasons = states.unknown_reasons();
+        let mut logs = BTreeMap::new();
+        for destination in confirmer.destinations() {
+            logs.insert(destination.url, None);
+        }
+        for (url, reason) in &decision.unreadable {
+            other_reasons.remove(&**reason);
+            logs.insert(Arc::clone(url), Some(reason.clone()));
+        }
+        Self {
+            read_at: Some(read_at),
+            counts: decision.counts,
+            states,
+            logs,
+            other_reasons: other_reasons.into_iter().collect(),
+            excludes_all: confirmer.paging().matches_nothing(),
+            plans: confirmer.paging().plans().cloned().collect(),
+            paging: confirmer.paging(),
+            unreceived: confirmer.unreceived(),
+            alertmanagers: confirmer.alertmanagers(),
+            last_pages: confirmer.last_pages(),
+        }
+    }
+
     pub(super) fn by_state(&self) -> [(&'static str, usize); 7] {
         let counts = &self.counts;
         [

@@ -129,31 +129,21 @@ impl ConfirmTask {
         .await?;
 
         let listings = self.list_all(questions).await?;
-        let (decision, unknown, confirmer) = blocking(move || {
+        let (decision, summary, confirmer) = blocking(move || {
             listings.into_iter().for_each(|(from, alerts)| confirmer.listed(&from, alerts));
-            (confirmer.decide(), confirmer.states().unknown_reasons(), confirmer)
+            let decision = confirmer.decide();
+            let summary = Summary::new(began, &confirmer, &decision);
+            (decision, summary, confirmer)
         })
         .await?;
-
-        let Decision { events, reports, latencies, counts, unreadable } = decision;
-        self.engine.confirmed(reports, events).await;
-        self.metrics.count_confirmed(&latencies);
-        let is_other = |reason: &Arc<str>| unreadable.iter().all(|(_, known)| known != reason);
-        let other_reasons = unknown.into_iter().filter(is_other).collect();
-        let readable = self.sources.keys().map(|from| (Arc::clone(&from.url), None));
-        let unreadable = unreadable.into_iter().map(|(url, reason)| (url, Some(reason)));
-        self.publish(Summary {
-            read_at: Some(began),
-            counts,
-            states: confirmer.states(),
-            logs: readable.chain(unreadable).collect(),
-            other_reasons,
-            excludes_all: confirmer.paging().matches_nothing(),
-            plans: confirmer.paging().plans().cloned().collect(),
-            paging: confirmer.paging(),
-            unreceived: confirmer.unreceived(),
-        });
+        self.record(decision).await;
+        self.publish(summary);
         Ok(confirmer)
+    }
+
+    async fn record(&self, decision: Decision) {
+        self.engine.confirmed(decision.reports, decision.events).await;
+        self.metrics.count_confirmed(&decision.latencies);
     }
 
     /// Reads concurrently, so that a round takes as long as its slowest Alertmanager.

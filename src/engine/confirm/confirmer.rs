@@ -8,7 +8,7 @@ use smol_str::SmolStr;
 
 use super::clock::Clock;
 use super::configs::{Configs, ReadConfig};
-use super::decision::{ConfirmationStates, Decision};
+use super::decision::{AlertmanagerStatus, ConfirmationStates, Decision};
 use super::entry::Entry;
 use super::forwarded::Forwarded;
 use super::marks;
@@ -20,7 +20,9 @@ use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::pagers::copies::Copies;
 use crate::engine::pagers::flags::PagingFlags;
 use crate::engine::pagers::paging::Paging;
-use crate::model::{AlertId, Confirmation, Destination, LabelSet, Timestamp, Unreceived};
+use crate::model::{
+    AlertId, Confirmation, Destination, IntegrationId, LabelSet, Timestamp, Unreceived,
+};
 
 #[derive(Debug, Clone)]
 pub struct ConfirmSettings {
@@ -231,6 +233,35 @@ impl Confirmer {
     #[must_use]
     pub fn states(&self) -> ConfirmationStates {
         self.states.clone()
+    }
+
+    /// The Alertmanagers that have been read.
+    #[must_use]
+    pub fn alertmanagers(&self) -> Vec<AlertmanagerStatus> {
+        let mut all = Vec::new();
+        for (&set, entry) in &self.entries {
+            for (url, source) in &entry.sources {
+                let Some(status) = &source.status else { continue };
+                all.push(AlertmanagerStatus {
+                    destination: Destination { set, url: Arc::clone(url) },
+                    plan: Arc::clone(&status.plan),
+                    started_at: status.started_at,
+                    reports_time_mutes: status.reports_time_mutes,
+                });
+            }
+        }
+        all
+    }
+
+    /// When each integration last delivered a firing alert, by the logs as last read.
+    #[must_use]
+    pub fn last_pages(&self) -> BTreeMap<IntegrationId, Timestamp> {
+        let mut all = BTreeMap::<IntegrationId, Timestamp>::new();
+        for (integration, &at) in self.entries.values().flat_map(|entry| &entry.logs.last_pages) {
+            let last = all.entry(integration.clone()).or_default();
+            *last = at.max(*last);
+        }
+        all
     }
 
     /// The notifications since tocsin's startup of alerts that it has not received.

@@ -7,7 +7,8 @@ use std::time::Duration;
 use crate::engine::event::DeliveryEvent;
 use crate::engine::pagers::reports_missed_pages;
 use crate::engine::report::Report;
-use crate::model::{Confirmation, ConfirmationState, LabelSet, Precedence};
+use crate::engine::routing::plan::Plan;
+use crate::model::{Confirmation, ConfirmationState, Destination, LabelSet, Precedence, Timestamp};
 
 #[derive(Debug, Default)]
 pub struct Decision {
@@ -19,6 +20,16 @@ pub struct Decision {
     pub counts: ConfirmationCounts,
     /// Push URLs, each with the reason.
     pub unreadable: Vec<(Arc<str>, Arc<str>)>,
+}
+
+/// An Alertmanager as of its last successful read.
+#[derive(Debug, Clone)]
+pub struct AlertmanagerStatus {
+    pub destination: Destination,
+    pub plan: Arc<Plan>,
+    pub started_at: Timestamp,
+    /// Whether its API has `mutedBy`.
+    pub reports_time_mutes: bool,
 }
 
 /// The firing alerts, each counted under its worst state.
@@ -43,6 +54,10 @@ impl ConfirmationStates {
     #[must_use]
     pub fn of(&self, labels: &LabelSet) -> &[Confirmation] {
         self.0.get(labels).map_or(&[], |states| states)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&LabelSet, &[Confirmation])> {
+        self.0.iter().map(|(labels, states)| (labels, &**states))
     }
 
     /// The integrations at which alerts are overdue.

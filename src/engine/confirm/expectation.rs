@@ -19,6 +19,13 @@ pub(super) struct Expectation {
     pub(super) sends_resolved: bool,
 }
 
+/// The longest time from an alert's arrival at a route to the flush of its group. The alert may just
+/// miss a flush that empties its group, and then wait in a new one.
+#[must_use]
+pub fn flush_within(options: &RouteOptions) -> Duration {
+    options.group_wait.saturating_add(options.group_wait.max(options.group_interval))
+}
+
 /// The distinct expectations of an entry, which its alerts share to save memory.
 pub(super) type Expectations = BTreeSet<Arc<Expectation>>;
 
@@ -39,15 +46,10 @@ pub(super) fn expected(
             repeat_interval: Duration::ZERO,
             sends_resolved,
         });
-        let Some(&RouteOptions { group_wait, group_interval, repeat_interval, .. }) = options
-        else {
-            return;
-        };
-        // An alert may just miss a flush that empties its group, and then wait in a new one.
-        let flush_within = group_wait.saturating_add(group_wait.max(group_interval));
-        known.flush_within = known.flush_within.max(flush_within);
-        known.group_wait = known.group_wait.max(group_wait);
-        known.repeat_interval = known.repeat_interval.max(repeat_interval);
+        let Some(options) = options else { return };
+        known.flush_within = known.flush_within.max(flush_within(options));
+        known.group_wait = known.group_wait.max(options.group_wait);
+        known.repeat_interval = known.repeat_interval.max(options.repeat_interval);
     };
     for plan in plans {
         for route in plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at)) {

@@ -14,7 +14,7 @@ use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::fallback::evidence::Ends;
 use crate::engine::fallback::overdue::EntryHash;
 use crate::engine::routing::plan::Plan;
-use crate::model::{LogEntry, LogKey, Timestamp, UpstreamNotification};
+use crate::model::{IntegrationId, LogEntry, LogKey, Timestamp, UpstreamNotification};
 
 #[derive(Debug, Default)]
 pub(super) struct Logs {
@@ -22,6 +22,9 @@ pub(super) struct Logs {
     read: BTreeMap<(LogKey, Timestamp), (Arc<str>, LogEntry)>,
     /// The timestamp of each group's newest entry. A peer may still hold an older one.
     newest: HashMap<LogKey, Timestamp>,
+    /// The timestamp of each integration's newest entry that lists a firing alert. Without
+    /// `send_resolved`, other entries are written without a request.
+    pub(super) last_pages: BTreeMap<IntegrationId, Timestamp>,
     pub(super) unreceived: UnreceivedLog,
 }
 
@@ -77,6 +80,13 @@ impl Logs {
         for (key, at) in read.keys() {
             // Later entries of a key come last.
             self.newest.insert(key.clone(), seen.get(key).map_or(*at, |seen| *seen.max(at)));
+        }
+        self.last_pages.clear();
+        for ((key, at), (_, entry)) in &read {
+            if !entry.firing.is_empty() {
+                let last = self.last_pages.entry(key.integration.clone()).or_default();
+                *last = (*last).max(*at);
+            }
         }
         self.unreceived.settle(|hash| index.has(hash));
         let mut notifications = Vec::new();

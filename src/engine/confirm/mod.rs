@@ -19,7 +19,7 @@
 pub(super) mod acceptances;
 mod clock;
 mod configs;
-pub(super) mod confirmer;
+mod confirmer;
 mod deadline;
 mod decision;
 mod ends;
@@ -33,7 +33,7 @@ mod logs;
 mod marks;
 mod pagers;
 mod round;
-pub(super) mod source;
+mod source;
 mod state;
 mod survey;
 mod tracked;
@@ -41,5 +41,6 @@ mod unreceived;
 
 pub use self::configs::ReadConfig;
 pub use self::confirmer::{ConfirmSettings, Confirmer};
-pub use self::decision::{ConfirmationCounts, ConfirmationStates, Decision};
+pub use self::decision::{AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision};
+pub use self::expectation::flush_within;
 pub use self::source::{ListedAlert, Reading};

@@ -74,7 +74,7 @@ pub(super) struct Status {
     pub(super) read_at: Timestamp,
     pub(super) started_at: Timestamp,
     pub(super) plan: Arc<Plan>,
-    reports_time_mutes: bool,
+    pub(super) reports_time_mutes: bool,
 }
 
 impl Source {
