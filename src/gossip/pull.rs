@@ -41,23 +41,36 @@ pub struct PulledState {
     state: Bytes,
 }
 
-/// Why a cluster port cannot be read, and what to change.
+/// Why a cluster port cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum PullError {
-    #[error("{0}; allow TCP connections from tocsin to the cluster port")]
+    #[error("{0}")]
     Unreachable(String),
-    #[error("the TLS handshake failed ({0}); check --cluster.tls-config")]
+    #[error("the TLS handshake failed ({0})")]
     Handshake(String),
-    #[error(
-        "no state in the response ({0}); tocsin needs the Alertmanager's --cluster.label and \
-         --cluster.tls-config, and must not have either if the Alertmanager does not"
-    )]
+    #[error("no state in the response ({0})")]
     NoState(String),
-    #[error(
-        "the state is larger than {} MiB; expire silences, or lower the Alertmanager's \
-         --data.retention", .0 >> 20
-    )]
+    #[error("the state is larger than {} MiB", .0 >> 20)]
     TooLarge(usize),
+}
+
+impl PullError {
+    /// What to change.
+    #[must_use]
+    pub const fn fix(&self) -> &'static str {
+        match self {
+            Self::Unreachable(_) => {
+                "allow TCP connections from tocsin to the cluster port, or correct the \
+                 Alertmanager's --cluster.advertise-address"
+            }
+            Self::Handshake(_) => "check --cluster.tls-config",
+            Self::NoState(_) => {
+                "tocsin needs the Alertmanager's --cluster.label and --cluster.tls-config, and \
+                 must not have either if the Alertmanager does not"
+            }
+            Self::TooLarge(_) => "expire silences, or lower the Alertmanager's --data.retention",
+        }
+    }
 }
 
 impl StateReader {

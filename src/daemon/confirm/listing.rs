@@ -9,7 +9,7 @@ use smol_str::SmolStr;
 
 use super::blocking;
 use crate::daemon::upstream::{Client, MAX_RESPONSE_BYTES};
-use crate::engine::{ListedAlert, alert_hash};
+use crate::engine::{ListedAlert, UnknownReason, alert_hash};
 use crate::model::{ApiTime, MatchType, SilenceMatcher, UpstreamMute, truncate_for_display};
 
 /// The size of one filter in a URL. Proxies commonly reject a request line over 8 KiB.
@@ -54,24 +54,31 @@ struct Status {
 pub(super) async fn list(
     client: &Client,
     names: &BTreeSet<SmolStr>,
-) -> Result<Vec<ListedAlert>, String> {
+) -> Result<Vec<ListedAlert>, UnknownReason> {
     let listed = tokio::time::timeout(TIMEOUT, list_all(client, names)).await;
-    listed.unwrap_or_else(|_elapsed| Err(format!("timed out after {TIMEOUT:?}"))).map_err(|error| {
-        format!(
-            "GET /api/v2/alerts/groups failed ({}); check that it reaches the Alertmanager, and \
-             how many alerts fire there",
-            truncate_for_display(&error)
-        )
-    })
+    listed.unwrap_or_else(|_elapsed| Err(failed(&format!("timed out after {TIMEOUT:?}"))))
 }
 
-async fn list_all(client: &Client, names: &BTreeSet<SmolStr>) -> Result<Vec<ListedAlert>, String> {
+fn failed(error: &str) -> UnknownReason {
+    UnknownReason::new(
+        format!("GET /api/v2/alerts/groups failed ({})", truncate_for_display(error)),
+        "check that it reaches the Alertmanager, and how many alerts fire there",
+    )
+}
+
+async fn list_all(
+    client: &Client,
+    names: &BTreeSet<SmolStr>,
+) -> Result<Vec<ListedAlert>, UnknownReason> {
     let (mut alerts, mut bytes) = (Vec::new(), 0);
     for filter in filters(names) {
-        let body = client.body(&["alerts", "groups"], Some(&filter)).await?;
+        let body = client.body(&["alerts", "groups"], Some(&filter)).await;
+        let body = body.map_err(|error| failed(&error))?;
         bytes += body.len();
         if bytes > MAX_RESPONSE_BYTES {
-            return Err(format!("the responses are larger than {MAX_RESPONSE_BYTES} bytes"));
+            return Err(failed(&format!(
+                "the responses are larger than {MAX_RESPONSE_BYTES} bytes"
+            )));
         }
         alerts.extend(blocking(move || parse(&body)).await??);
     }
@@ -106,8 +113,9 @@ fn filters(names: &BTreeSet<SmolStr>) -> Vec<String> {
     filters.collect()
 }
 
-fn parse(body: &[u8]) -> Result<Vec<ListedAlert>, String> {
-    let groups: Vec<Group> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
+fn parse(body: &[u8]) -> Result<Vec<ListedAlert>, UnknownReason> {
+    let groups: Vec<Group> =
+        serde_json::from_slice(body).map_err(|error| failed(&error.to_string()))?;
     let alerts = groups.into_iter().flat_map(|Group { receiver, alerts }| {
         alerts.into_iter().map(move |alert| ListedAlert {
             hash: alert.hash,

@@ -5,6 +5,7 @@
 
 mod listing;
 mod metrics;
+mod port;
 mod source;
 mod status;
 mod summary;
@@ -17,6 +18,7 @@ pub(crate) use self::summary::Summary;
 pub(crate) use self::task::ConfirmTask;
 use super::Options;
 use crate::config::{Config, Coordinator};
+use crate::engine::UnknownReason;
 
 /// Rejects flags that cannot work with the configuration.
 pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
@@ -48,10 +50,10 @@ pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
 /// Runs `work` on a blocking thread. Fails if it panics.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, String> {
+) -> Result<T, UnknownReason> {
     tokio::task::spawn_blocking(work).await.map_err(internal_error)
 }
 
-fn internal_error(error: tokio::task::JoinError) -> String {
-    format!("internal error ({error}); please report it")
+fn internal_error(error: tokio::task::JoinError) -> UnknownReason {
+    UnknownReason::new(format!("internal error ({error})"), "please report it")
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::config::alertmanager::Outline;
-use crate::engine::{Plan, PlanDefinition, ReadConfig};
+use crate::engine::{Plan, PlanDefinition, ReadConfig, UnknownReason};
 use crate::model::{ApiTime, Timestamp, truncate_for_display};
 
 /// The field `tocsin` of a tocsin's status: what `config.original` does not show.
@@ -76,20 +76,19 @@ pub(super) struct Status {
 #[derive(Debug, Default)]
 pub(super) struct PlanCache {
     source: (String, Option<DeliveryStatus>),
-    plan: Option<Result<Arc<Plan>, String>>,
+    plan: Option<Result<Arc<Plan>, UnknownReason>>,
     /// The result for the last status.
     pub(super) latest: Option<ReadConfig>,
 }
 
 impl Status {
     /// The error says why the log cannot be used, and what to change.
-    pub(super) fn parse(body: &[u8], plans: &mut PlanCache) -> Result<Self, String> {
+    pub(super) fn parse(body: &[u8], plans: &mut PlanCache) -> Result<Self, UnknownReason> {
         let response: Response = serde_json::from_slice(body).map_err(|error| {
             let error = error.to_string();
-            format!(
-                "/api/v2/status is not an Alertmanager's status ({}); check the target",
-                truncate_for_display(&error)
-            )
+            let error = truncate_for_display(&error);
+            let cause = format!("/api/v2/status is not an Alertmanager's status ({error})");
+            UnknownReason::new(cause, "check the target")
         })?;
         let is_tocsin = response.version_info.branch == "tocsin";
         if is_tocsin {
@@ -108,21 +107,22 @@ impl Status {
     }
 }
 
-fn check_tocsin(status: Option<&DeliveryStatus>) -> Result<(), String> {
-    let status = status.ok_or(
-        "the target is a tocsin that does not report whether it notifies; upgrade it to 0.3 or later",
-    )?;
-    if status.notifies != "always" {
-        return Err("the target is a tocsin that does not itself notify of all alerts; set \
-                    --delivery.confirm on the tocsin that forwards to the Alertmanagers"
-            .to_owned());
+fn check_tocsin(status: Option<&DeliveryStatus>) -> Result<(), UnknownReason> {
+    match status {
+        None => Err(UnknownReason::new(
+            "the target is a tocsin that does not report whether it notifies",
+            "upgrade it to 0.3 or later",
+        )),
+        Some(status) if status.notifies != "always" => Err(UnknownReason::new(
+            "the target is a tocsin that does not itself notify of all alerts",
+            "set --delivery.confirm on the tocsin that forwards to the Alertmanagers",
+        )),
+        Some(status) if status.relabels => Err(UnknownReason::new(
+            "the target is a tocsin that changes the alerts' labels",
+            "start it with --alerts.relabel=false, and relabel here",
+        )),
+        Some(_) => Ok(()),
     }
-    if status.relabels {
-        return Err("the target is a tocsin that changes the alerts' labels; start it with \
-                    --alerts.relabel=false, and relabel here"
-            .to_owned());
-    }
-    Ok(())
 }
 
 /// Alertmanager reports `mutedBy` from 0.28.
@@ -132,33 +132,40 @@ fn has_muted_by(version: &str) -> bool {
 }
 
 impl Cluster {
-    fn own_address(self) -> Result<(String, SocketAddr), String> {
-        let name = self.name.filter(|name| !name.is_empty()).ok_or(
-            "clustering is off, so there is no port to read the notification log from; set the \
-             Alertmanager's --cluster.listen-address, or forceEnableClusterMode under the operator",
-        )?;
+    fn own_address(self) -> Result<(String, SocketAddr), UnknownReason> {
+        let name = self.name.unwrap_or_default();
+        if name.is_empty() {
+            return Err(UnknownReason::new(
+                "clustering is off, so there is no port to read the notification log from",
+                "set the Alertmanager's --cluster.listen-address, or forceEnableClusterMode under \
+                 the operator",
+            ));
+        }
         let own = self.peers.into_iter().flatten().find(|peer| peer.name == name);
-        let address = own.and_then(|peer| peer.address.parse().ok()).ok_or(
-            "/api/v2/status does not list the Alertmanager's own cluster address; check its \
-             --cluster.advertise-address",
-        )?;
+        let Some(address) = own.and_then(|peer| peer.address.parse().ok()) else {
+            return Err(UnknownReason::new(
+                "/api/v2/status does not list the Alertmanager's own cluster address",
+                "check its --cluster.advertise-address",
+            ));
+        };
         Ok((name, address))
     }
 }
 
 impl PlanCache {
-    fn get(&mut self, source: (String, Option<DeliveryStatus>)) -> Result<Arc<Plan>, String> {
+    fn get(
+        &mut self,
+        source: (String, Option<DeliveryStatus>),
+    ) -> Result<Arc<Plan>, UnknownReason> {
         if self.source != source {
             *self = Self { source, ..Self::default() };
         }
         let (text, tocsin) = &self.source;
         let compile = || {
             compile(text, tocsin.as_ref()).map_err(|error| {
-                format!(
-                    "cannot read the configuration in /api/v2/status ({}); change that part, or \
-                     upgrade tocsin",
-                    truncate_for_display(error.lines().next().unwrap_or_default())
-                )
+                let error = truncate_for_display(error.lines().next().unwrap_or_default());
+                let cause = format!("cannot read the configuration in /api/v2/status ({error})");
+                UnknownReason::new(cause, "change that part, or upgrade tocsin")
             })
         };
         let plan = self.plan.get_or_insert_with(compile).clone();
@@ -218,7 +225,7 @@ time_intervals:
         })
     }
 
-    fn parse(response: &Value, plans: &mut PlanCache) -> Result<Status, String> {
+    fn parse(response: &Value, plans: &mut PlanCache) -> Result<Status, UnknownReason> {
         Status::parse(response.to_string().as_bytes(), plans)
     }
 

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::engine::{
     AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, Paging, Plan,
+    UnknownReason,
 };
 use crate::model::{IntegrationId, Timestamp, Unreceived, printable_line};
 
@@ -22,7 +23,7 @@ pub(crate) struct Summary {
     pub(crate) counts: ConfirmationCounts,
     pub(crate) states: ConfirmationStates,
     /// The Alertmanagers by push URL, each with the reason why it cannot be read.
-    pub(crate) logs: BTreeMap<Arc<str>, Option<Arc<str>>>,
+    pub(crate) logs: BTreeMap<Arc<str>, Option<UnknownReason>>,
     /// Why alerts are unknown although a log is readable.
     pub(crate) other_reasons: Vec<Arc<str>>,
     pub(crate) excludes_all: bool,
@@ -104,8 +105,10 @@ impl Summary {
 
     /// The field `confirmation` of `GET /api/v1/queues`.
     pub(crate) fn json(&self) -> Value {
-        let logs =
-            self.logs.iter().map(|(url, error)| json!({ "alertmanager": url, "error": error }));
+        let logs = self
+            .logs
+            .iter()
+            .map(|(url, error)| json!({ "alertmanager": url, "error": error.as_deref() }));
         json!({
             "readAt": self.read_at.map(Timestamp::to_rfc3339_millis),
             "alerts": BTreeMap::from(self.by_state()),

@@ -16,7 +16,7 @@ use super::{Summary, blocking, internal_error, listing};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::upstream::Upstream;
 use crate::daemon::{Options, cluster};
-use crate::engine::{ConfirmSettings, Confirmer, Decision, ListedAlert, Reading};
+use crate::engine::{ConfirmSettings, Confirmer, Decision, ListedAlert, Reading, UnknownReason};
 use crate::gossip::StateReader;
 use crate::model::{Destination, Timestamp};
 
@@ -24,7 +24,7 @@ const NO_CLIENT: &str = "a reload has just changed its entry in alerting.alertma
 const STOPPED: &str = "the engine has stopped";
 
 /// Each Alertmanager's response, or the reason why there is none.
-type Responses<T> = BTreeMap<Destination, Result<T, Arc<str>>>;
+type Responses<T> = BTreeMap<Destination, Result<T, UnknownReason>>;
 
 pub(crate) struct ConfirmTask {
     engine: EngineHandle,
@@ -89,7 +89,7 @@ impl ConfirmTask {
                 Err(reason) => {
                     let Some(confirmer) = self.start().await else { return };
                     let logs = self.sources.keys().map(|from| Arc::clone(&from.url));
-                    let logs = logs.map(|url| (url, Some(reason.as_str().into()))).collect();
+                    let logs = logs.map(|url| (url, Some(reason.clone()))).collect();
                     let read_at = self.now().await;
                     self.publish(Summary { read_at, logs, ..Summary::default() });
                     confirmer
@@ -107,7 +107,7 @@ impl ConfirmTask {
         self.engine.read(|state| state.now).await
     }
 
-    async fn round(&mut self, mut confirmer: Confirmer) -> Result<Confirmer, String> {
+    async fn round(&mut self, mut confirmer: Confirmer) -> Result<Confirmer, UnknownReason> {
         let forwarded = self.engine.read(|state| (state.now, state.engine.forwarded(state.now)));
         let (began, forwarded) = forwarded.await.ok_or(STOPPED)?;
         let mut confirmer = blocking(move || {
@@ -147,7 +147,10 @@ impl ConfirmTask {
     }
 
     /// Reads concurrently, so that a round takes as long as its slowest Alertmanager.
-    async fn read_all(&mut self, all: Vec<Destination>) -> Result<Responses<Reading>, String> {
+    async fn read_all(
+        &mut self,
+        all: Vec<Destination>,
+    ) -> Result<Responses<Reading>, UnknownReason> {
         let mut known = std::mem::take(&mut self.sources);
         let mut reads = JoinSet::new();
         for from in all {
@@ -157,7 +160,7 @@ impl ConfirmTask {
             reads.spawn(async move {
                 let reading = match client {
                     Some(client) => source.read(&client, &reader).await,
-                    None => Err(NO_CLIENT.to_owned()),
+                    None => Err(NO_CLIENT.into()),
                 };
                 (from, source, reading)
             });
@@ -166,7 +169,7 @@ impl ConfirmTask {
         while let Some(read) = reads.join_next().await {
             let (from, source, reading) = read.map_err(internal_error)?;
             self.sources.insert(from.clone(), source);
-            readings.insert(from, reading.map_err(Arc::from));
+            readings.insert(from, reading);
         }
         Ok(readings)
     }
@@ -174,14 +177,14 @@ impl ConfirmTask {
     async fn list_all(
         &self,
         questions: Vec<(Destination, BTreeSet<SmolStr>)>,
-    ) -> Result<Responses<Vec<ListedAlert>>, String> {
+    ) -> Result<Responses<Vec<ListedAlert>>, UnknownReason> {
         let mut requests = JoinSet::new();
         for (from, names) in questions {
             let client = self.upstream.client(&from);
             requests.spawn(async move {
                 let listed = match client {
                     Some(client) => listing::list(&client, &names).await,
-                    None => Err(NO_CLIENT.to_owned()),
+                    None => Err(NO_CLIENT.into()),
                 };
                 (from, listed)
             });
@@ -189,7 +192,7 @@ impl ConfirmTask {
         let mut listings = Responses::new();
         while let Some(listed) = requests.join_next().await {
             let (from, listed) = listed.map_err(internal_error)?;
-            listings.insert(from, listed.map_err(Arc::from));
+            listings.insert(from, listed);
         }
         Ok(listings)
     }

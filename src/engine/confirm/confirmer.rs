@@ -14,6 +14,7 @@ use super::forwarded::Forwarded;
 use super::marks;
 use super::pagers::{Pagers, Routing};
 use super::source::{ListedAlert, Reading};
+use super::unknown::UnknownReason;
 use crate::engine::event::DeliveryEvent;
 use crate::engine::fallback::evidence::{Ends, EvidenceChanges};
 use crate::engine::fallback::overdue::{EntryHash, OverdueChanges};
@@ -110,7 +111,7 @@ impl Confirmer {
     }
 
     /// An error says why the Alertmanager cannot be read, and what to change.
-    pub fn read(&mut self, from: &Destination, reading: Result<Reading, Arc<str>>) {
+    pub fn read(&mut self, from: &Destination, reading: Result<Reading, UnknownReason>) {
         if let Some(entry) = self.entries.get_mut(&from.set) {
             entry.read(self.clock, &from.url, reading);
         }
@@ -184,7 +185,7 @@ impl Confirmer {
         if changes == EvidenceChanges::default() { None } else { Some(changes) }
     }
 
-    pub fn listed(&mut self, from: &Destination, alerts: Result<Vec<ListedAlert>, Arc<str>>) {
+    pub fn listed(&mut self, from: &Destination, alerts: Result<Vec<ListedAlert>, UnknownReason>) {
         let entry = self.entries.get_mut(&from.set);
         if let Some(source) = entry.and_then(|entry| entry.sources.get_mut(&from.url)) {
             source.listed(self.clock.began_at, alerts);

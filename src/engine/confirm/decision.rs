@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::unknown::UnknownReason;
 use crate::engine::event::DeliveryEvent;
 use crate::engine::pagers::reports_missed_pages;
 use crate::engine::report::Report;
@@ -19,7 +20,7 @@ pub struct Decision {
     pub latencies: Vec<Duration>,
     pub counts: ConfirmationCounts,
     /// Push URLs, each with the reason.
-    pub unreadable: Vec<(Arc<str>, Arc<str>)>,
+    pub unreadable: Vec<(Arc<str>, UnknownReason)>,
 }
 
 /// An Alertmanager as of its last successful read.

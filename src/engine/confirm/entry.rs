@@ -14,6 +14,7 @@ use super::logs::Logs;
 use super::pagers::{Failure, Pagers, Routing};
 use super::round::Round;
 use super::source::{Reading, Source, alertname};
+use super::unknown::UnknownReason;
 use crate::engine::fallback::evidence::Ends;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
@@ -86,7 +87,7 @@ impl Entry {
         &mut self,
         clock: Clock,
         url: &Arc<str>,
-        reading: Result<Reading, Arc<str>>,
+        reading: Result<Reading, UnknownReason>,
     ) {
         let Some(source) = self.sources.get_mut(url) else { return };
         match reading {
@@ -118,7 +119,7 @@ impl Entry {
     fn failure(&self) -> Option<Failure> {
         let url = self.url();
         match self.sources.get(&url) {
-            Some(source) => Some((url, source.error.clone()?)),
+            Some(source) => Some((url, source.error.as_ref()?.text())),
             None => Some((url, "no Alertmanager is discovered".into())),
         }
     }
@@ -163,7 +164,7 @@ impl Entry {
         decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
         let failures =
             self.sources.iter().filter_map(|(url, source)| Some((url, source.failure()?)));
-        decision.unreadable.extend(failures.map(|(url, why)| (Arc::clone(url), Arc::clone(why))));
+        decision.unreadable.extend(failures.map(|(url, why)| (Arc::clone(url), why.clone())));
         let round = Round::new(&self.sources, clock);
         let url = self.url();
         let failure = self.failure();

@@ -37,6 +37,7 @@ mod source;
 mod state;
 mod survey;
 mod tracked;
+mod unknown;
 mod unreceived;
 
 pub use self::configs::ReadConfig;
@@ -44,3 +45,4 @@ pub use self::confirmer::{ConfirmSettings, Confirmer};
 pub use self::decision::{AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision};
 pub use self::expectation::flush_within;
 pub use self::source::{ListedAlert, Reading};
+pub use self::unknown::UnknownReason;

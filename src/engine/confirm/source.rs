@@ -7,6 +7,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use super::clock::Clock;
+use super::unknown::UnknownReason;
 use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSilence};
 use crate::engine::routing::plan::Plan;
 use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp, UpstreamMute};
@@ -59,12 +60,12 @@ pub(super) struct Source {
     /// Of the last successful read.
     pub(super) status: Option<Status>,
     /// Why this round's read failed.
-    pub(super) error: Option<Arc<str>>,
+    pub(super) error: Option<UnknownReason>,
     silences: SilenceTable,
     /// The `alertname`s that it is asked about in this round.
     pub(super) asked: BTreeSet<SmolStr>,
     /// Sorted by hash.
-    listing: Result<Vec<ListedAlert>, Arc<str>>,
+    listing: Result<Vec<ListedAlert>, UnknownReason>,
     /// The last round in which it responded to questions.
     pub(super) listed_at: Timestamp,
 }
@@ -92,9 +93,9 @@ impl Source {
 
     /// Forgets the last round. Until a response arrives, nothing counts as read.
     pub(super) fn begin(&mut self) {
-        let missing: Arc<str> = "it has not been read".into();
+        let missing = UnknownReason::from("it has not been read");
         self.asked.clear();
-        self.error = Some(Arc::clone(&missing));
+        self.error = Some(missing.clone());
         self.listing = Err(missing);
     }
 
@@ -132,7 +133,11 @@ impl Source {
         }
     }
 
-    pub(super) fn listed(&mut self, now: Timestamp, alerts: Result<Vec<ListedAlert>, Arc<str>>) {
+    pub(super) fn listed(
+        &mut self,
+        now: Timestamp,
+        alerts: Result<Vec<ListedAlert>, UnknownReason>,
+    ) {
         self.listing = alerts;
         if let Ok(alerts) = &mut self.listing {
             alerts.sort_unstable_by_key(|alert| alert.hash);
@@ -146,7 +151,7 @@ impl Source {
     }
 
     /// Why it gave no evidence, or only part of it, in this round.
-    pub(super) fn failure(&self) -> Option<&Arc<str>> {
+    pub(super) fn failure(&self) -> Option<&UnknownReason> {
         if self.error.is_some() || self.asked.is_empty() {
             return self.error.as_ref();
         }
@@ -171,7 +176,7 @@ impl Source {
     /// Without a `receiver`, the finding is about a misrouted alert, which no time interval mutes.
     pub(super) fn finding(&self, labels: &LabelSet, hash: u64, receiver: Option<&str>) -> Finding {
         if let Some(error) = &self.error {
-            return Finding::Unknown(Arc::clone(error));
+            return Finding::Unknown(error.text());
         }
         let Some(status) = &self.status else { return Finding::NotAsked };
         if !self.asked.contains(alertname(labels)) {
@@ -179,7 +184,7 @@ impl Source {
         }
         match &self.listing {
             Ok(listing) => status.judge(labels, receiver, groups_of(listing, hash)),
-            Err(error) => Finding::Unknown(Arc::clone(error)),
+            Err(error) => Finding::Unknown(error.text()),
         }
     }
 

@@ -9,7 +9,8 @@ use smol_str::SmolStr;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Reading, alert_hash,
+    Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Reading, UnknownReason,
+    alert_hash,
 };
 use crate::model::{Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute};
 
@@ -112,7 +113,7 @@ impl Alertmanager {
         entries.collect()
     }
 
-    pub(super) fn read(&self) -> Result<Reading, Arc<str>> {
+    pub(super) fn read(&self) -> Result<Reading, UnknownReason> {
         let started_at = self.started_at.filter(|_| self.has(Link::ClusterPort));
         Ok(Reading {
             started_at: started_at.ok_or("the cluster port is unreachable")?,
@@ -123,7 +124,10 @@ impl Alertmanager {
         })
     }
 
-    pub(super) fn list(&self, names: &BTreeSet<SmolStr>) -> Result<Vec<ListedAlert>, Arc<str>> {
+    pub(super) fn list(
+        &self,
+        names: &BTreeSet<SmolStr>,
+    ) -> Result<Vec<ListedAlert>, UnknownReason> {
         self.has(Link::Groups).then_some(()).ok_or("the request timed out")?;
         let (delivery, now) = (self.sim.engine.delivery(), self.sim.now);
         let (view, mut listed) = (delivery.view().unwrap(), Vec::new());
