@@ -6,17 +6,21 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer};
 use smol_str::SmolStr;
+use tokio::time::Instant;
 
 use super::blocking;
 use crate::daemon::upstream::{Client, MAX_RESPONSE_BYTES};
-use crate::engine::{ListedAlert, UnknownReason, alert_hash};
-use crate::model::{ApiTime, MatchType, SilenceMatcher, UpstreamMute, truncate_for_display};
+use crate::engine::{ListedAlert, Question, UnknownReason, alert_hash};
+use crate::model::{
+    ApiTime, LabelSet, MatchType, SilenceMatcher, UpstreamMute, is_legacy_label_name,
+    truncate_for_display,
+};
 
-/// The size of one filter in a URL. Proxies commonly reject a request line over 8 KiB.
+/// The size of the filters in a URL. Proxies commonly reject a request line over 8 KiB.
 const MAX_FILTER_BYTES: usize = 4000;
 /// A longer alert name is matched by its beginning.
 const MAX_NAME_CHARS: usize = 200;
-/// The limit for all requests of one listing together.
+/// The limit for one sequence of requests.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
@@ -49,14 +53,61 @@ struct Status {
     muted_by: Option<Vec<SmolStr>>,
 }
 
-/// Lists the alerts with these names, once for each of their groups. The error says why that
-/// failed, and what to change.
-pub(super) async fn list(
+/// A question with the alerts that were listed, once for each of their groups.
+pub(super) type Answer = (Question, Result<Vec<ListedAlert>, UnknownReason>);
+
+/// What a sequence of requests may still take.
+struct Budget {
+    deadline: Instant,
+    bytes: usize,
+}
+
+/// Asks by name and by labels at the same time, so that neither kind of question can use up the
+/// time of the other. Each kind is asked in order.
+pub(super) async fn ask(client: &Client, questions: Vec<Question>) -> Vec<Answer> {
+    let (by_name, by_labels): (Vec<_>, Vec<_>) =
+        questions.into_iter().partition(|question| matches!(question, Question::Names(_)));
+    let (mut answers, more) =
+        tokio::join!(ask_in_order(client, by_name), ask_in_order(client, by_labels));
+    answers.extend(more);
+    answers
+}
+
+async fn ask_in_order(client: &Client, questions: Vec<Question>) -> Vec<Answer> {
+    let mut budget = Budget { deadline: Instant::now() + TIMEOUT, bytes: MAX_RESPONSE_BYTES };
+    let mut answers = Vec::new();
+    for question in questions {
+        let listed = list(client, &question, &mut budget).await;
+        answers.push((question, listed));
+    }
+    answers
+}
+
+async fn list(
     client: &Client,
-    names: &BTreeSet<SmolStr>,
+    question: &Question,
+    budget: &mut Budget,
 ) -> Result<Vec<ListedAlert>, UnknownReason> {
-    let listed = tokio::time::timeout(TIMEOUT, list_all(client, names)).await;
-    listed.unwrap_or_else(|_elapsed| Err(failed(&format!("timed out after {TIMEOUT:?}"))))
+    let requests = match question {
+        Question::Names(names) => filters(names).into_iter().map(|filter| vec![filter]).collect(),
+        Question::Alert(labels) => vec![label_filters(labels)],
+    };
+    let timed_out = || failed(&format!("timed out after {TIMEOUT:?}"));
+    let mut alerts = Vec::new();
+    for filters in requests {
+        if budget.bytes == 0 {
+            return Err(failed(&format!("the responses exceed {MAX_RESPONSE_BYTES} bytes")));
+        }
+        if Instant::now() >= budget.deadline {
+            return Err(timed_out());
+        }
+        let request = client.body(&["alerts", "groups"], &filters);
+        let body = tokio::time::timeout_at(budget.deadline, request).await;
+        let body = body.map_err(|_elapsed| timed_out())?.map_err(|error| failed(&error))?;
+        budget.bytes = budget.bytes.saturating_sub(body.len());
+        alerts.extend(blocking(move || parse(&body)).await??);
+    }
+    Ok(alerts)
 }
 
 fn failed(error: &str) -> UnknownReason {
@@ -66,23 +117,26 @@ fn failed(error: &str) -> UnknownReason {
     )
 }
 
-async fn list_all(
-    client: &Client,
-    names: &BTreeSet<SmolStr>,
-) -> Result<Vec<ListedAlert>, UnknownReason> {
-    let (mut alerts, mut bytes) = (Vec::new(), 0);
-    for filter in filters(names) {
-        let body = client.body(&["alerts", "groups"], Some(&filter)).await;
-        let body = body.map_err(|error| failed(&error))?;
-        bytes += body.len();
-        if bytes > MAX_RESPONSE_BYTES {
-            return Err(failed(&format!(
-                "the responses are larger than {MAX_RESPONSE_BYTES} bytes"
-            )));
+/// Matchers that select an alert. Labels that do not fit a URL are left out, so others may match too.
+fn label_filters(labels: &LabelSet) -> Vec<String> {
+    let mut filters = Vec::new();
+    let mut total = 0;
+    for (name, value) in labels {
+        let size = "&filter=%3D%22%22".len() + encoded_size(name) + encoded_size(value);
+        // Alertmanagers differ in whether they parse a quoted label name.
+        if total + size <= MAX_FILTER_BYTES && is_legacy_label_name(name) {
+            total += size;
+            let matcher =
+                SilenceMatcher { kind: MatchType::Equal, name: name.into(), value: value.into() };
+            filters.push(matcher.to_string());
         }
-        alerts.extend(blocking(move || parse(&body)).await??);
     }
-    Ok(alerts)
+    filters
+}
+
+/// A byte may be escaped in the matcher, and then percent-encoded.
+fn encoded_size(text: &str) -> usize {
+    text.bytes().map(|byte| if byte.is_ascii_alphanumeric() { 1 } else { 6 }).sum()
 }
 
 /// Matchers that together select these alert names, and no alert twice.
@@ -95,9 +149,7 @@ fn filters(names: &BTreeSet<SmolStr>) -> Vec<String> {
     patterns.dedup();
     let mut batches: Vec<(usize, Vec<String>)> = Vec::new();
     for pattern in patterns {
-        // A byte may be escaped in the matcher, and then percent-encoded.
-        let size = |byte: u8| if byte.is_ascii_alphanumeric() { 1 } else { 6 };
-        let size = 3 + pattern.bytes().map(size).sum::<usize>();
+        let size = 3 + encoded_size(&pattern);
         match batches.last_mut() {
             Some((total, batch)) if *total + size <= MAX_FILTER_BYTES => {
                 *total += size;
@@ -145,6 +197,14 @@ impl Status {
 mod tests {
     use super::*;
     use crate::model::MatcherMode;
+
+    #[test]
+    fn an_alert_is_selected_by_the_labels_that_fit_a_url() {
+        let long = "x".repeat(MAX_FILTER_BYTES);
+        let labels = [("alertname", "A"), ("dump", &*long), ("k8s.pod", "p"), ("zone", "\"eu\"")];
+        let filters = label_filters(&labels.into_iter().collect());
+        assert_eq!(filters, [r#"alertname="A""#, r#"zone="\"eu\"""#]);
+    }
 
     #[test]
     fn each_name_is_selected_by_exactly_one_short_filter() {

@@ -35,7 +35,7 @@ impl Source {
         client: &Client,
         reader: &StateReader,
     ) -> Result<Reading, UnknownReason> {
-        let body = client.body(&["status"], None).await.map_err(|error| {
+        let body = client.body(&["status"], &[]).await.map_err(|error| {
             let cause = format!("GET /api/v2/status failed ({error})");
             UnknownReason::new(cause, "check that it reaches the Alertmanager")
         })?;

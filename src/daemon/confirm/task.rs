@@ -1,22 +1,22 @@
 //! The task that reads every Alertmanager once per `--delivery.confirm-interval`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus::Registry;
-use smol_str::SmolStr;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
+use super::listing::{self, Answer};
 use super::metrics::Metrics;
 use super::source::Source;
-use super::{Summary, blocking, internal_error, listing};
+use super::{Summary, blocking, internal_error};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::upstream::Upstream;
 use crate::daemon::{Options, cluster};
-use crate::engine::{ConfirmSettings, Confirmer, Decision, ListedAlert, Reading, UnknownReason};
+use crate::engine::{ConfirmSettings, Confirmer, Decision, Question, Reading, UnknownReason};
 use crate::gossip::StateReader;
 use crate::model::{Destination, Timestamp};
 
@@ -24,7 +24,7 @@ const NO_CLIENT: &str = "a reload has just changed its entry in alerting.alertma
 const STOPPED: &str = "the engine has stopped";
 
 /// Each Alertmanager's response, or the reason why there is none.
-type Responses<T> = BTreeMap<Destination, Result<T, UnknownReason>>;
+type Readings = BTreeMap<Destination, Result<Reading, UnknownReason>>;
 
 pub(crate) struct ConfirmTask {
     engine: EngineHandle,
@@ -128,10 +128,18 @@ impl ConfirmTask {
         })
         .await?;
 
-        let listings = self.list_all(questions).await?;
+        let answers = self.ask_all(questions).await?;
+        let (decision, questions, mut confirmer) = blocking(move || {
+            pass_answers(answers, &mut confirmer);
+            (confirmer.decide(), confirmer.view_questions(), confirmer)
+        })
+        .await?;
+        self.record(decision).await;
+
+        let answers = self.ask_all(questions).await?;
         let (decision, summary, confirmer) = blocking(move || {
-            listings.into_iter().for_each(|(from, alerts)| confirmer.listed(&from, alerts));
-            let decision = confirmer.decide();
+            pass_answers(answers, &mut confirmer);
+            let decision = confirmer.decide_views();
             let summary = Summary::new(began, &confirmer, &decision);
             (decision, summary, confirmer)
         })
@@ -147,10 +155,7 @@ impl ConfirmTask {
     }
 
     /// Reads concurrently, so that a round takes as long as its slowest Alertmanager.
-    async fn read_all(
-        &mut self,
-        all: Vec<Destination>,
-    ) -> Result<Responses<Reading>, UnknownReason> {
+    async fn read_all(&mut self, all: Vec<Destination>) -> Result<Readings, UnknownReason> {
         let mut known = std::mem::take(&mut self.sources);
         let mut reads = JoinSet::new();
         for from in all {
@@ -165,7 +170,7 @@ impl ConfirmTask {
                 (from, source, reading)
             });
         }
-        let mut readings = Responses::new();
+        let mut readings = Readings::new();
         while let Some(read) = reads.join_next().await {
             let (from, source, reading) = read.map_err(internal_error)?;
             self.sources.insert(from.clone(), source);
@@ -174,27 +179,27 @@ impl ConfirmTask {
         Ok(readings)
     }
 
-    async fn list_all(
+    async fn ask_all(
         &self,
-        questions: Vec<(Destination, BTreeSet<SmolStr>)>,
-    ) -> Result<Responses<Vec<ListedAlert>>, UnknownReason> {
+        questions: Vec<(Destination, Vec<Question>)>,
+    ) -> Result<BTreeMap<Destination, Vec<Answer>>, UnknownReason> {
         let mut requests = JoinSet::new();
-        for (from, names) in questions {
+        for (from, questions) in questions {
             let client = self.upstream.client(&from);
             requests.spawn(async move {
-                let listed = match client {
-                    Some(client) => listing::list(&client, &names).await,
-                    None => Err(NO_CLIENT.into()),
+                let answers = match client {
+                    Some(client) => listing::ask(&client, questions).await,
+                    None => questions.into_iter().map(|it| (it, Err(NO_CLIENT.into()))).collect(),
                 };
-                (from, listed)
+                (from, answers)
             });
         }
-        let mut listings = Responses::new();
-        while let Some(listed) = requests.join_next().await {
-            let (from, listed) = listed.map_err(internal_error)?;
-            listings.insert(from, listed);
+        let mut all = BTreeMap::new();
+        while let Some(joined) = requests.join_next().await {
+            let (from, answers) = joined.map_err(internal_error)?;
+            all.insert(from, answers);
         }
-        Ok(listings)
+        Ok(all)
     }
 
     fn publish(&self, summary: Summary) {
@@ -202,5 +207,13 @@ impl ConfirmTask {
         summary.log_changes(&before);
         self.metrics.set(&before, &summary);
         self.summary.send_replace(Arc::new(summary));
+    }
+}
+
+fn pass_answers(all: BTreeMap<Destination, Vec<Answer>>, confirmer: &mut Confirmer) {
+    for (from, answers) in all {
+        for (question, alerts) in answers {
+            confirmer.listed(&from, &question, alerts);
+        }
     }
 }

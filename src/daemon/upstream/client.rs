@@ -179,10 +179,10 @@ impl Client {
         if response.status.is_success() { Ok(()) } else { Err(response.status_text()) }
     }
 
-    /// The undecoded response to a `GET` below `/api/v2`.
-    pub(crate) async fn body(&self, path: &[&str], filter: Option<&str>) -> Result<Bytes, String> {
+    /// The undecoded response to a `GET` below `/api/v2`. An alert must match all `filters`.
+    pub(crate) async fn body(&self, path: &[&str], filters: &[String]) -> Result<Bytes, String> {
         let mut url = self.endpoint(path)?;
-        if let Some(filter) = filter {
+        for filter in filters {
             url.query_pairs_mut().append_pair("filter", filter);
         }
         Ok(self.send_get(url).await?.body)

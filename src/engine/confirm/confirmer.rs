@@ -1,19 +1,18 @@
 //! Runs the rounds of all entries.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use smol_str::SmolStr;
-
 use super::clock::Clock;
 use super::configs::{Configs, ReadConfig};
-use super::decision::{AlertmanagerStatus, ConfirmationStates, Decision};
+use super::decision::{AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision};
 use super::entry::Entry;
 use super::forwarded::Forwarded;
+use super::listing::answers::{ListedAlert, Purpose, Question};
 use super::marks;
 use super::pagers::{Pagers, Routing};
-use super::source::{ListedAlert, Reading};
+use super::source::{Reading, Source};
 use super::unknown::UnknownReason;
 use crate::engine::event::DeliveryEvent;
 use crate::engine::fallback::evidence::{Ends, EvidenceChanges};
@@ -32,9 +31,12 @@ pub struct ConfirmSettings {
     pub flags: PagingFlags,
 }
 
-/// Decides which alerts the Alertmanagers have delivered. A round calls, in order: [`Self::begin`],
-/// [`Self::configured`] and [`Self::read`] for each of [`Self::destinations`], [`Self::listed`] for each of
-/// [`Self::questions`], and [`Self::decide`].
+/// Decides which alerts the Alertmanagers have delivered. A round calls, in order:
+///
+/// 1. [`Self::begin`].
+/// 2. [`Self::configured`] and [`Self::read`] for each of [`Self::destinations`].
+/// 3. [`Self::listed`] for each of [`Self::questions`], and [`Self::decide`]. That settles all pages.
+/// 4. [`Self::listed`] for each of [`Self::view_questions`], and [`Self::decide_views`].
 #[derive(Debug)]
 pub struct Confirmer {
     settings: ConfirmSettings,
@@ -49,7 +51,10 @@ pub struct Confirmer {
     entries: BTreeMap<EntryHash, Entry>,
     /// What the fallback treated as overdue when the round began.
     overdue: Vec<(AlertId, EntryHash)>,
+    /// Of the last questions.
+    purpose: Purpose,
     states: ConfirmationStates,
+    counts: ConfirmationCounts,
 }
 
 impl Confirmer {
@@ -67,7 +72,9 @@ impl Confirmer {
             clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
+            purpose: Purpose::Paging,
             states: ConfirmationStates::default(),
+            counts: ConfirmationCounts::default(),
         }
     }
 
@@ -117,8 +124,8 @@ impl Confirmer {
         }
     }
 
-    /// The `alertname`s whose groups each Alertmanager is to list. An alert without one has `""`.
-    pub fn questions(&mut self) -> Vec<(Destination, BTreeSet<SmolStr>)> {
+    /// What to ask each Alertmanager about the alerts that can become overdue, most urgent first.
+    pub fn questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
         let routings = self.entries.values_mut().map(|entry| entry.update_routing(self.clock));
         let before = std::mem::replace(&mut self.routings, routings.collect());
         let is_same = |(old, new): (&Routing, &Routing)| {
@@ -130,17 +137,27 @@ impl Confirmer {
             || before.len() != self.routings.len()
             || !before.iter().zip(&self.routings).all(is_same);
         let pagers = Pagers { paging: &self.paging, entries: &self.routings };
-        let mut questions = Vec::new();
+        for entry in self.entries.values_mut() {
+            entry.apply_logs(self.clock, pagers, is_reloaded);
+        }
+        self.ask(Purpose::Paging)
+    }
+
+    /// What to ask about the other alerts.
+    pub fn view_questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
+        self.ask(Purpose::Views)
+    }
+
+    fn ask(&mut self, purpose: Purpose) -> Vec<(Destination, Vec<Question>)> {
+        self.purpose = purpose;
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let mut all = Vec::new();
         for (&set, entry) in &mut self.entries {
-            entry.ask(self.clock, pagers, is_reloaded);
-            for (url, source) in &entry.sources {
-                if !source.asked.is_empty() {
-                    let to = Destination { set, url: Arc::clone(url) };
-                    questions.push((to, source.asked.clone()));
-                }
+            for (url, questions) in entry.questions(purpose, self.clock, pagers) {
+                all.push((Destination { set, url }, questions));
             }
         }
-        questions
+        all
     }
 
     /// Returns true if a copy has changed.
@@ -185,21 +202,26 @@ impl Confirmer {
         if changes == EvidenceChanges::default() { None } else { Some(changes) }
     }
 
-    pub fn listed(&mut self, from: &Destination, alerts: Result<Vec<ListedAlert>, UnknownReason>) {
-        let entry = self.entries.get_mut(&from.set);
-        if let Some(source) = entry.and_then(|entry| entry.sources.get_mut(&from.url)) {
-            source.listed(self.clock.began_at, alerts);
+    /// Takes the answer to a question, or the reason why there is none.
+    pub fn listed(
+        &mut self,
+        from: &Destination,
+        question: &Question,
+        alerts: Result<Vec<ListedAlert>, UnknownReason>,
+    ) {
+        if let Some(entry) = self.entries.get_mut(&from.set) {
+            entry.listed(self.clock, &from.url, question, self.purpose, alerts);
         }
     }
 
+    /// Decides which alerts are overdue.
     pub fn decide(&mut self) -> Decision {
         let mut decision = Decision::default();
         let pagers = Pagers { paging: &self.paging, entries: &self.routings };
         let mut changes = OverdueChanges::default();
-        let mut states: HashMap<LabelSet, Arc<[Confirmation]>> = HashMap::new();
         let mut texts = HashSet::<Arc<str>>::new();
         for (&set, entry) in &mut self.entries {
-            for (id, reason) in entry.decide(self.clock, pagers, &mut decision) {
+            for (id, reason) in entry.decide(Purpose::Paging, self.clock, pagers, &mut decision) {
                 let reason = texts.get(&*reason).cloned().unwrap_or_else(|| reason.into());
                 texts.insert(Arc::clone(&reason));
                 changes.reasons.push((id, reason));
@@ -211,12 +233,6 @@ impl Confirmer {
                     (true, Some(false)) => changes.removed.push((id, set)),
                     _ => {}
                 }
-                let labels = firing.forwarded.alert.labels.clone();
-                let at_all_entries = match states.get(&labels) {
-                    Some(known) => [&**known, &*firing.states].concat().into(),
-                    None => Arc::clone(&firing.states),
-                };
-                states.insert(labels, at_all_entries);
             }
         }
         changes
@@ -224,11 +240,40 @@ impl Confirmer {
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
         decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
         decision.events.extend(changes.into_option().map(DeliveryEvent::Overdue));
+        self.collect_states();
+        Decision { counts: self.counts, ..decision }
+    }
+
+    /// Ends the round with the states at integrations that are not pagers. It causes no events.
+    pub fn decide_views(&mut self) -> Decision {
+        let mut decision = Decision::default();
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        for entry in self.entries.values_mut() {
+            entry.decide(Purpose::Views, self.clock, pagers, &mut decision);
+            entry.sources.values_mut().for_each(Source::end);
+        }
+        if self.entries.values().any(|entry| entry.has_purpose(Purpose::Views)) {
+            self.collect_states();
+        }
+        Decision { counts: self.counts, ..decision }
+    }
+
+    fn collect_states(&mut self) {
+        let mut states: HashMap<LabelSet, Arc<[Confirmation]>> = HashMap::new();
+        let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
+        for firing in firings.filter(|firing| firing.is_firing()) {
+            let labels = firing.forwarded.alert.labels.clone();
+            let at_all_entries = match states.get(&labels) {
+                Some(known) => [&**known, &*firing.states].concat().into(),
+                None => Arc::clone(&firing.states),
+            };
+            states.insert(labels, at_all_entries);
+        }
+        self.counts = ConfirmationCounts::default();
         for (labels, of_alert) in &states {
-            decision.counts.add(labels, of_alert);
+            self.counts.add(labels, of_alert);
         }
         self.states = ConfirmationStates(Arc::new(states));
-        decision
     }
 
     #[must_use]

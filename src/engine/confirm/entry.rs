@@ -1,19 +1,19 @@
 //! The rounds of one entry of `alertmanagers`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-
-use smol_str::SmolStr;
 
 use super::clock::Clock;
 use super::decision::Decision;
 use super::expectation::Expectations;
-use super::firing::ForwardedFiring;
+use super::firing::{ForwardedFiring, Stage};
 use super::forwarded::ForwardedEntry;
+use super::listing::answers::{ListedAlert, Purpose, Question};
+use super::listing::planner::Planner;
 use super::logs::Logs;
 use super::pagers::{Failure, Pagers, Routing};
 use super::round::Round;
-use super::source::{Reading, Source, alertname};
+use super::source::{Reading, Source};
 use super::unknown::UnknownReason;
 use crate::engine::fallback::evidence::Ends;
 use crate::engine::report::Report;
@@ -32,6 +32,7 @@ pub(super) struct Entry {
     expectations: Expectations,
     pub(super) logs: Logs,
     notifications: Vec<UpstreamNotification>,
+    planner: Planner,
 }
 
 impl Entry {
@@ -44,6 +45,7 @@ impl Entry {
             expectations: Expectations::new(),
             logs: Logs::default(),
             notifications: Vec::new(),
+            planner: Planner::default(),
         }
     }
 
@@ -56,6 +58,7 @@ impl Entry {
         ends: &mut Ends,
     ) {
         let now = clock.began_at;
+        self.planner.begin(now);
         let mut sources = std::mem::take(&mut self.sources);
         for (url, accepted_at) in forwarded.alertmanagers {
             let mut source = sources.remove(&url).unwrap_or_else(|| Source::new(now));
@@ -124,9 +127,9 @@ impl Entry {
         }
     }
 
-    /// Applies the logs, and notes in each source which `alertname`s it is to be asked about.
+    /// Applies the logs, and notes which alerts the Alertmanagers are to be asked about.
     /// `is_reloaded` is true if the configuration of any entry has changed.
-    pub(super) fn ask(&mut self, clock: Clock, pagers: Pagers<'_>, is_reloaded: bool) {
+    pub(super) fn apply_logs(&mut self, clock: Clock, pagers: Pagers<'_>, is_reloaded: bool) {
         let round = Round::new(&self.sources, clock);
         if is_reloaded {
             self.expectations.clear();
@@ -141,35 +144,79 @@ impl Entry {
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();
             self.notifications = self.logs.apply(firings, &self.plans, &round);
         }
-        let mut names = BTreeSet::new();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
-            if firing.has_question(&round) {
-                names.insert(SmolStr::new(alertname(&firing.labels)));
-            }
-        }
-        for source in self.sources.values_mut().filter(|source| source.error.is_none()) {
-            source.asked.clone_from(&names);
+            firing.update_purpose(pagers, &round);
         }
     }
 
-    /// Returns the new reasons why alerts are overdue.
+    /// The questions with this purpose, by the push URL of each Alertmanager that could be read.
+    pub(super) fn questions(
+        &mut self,
+        purpose: Purpose,
+        clock: Clock,
+        pagers: Pagers<'_>,
+    ) -> Vec<(Arc<str>, Vec<Question>)> {
+        if self.failure().is_some() || !self.has_purpose(purpose) {
+            return Vec::new();
+        }
+        let firing = self.alerts.values_mut().map(Box::as_mut).filter(|it| it.is_firing());
+        let questions =
+            self.planner.plan(firing.collect(), purpose, &self.plans, pagers, clock.began_at);
+        if questions.is_empty() {
+            return Vec::new();
+        }
+        let readable = self.sources.iter().filter(|(_, source)| source.error.is_none());
+        readable.map(|(url, _)| (Arc::clone(url), questions.clone())).collect()
+    }
+
+    pub(super) fn has_purpose(&self, purpose: Purpose) -> bool {
+        self.alerts.values().any(|it| it.is_firing() && it.purpose == Some(purpose))
+    }
+
+    pub(super) fn listed(
+        &mut self,
+        clock: Clock,
+        url: &Arc<str>,
+        question: &Question,
+        purpose: Purpose,
+        alerts: Result<Vec<ListedAlert>, UnknownReason>,
+    ) {
+        let Some(source) = self.sources.get_mut(url) else { return };
+        let is_failed_retry = alerts.is_err() && self.planner.note_failure(question);
+        if !is_failed_retry {
+            source.listed(clock.began_at, question, purpose, alerts);
+        }
+    }
+
+    /// Advances the states that the questions with this purpose were for. Returns the new reasons why
+    /// alerts are overdue.
     pub(super) fn decide(
         &mut self,
+        purpose: Purpose,
         clock: Clock,
         pagers: Pagers<'_>,
         decision: &mut Decision,
     ) -> Vec<(AlertId, String)> {
-        let mut reasons = Vec::new();
         let notifications = self.notifications.drain(..).map(Box::new);
         decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
-        let failures =
-            self.sources.iter().filter_map(|(url, source)| Some((url, source.failure()?)));
-        decision.unreadable.extend(failures.map(|(url, why)| (Arc::clone(url), why.clone())));
-        let round = Round::new(&self.sources, clock);
-        let url = self.url();
-        let failure = self.failure();
+        for (url, source) in &self.sources {
+            if let Some(reason) = source.failure() {
+                decision.unreadable.push((Arc::clone(url), reason.clone()));
+            }
+        }
+        let stage = Stage {
+            purpose,
+            round: Round::new(&self.sources, clock),
+            pagers,
+            entry_url: self.url(),
+            entry_failure: self.failure(),
+        };
+        let mut reasons = Vec::new();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
-            let states = firing.conclude(&round, pagers, &url, failure.as_ref());
+            if purpose == Purpose::Views && firing.purpose != Some(Purpose::Views) {
+                continue;
+            }
+            let states = firing.conclude(&stage);
             let has_changed = report_changes(firing, &states, decision);
             if *firing.states != *states {
                 firing.states = states.into();
@@ -178,7 +225,6 @@ impl Entry {
                 reasons.push((firing.forwarded.id, firing.reason()));
             }
         }
-        self.sources.values_mut().for_each(Source::end);
         reasons
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::routing::plan::Plan;
-use crate::engine::routing::route::RouteOptions;
-use crate::model::{ConfirmationSubject, LabelSet};
+use crate::engine::routing::route::{Route, RouteOptions, group_key};
+use crate::model::{ConfirmationSubject, IntegrationId, LabelSet};
 
 /// If several routes lead to an integration, the slowest one counts, because the others may be muted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,6 +17,15 @@ pub(super) struct Expectation {
     pub(super) group_wait: Duration,
     pub(super) repeat_interval: Duration,
     pub(super) sends_resolved: bool,
+}
+
+impl Expectation {
+    pub(super) const fn integration(&self) -> Option<&IntegrationId> {
+        match &self.subject {
+            ConfirmationSubject::Integration(id) => Some(id),
+            _ => None,
+        }
+    }
 }
 
 /// The longest time from an alert's arrival at a route to the flush of its group. The alert may just
@@ -74,16 +83,38 @@ pub(super) fn expected(
     all.into_values().map(share).collect()
 }
 
+/// The keys of the alert's groups at this receiver, or at any.
+pub(super) fn group_keys(
+    plans: &[Arc<Plan>],
+    labels: &LabelSet,
+    receiver: Option<&str>,
+) -> Vec<String> {
+    let mut keys = Vec::new();
+    for route in routes(plans, labels) {
+        if receiver.is_none_or(|receiver| *route.options.receiver == *receiver) {
+            keys.push(group_key(&route.key, &route.options.group_labels(labels)));
+        }
+    }
+    keys
+}
+
+/// The routes that the alert matches, in every plan.
+pub(super) fn routes<'a>(
+    plans: &'a [Arc<Plan>],
+    labels: &'a LabelSet,
+) -> impl Iterator<Item = &'a Route> {
+    plans.iter().flat_map(|plan| {
+        plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at))
+    })
+}
+
 /// The labels of the alert's group with this key. Empty if no route of `plans` has such a group.
 pub(super) fn group_labels(plans: &[Arc<Plan>], labels: &LabelSet, group_key: &str) -> LabelSet {
     // Alertmanager does not print `group_by: []`, so the route seems to inherit its parent's.
     if group_key.ends_with(":{}") {
         return LabelSet::default();
     }
-    let routes = plans.iter().flat_map(|plan| {
-        plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at))
-    });
-    let mut routes = routes.filter(|route| {
+    let mut routes = routes(plans, labels).filter(|route| {
         group_key.strip_prefix(&*route.key).is_some_and(|rest| rest.starts_with(':'))
     });
     routes.next().map(|route| route.options.group_labels(labels)).unwrap_or_default()

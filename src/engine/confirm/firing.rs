@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::evidence::{Kind, Mention};
 use super::expectation::{Expectations, expected};
 use super::forwarded::ForwardedAlert;
+use super::listing::answers::Purpose;
 use super::pagers::{Failure, Pagers};
 use super::round::Round;
 use super::state::{Outcome, Role};
@@ -35,10 +36,26 @@ pub(super) struct ForwardedFiring {
     pub(super) is_routed_otherwise: bool,
     /// Whether no log has been read since it began.
     pub(super) is_unread: bool,
+    /// Why this round asks the Alertmanagers about it, if it does.
+    pub(super) purpose: Option<Purpose>,
+    /// The last round that asked about it by its labels.
+    pub(super) asked_at: Timestamp,
     /// Sorted by subject. Empty until an Alertmanager's configuration is known.
     pub(super) subjects: Box<[Tracked]>,
     /// As of the last round.
     pub(super) states: Arc<[Confirmation]>,
+}
+
+/// What the alerts of an entry share once the questions with one purpose are answered.
+#[derive(Debug)]
+pub(super) struct Stage<'a> {
+    pub(super) purpose: Purpose,
+    pub(super) round: Round<'a>,
+    pub(super) pagers: Pagers<'a>,
+    /// The push URL that stands for the entry.
+    pub(super) entry_url: Arc<str>,
+    /// Set if none of its Alertmanagers can be read.
+    pub(super) entry_failure: Option<Failure>,
 }
 
 impl ForwardedFiring {
@@ -52,6 +69,8 @@ impl ForwardedFiring {
             paused_until: Timestamp::ZERO,
             is_routed_otherwise: forwarded.mark == Some(Mark::RoutedOtherwise),
             is_unread: true,
+            purpose: None,
+            asked_at: Timestamp::ZERO,
             subjects: Box::default(),
             states: Arc::default(),
             forwarded,
@@ -135,75 +154,94 @@ impl ForwardedFiring {
     }
 
     pub(super) fn at(&mut self, integration: &IntegrationId) -> Option<&mut Tracked> {
-        self.subjects.iter_mut().find(|tracked| {
-            matches!(&tracked.expected.subject, ConfirmationSubject::Integration(id) if id == integration)
-        })
+        self.subjects.iter_mut().find(|tracked| tracked.expected.integration() == Some(integration))
     }
 
-    /// Returns true if the Alertmanagers must be asked whether they mute the alert.
-    pub(super) fn has_question(&mut self, round: &Round<'_>) -> bool {
+    /// Decides whether, and why, this round asks the Alertmanagers if they mute the alert.
+    pub(super) fn update_purpose(&mut self, pagers: Pagers<'_>, round: &Round<'_>) {
+        self.purpose = None;
         for tracked in &mut self.subjects {
             let notifies = !matches!(tracked.expected.subject, ConfirmationSubject::Receiver(_));
             tracked.is_asking = notifies && tracked.needs_listing(&self.labels, round);
+            if !tracked.is_asking {
+                continue;
+            }
+            match role(&tracked.expected.subject, &self.forwarded.alert.labels, pagers) {
+                Role::Pager | Role::MissingPager => self.purpose = Some(Purpose::Paging),
+                Role::NotPager | Role::Nobody => {
+                    self.purpose = self.purpose.or(Some(Purpose::Views))
+                }
+            }
         }
-        self.subjects.iter().any(|tracked| tracked.is_asking)
     }
 
-    /// The states at the end of a round. `entry_url` and `entry_failure` describe the entry as a whole.
-    pub(super) fn conclude(
-        &mut self,
-        round: &Round<'_>,
-        pagers: Pagers<'_>,
-        entry_url: &Arc<str>,
-        entry_failure: Option<&Failure>,
-    ) -> Vec<Confirmation> {
+    pub(super) fn is_waiting(&self) -> bool {
+        self.subjects.iter().any(Tracked::is_waiting)
+    }
+
+    /// The first pager about which this round asks.
+    pub(super) fn asking_pager(&self, pagers: Pagers<'_>) -> Option<&IntegrationId> {
+        let asking = self.subjects.iter().filter(|tracked| tracked.is_asking);
+        let mut integrations = asking.filter_map(|tracked| tracked.expected.integration());
+        integrations.find(|id| pagers.is_pager(id, &self.forwarded.alert.labels))
+    }
+
+    /// The states once the questions with one purpose are answered.
+    pub(super) fn conclude(&mut self, stage: &Stage<'_>) -> Vec<Confirmation> {
         let mut states = Vec::with_capacity(self.subjects.len());
         if self.subjects.is_empty()
-            && let Some((url, reason)) = entry_failure.cloned()
+            && let Some((url, reason)) = stage.entry_failure.clone()
         {
             let state = ConfirmationState::Unknown(reason);
             states.push(Confirmation::new(url, ConfirmationSubject::Alert, state));
         }
-        let sources = round.sources.iter();
+        let sources = stage.round.sources.iter();
         let listed = sources.filter_map(|(_, it)| it.routes_otherwise(&self.labels, self.hash));
         self.is_routed_otherwise = listed.max().unwrap_or(self.is_routed_otherwise);
         for index in 0..self.subjects.len() {
-            let subject = self.subjects[index].expected.subject.clone();
-            let mut outcome = Outcome::Open;
-            if self.subjects[index].is_asking {
-                let survey = self.survey(&subject, pagers, entry_failure, round);
-                let tracked = &mut self.subjects[index];
-                outcome = tracked.apply_survey(survey, &self.forwarded, self.resolved_for, round);
+            let tracked = &self.subjects[index];
+            let is_for_views = tracked.is_asking && self.purpose == Some(Purpose::Views);
+            if is_for_views == (stage.purpose == Purpose::Views) {
+                states.push(self.advance(index, stage));
+            } else {
+                // The other stage of the round advances it.
+                let subject = &tracked.expected.subject;
+                states.extend(self.states.iter().find(|it| it.subject == *subject).cloned());
             }
-            let role = role(&subject, &self.forwarded.alert.labels, pagers);
-            let (state, url) =
-                self.subjects[index].advance(role, self.forwarded.accepted_at, outcome, round);
-            let url = url.unwrap_or_else(|| Arc::clone(entry_url));
-            states.push(Confirmation::new(url, subject, state));
         }
         states
     }
 
-    fn survey(
-        &self,
-        subject: &ConfirmationSubject,
-        pagers: Pagers<'_>,
-        entry_failure: Option<&Failure>,
-        round: &Round<'_>,
-    ) -> Survey {
+    /// Ends the round for one subject.
+    fn advance(&mut self, index: usize, stage: &Stage<'_>) -> Confirmation {
+        let round = &stage.round;
+        let subject = self.subjects[index].expected.subject.clone();
+        let role = role(&subject, &self.forwarded.alert.labels, stage.pagers);
+        let mut outcome = Outcome::Open;
+        if self.subjects[index].is_asking {
+            let survey = self.survey(&subject, stage);
+            let tracked = &mut self.subjects[index];
+            outcome = tracked.apply_survey(survey, &self.forwarded, self.resolved_for, round);
+        }
+        let tracked = &mut self.subjects[index];
+        let (state, url) = tracked.advance(role, self.forwarded.accepted_at, outcome, round);
+        Confirmation::new(url.unwrap_or_else(|| Arc::clone(&stage.entry_url)), subject, state)
+    }
+
+    fn survey(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Survey {
         let receiver = match subject {
             ConfirmationSubject::Integration(id) => Some(&*id.receiver),
             _ => None,
         };
-        let mut survey = Survey::take(&self.labels, self.hash, receiver, round);
+        let mut survey = Survey::take(&self.labels, self.hash, receiver, &stage.round);
         if *subject == ConfirmationSubject::Pager
-            && let Some(other_entry) = pagers.unknown_entry(&self.forwarded.alert.labels)
+            && let Some(other_entry) = stage.pagers.unknown_entry(&self.forwarded.alert.labels)
         {
             survey.doubt(other_entry);
         }
         match survey {
             // All Alertmanagers of the entry are down.
-            Survey::NoEvidence(None) => Survey::NoEvidence(entry_failure.cloned()),
+            Survey::NoEvidence(None) => Survey::NoEvidence(stage.entry_failure.clone()),
             survey => survey,
         }
     }

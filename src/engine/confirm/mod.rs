@@ -13,6 +13,7 @@
 //! | Which state is an alert in: confirmed, waiting, muted, overdue or unknown? | `state` |
 //! | How long is the deadline, and when does it restart? | `deadline` |
 //! | When does a log entry confirm a firing, even an entry that is older than it? | `evidence` |
+//! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
 //! | What do the Alertmanagers' lists of alerts show? | `survey` |
 //! | Is the alert still firing? | `liveness` |
 
@@ -28,6 +29,7 @@ mod evidence;
 mod expectation;
 mod firing;
 mod forwarded;
+mod listing;
 mod liveness;
 mod logs;
 mod marks;
@@ -44,5 +46,6 @@ pub use self::configs::ReadConfig;
 pub use self::confirmer::{ConfirmSettings, Confirmer};
 pub use self::decision::{AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision};
 pub use self::expectation::flush_within;
-pub use self::source::{ListedAlert, Reading};
+pub use self::listing::answers::{ListedAlert, Question};
+pub use self::source::Reading;
 pub use self::unknown::UnknownReason;

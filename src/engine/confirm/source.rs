@@ -7,6 +7,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use super::clock::Clock;
+use super::listing::answers::{Answer, Answers, ListedAlert, Purpose, Question};
 use super::unknown::UnknownReason;
 use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSilence};
 use crate::engine::routing::plan::Plan;
@@ -25,18 +26,6 @@ pub struct Reading {
     pub reports_time_mutes: bool,
     pub log: Vec<(LogKey, LogEntry)>,
     pub silences: Vec<Arc<Silence>>,
-}
-
-/// An alert in one group of `/api/v2/alerts/groups`.
-#[derive(Debug, Clone)]
-pub struct ListedAlert {
-    /// The [`alert_hash`](crate::engine::alert_hash) of its labels.
-    pub hash: u64,
-    pub starts_at: Timestamp,
-    pub group_receiver: Arc<str>,
-    /// The receivers of all the alert's routes.
-    pub receivers: Vec<Arc<str>>,
-    pub mute: Option<UpstreamMute>,
 }
 
 /// What one Alertmanager reports in this round about an alert at a receiver.
@@ -62,10 +51,7 @@ pub(super) struct Source {
     /// Why this round's read failed.
     pub(super) error: Option<UnknownReason>,
     silences: SilenceTable,
-    /// The `alertname`s that it is asked about in this round.
-    pub(super) asked: BTreeSet<SmolStr>,
-    /// Sorted by hash.
-    listing: Result<Vec<ListedAlert>, UnknownReason>,
+    answers: Answers,
     /// The last round in which it responded to questions.
     pub(super) listed_at: Timestamp,
 }
@@ -85,18 +71,15 @@ impl Source {
             status: None,
             error: None,
             silences: SilenceTable::default(),
-            asked: BTreeSet::new(),
-            listing: Ok(Vec::new()),
+            answers: Answers::default(),
             listed_at: Timestamp::ZERO,
         }
     }
 
     /// Forgets the last round. Until a response arrives, nothing counts as read.
     pub(super) fn begin(&mut self) {
-        let missing = UnknownReason::from("it has not been read");
-        self.asked.clear();
-        self.error = Some(missing.clone());
-        self.listing = Err(missing);
+        self.error = Some("it has not been read".into());
+        self.answers = Answers::default();
     }
 
     /// Takes the status and the silences of a reading, and returns its log.
@@ -136,26 +119,24 @@ impl Source {
     pub(super) fn listed(
         &mut self,
         now: Timestamp,
+        question: &Question,
+        purpose: Purpose,
         alerts: Result<Vec<ListedAlert>, UnknownReason>,
     ) {
-        self.listing = alerts;
-        if let Ok(alerts) = &mut self.listing {
-            alerts.sort_unstable_by_key(|alert| alert.hash);
+        if alerts.is_ok() {
             self.listed_at = now;
         }
+        self.answers.add(question, purpose, alerts);
     }
 
     /// Frees the listing at the end of a round.
     pub(super) fn end(&mut self) {
-        self.listing = Ok(Vec::new());
+        self.answers = Answers::default();
     }
 
-    /// Why it gave no evidence, or only part of it, in this round.
+    /// Why it gave no evidence about pages, or only part of it, in this round.
     pub(super) fn failure(&self) -> Option<&UnknownReason> {
-        if self.error.is_some() || self.asked.is_empty() {
-            return self.error.as_ref();
-        }
-        self.listing.as_ref().err()
+        self.error.as_ref().or(self.answers.failure.as_ref())
     }
 
     /// One that accepts alerts is not down, even if it cannot be read: it may have notified.
@@ -179,30 +160,22 @@ impl Source {
             return Finding::Unknown(error.text());
         }
         let Some(status) = &self.status else { return Finding::NotAsked };
-        if !self.asked.contains(alertname(labels)) {
-            return Finding::NotAsked;
-        }
-        match &self.listing {
-            Ok(listing) => status.judge(labels, receiver, groups_of(listing, hash)),
-            Err(error) => Finding::Unknown(error.text()),
+        match self.answers.about(labels, hash) {
+            Answer::Listed(groups) => status.judge(labels, receiver, groups),
+            Answer::Failed(reason) => Finding::Unknown(reason.text()),
+            Answer::NotAsked => Finding::NotAsked,
         }
     }
 
     /// Whether it lists the alert with other receivers than its configuration shows. `None` if it
     /// has not listed the alert in this round.
     pub(super) fn routes_otherwise(&self, labels: &LabelSet, hash: u64) -> Option<bool> {
-        let listed = groups_of(self.listing.as_ref().ok()?, hash);
+        let listed = self.answers.groups_of(hash);
         if listed.is_empty() {
             return None;
         }
         Some(self.status.as_ref()?.routes_otherwise(labels, listed))
     }
-}
-
-/// An alert's items in a sorted listing.
-fn groups_of(listing: &[ListedAlert], hash: u64) -> &[ListedAlert] {
-    let rest = &listing[listing.partition_point(|alert| alert.hash < hash)..];
-    &rest[..rest.partition_point(|alert| alert.hash == hash)]
 }
 
 impl Status {
@@ -252,8 +225,4 @@ impl Status {
         }
         unmuted
     }
-}
-
-pub(super) fn alertname(labels: &LabelSet) -> &str {
-    labels.get("alertname").unwrap_or_default()
 }

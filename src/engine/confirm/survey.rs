@@ -15,6 +15,8 @@ pub(super) enum Survey {
     Unmuted(Unmuted),
     /// No Alertmanager showed whether it mutes the alert.
     NoEvidence(Option<Failure>),
+    /// An Alertmanager could be asked, but it was another alert's turn.
+    NotAsked,
 }
 
 #[derive(Debug)]
@@ -38,6 +40,7 @@ impl Survey {
     ) -> Self {
         let mut unmuted = Unmuted { starts_at: None, unknown: None, is_in_doubt: false };
         let mut has_evidence = false;
+        let mut is_postponed = false;
         for &(url, source) in &round.sources {
             match source.finding(labels, hash, receiver) {
                 Finding::Muted(cause) => return Self::Muted(Arc::clone(url), cause),
@@ -51,16 +54,22 @@ impl Survey {
                     unmuted.is_in_doubt |= source.listed_at == round.began_at;
                     unmuted.unknown = Some((Arc::clone(url), reason));
                 }
-                Finding::NotAsked => {}
+                Finding::NotAsked => is_postponed = true,
             }
         }
-        if has_evidence { Self::Unmuted(unmuted) } else { Self::NoEvidence(unmuted.unknown) }
+        if has_evidence {
+            Self::Unmuted(unmuted)
+        } else if is_postponed {
+            Self::NotAsked
+        } else {
+            Self::NoEvidence(unmuted.unknown)
+        }
     }
 
     /// Adds that another entry cannot be read. It may route a misrouted alert to a pager.
     pub(super) fn doubt(&mut self, other_entry: &Failure) {
         let unknown = match self {
-            Self::Muted(..) => return,
+            Self::Muted(..) | Self::NotAsked => return,
             Self::Unmuted(unmuted) => {
                 unmuted.is_in_doubt = true;
                 &mut unmuted.unknown

@@ -129,6 +129,11 @@ impl Tracked {
         self.mute.as_ref().is_none_or(|mute| mute.recheck_at <= now)
     }
 
+    /// Returns true if this round asks about the alert, and it is not known to be muted or overdue.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.is_asking && self.mute.is_none() && self.state.missed_deadline().is_none()
+    }
+
     fn set_muted(&mut self, url: Arc<str>, cause: UpstreamMute, recheck_at: Timestamp) {
         self.mute = Some(Box::new(Mute { url, cause, recheck_at }));
         self.blind_since = None;
@@ -153,8 +158,15 @@ impl Tracked {
                 self.blind_since.get_or_insert(round.began_at);
                 unknown.map_or(Outcome::Open, Outcome::Unknown)
             }
+            Survey::NotAsked => {
+                self.end_blindness(length, round);
+                Outcome::Open
+            }
             Survey::Unmuted(unmuted) => {
-                self.set_unmuted(length, round);
+                if self.mute.take().is_some() {
+                    self.deadline.restart(Start::Unmuted, round);
+                }
+                self.end_blindness(length, round);
                 if let Some(earliest) = unmuted.starts_at {
                     let excess = resolved_for.saturating_sub(length);
                     self.evidence.check_replicas(earliest, forwarded.alert.starts_at, excess);
@@ -164,10 +176,7 @@ impl Tracked {
         }
     }
 
-    fn set_unmuted(&mut self, deadline_length: Duration, round: &Round<'_>) {
-        if self.mute.take().is_some() {
-            self.deadline.restart(Start::Unmuted, round);
-        }
+    fn end_blindness(&mut self, deadline_length: Duration, round: &Round<'_>) {
         if let Some(since) = self.blind_since.take()
             && since + deadline_length <= round.began_at
         {

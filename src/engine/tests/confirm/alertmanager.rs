@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use smol_str::SmolStr;
-
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Reading, UnknownReason,
-    alert_hash,
+    Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Question, Reading,
+    UnknownReason, alert_hash,
 };
-use crate::model::{Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute};
+use crate::model::{
+    Alert, Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute,
+};
 
 pub(super) const ENTRY: [u8; 16] = [1; 16];
 
@@ -32,6 +32,8 @@ pub(super) struct Alertmanager {
     pub(super) started_at: Option<Timestamp>,
     pub(super) broken: BTreeSet<Link>,
     pub(super) reports_time_mutes: bool,
+    /// A request that would list more alerts fails.
+    pub(super) max_listed: usize,
 }
 
 impl Alertmanager {
@@ -44,6 +46,7 @@ impl Alertmanager {
             started_at: Some(now),
             broken: BTreeSet::new(),
             reports_time_mutes: true,
+            max_listed: usize::MAX,
         }
     }
 
@@ -124,19 +127,20 @@ impl Alertmanager {
         })
     }
 
-    pub(super) fn list(
-        &self,
-        names: &BTreeSet<SmolStr>,
-    ) -> Result<Vec<ListedAlert>, UnknownReason> {
-        self.has(Link::Groups).then_some(()).ok_or("the request timed out")?;
+    pub(super) fn list(&self, question: &Question) -> Result<Vec<ListedAlert>, UnknownReason> {
+        if !self.has(Link::Groups) {
+            return Err("the request timed out".into());
+        }
+        let is_selected = |alert: &Alert| match question {
+            Question::Names(names) => names.contains(alert.name()),
+            Question::Alert(labels) => alert.labels == *labels,
+        };
         let (delivery, now) = (self.sim.engine.delivery(), self.sim.now);
         let (view, mut listed) = (delivery.view().unwrap(), Vec::new());
         for group in delivery.groups() {
             let by_time = view.muted_by(&group.options, now).filter(|_| self.reports_time_mutes);
             let alerts = group.alerts.iter().map(|member| &member.alert);
-            for alert in
-                alerts.filter(|alert| !alert.is_resolved_at(now) && names.contains(alert.name()))
-            {
+            for alert in alerts.filter(|alert| !alert.is_resolved_at(now) && is_selected(alert)) {
                 let status = delivery.status(&alert.labels, now);
                 let silence = status.silenced_by.first().cloned().map(UpstreamMute::Silence);
                 let source = status.inhibited_by.first().map(|source| source.to_string().into());
@@ -149,6 +153,9 @@ impl Alertmanager {
                     mute: silence.or_else(|| source.map(UpstreamMute::Inhibition)).or(time),
                 });
             }
+        }
+        if listed.len() > self.max_listed {
+            return Err("the response is too large".into());
         }
         Ok(listed)
     }

@@ -11,5 +11,6 @@ mod outages;
 mod rules;
 mod scenarios;
 mod simulation;
+mod storms;
 mod upgrades;
 mod world;

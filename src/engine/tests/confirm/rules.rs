@@ -4,7 +4,7 @@ use super::alertmanager::Link;
 use super::scenarios::{NOTHING, failing, firing, inhibiting, muted_at_noon, to};
 use super::world::{World, labels_of, upstream};
 use crate::engine::tests::sim::{Answer, START, root, secs};
-use crate::engine::{DeliveryEvent, Event, ListedAlert, Report, alert_hash};
+use crate::engine::{DeliveryEvent, Event, ListedAlert, Question, Report, alert_hash};
 use crate::model::{ConfirmationState, RelabelConfig};
 
 #[test]
@@ -74,9 +74,8 @@ fn an_entry_that_has_only_kept_an_alert_does_not_confirm_it() {
     reading.log[0].1.firing = reading.log[0].1.firing.repeat(2).into();
     world.confirmer.begin(now, world.sidecar.engine.forwarded(now));
     world.confirmer.read(&alertmanager.destination, Ok(reading));
-    for (from, names) in world.confirmer.questions() {
-        world.confirmer.listed(&from, alertmanager.list(&names));
-    }
+    let questions = world.confirmer.questions();
+    world.ask(questions);
     world.confirmer.decide();
     assert_eq!(world.states("a"), ["waiting until 7:30"]);
 }
@@ -153,8 +152,8 @@ fn an_alert_with_other_receivers_is_unknown_and_an_unlisted_one_is_overdue() {
         let (now, alertmanager) = (START + secs(8 * 60), &world.alertmanagers[0]);
         world.confirmer.begin(now, world.sidecar.engine.forwarded(now));
         world.confirmer.read(&alertmanager.destination, alertmanager.read());
-        assert_eq!(world.confirmer.questions().len(), 1);
-        world.confirmer.listed(&alertmanager.destination, Ok(listed));
+        let (to, questions) = world.confirmer.questions().pop().unwrap();
+        world.confirmer.listed(&to, &questions[0], Ok(listed));
         let late = world.confirmer.decide().events;
         assert!(world.states("a")[0].starts_with(state), "{:?}", world.states("a"));
         // The verdict on one firing does not strand the next.
@@ -185,7 +184,7 @@ fn muted_alerts_are_asked_about_once_per_deadline_and_silenced_ones_never() {
     world.silence("b", 2 * 3600);
     world.fire("b");
     world.run(60);
-    assert_eq!(world.questions, 8);
+    assert_eq!(world.questions, vec![Question::Names(["a".into()].into()); 8]);
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn a_delivered_alert_is_confirmed_however_long_it_fires() {
     world.answer("team", Answer::Refuse);
     world.run(9 * 60);
     assert_eq!(world.states("a"), ["confirmed at 0:30"]);
-    assert_eq!((world.pages(), world.questions), (Vec::new(), 0));
+    assert_eq!((world.pages(), world.questions.len()), (Vec::new(), 0));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::engine::tests::sim::{Answer, START, Sim, labels, plan, root, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::{
     ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, MatcherDefinition, Options,
-    Pagers, PagingFlags, PlanDefinition, ReadConfig, Report,
+    Pagers, PagingFlags, PlanDefinition, Question, ReadConfig, Report,
 };
 use crate::model::{
     Alert, ConfirmationState, Destination, ForwardOutcome, LabelSet, Matchers, NameValidation,
@@ -45,8 +45,8 @@ pub(super) struct World {
     /// By push URL: the startup that the sidecar has seen.
     seen_startups: BTreeMap<Arc<str>, Timestamp>,
     pub(super) reports: Vec<Report>,
-    /// How many `alertname`s the Alertmanagers were asked about.
-    pub(super) questions: usize,
+    /// What the Alertmanagers were asked.
+    pub(super) questions: Vec<Question>,
 }
 
 pub(super) fn labels_of(name: &str) -> LabelSet {
@@ -98,7 +98,7 @@ impl World {
             refills: false,
             seen_startups: BTreeMap::new(),
             reports: Vec::new(),
-            questions: 0,
+            questions: Vec::new(),
         };
         world.start();
         world
@@ -317,14 +317,25 @@ impl World {
             }
             self.confirmer.read(&destination, alertmanager.read());
         }
-        for (destination, names) in self.confirmer.questions() {
-            self.questions += names.len();
-            self.confirmer.listed(&destination, find(&destination.url).unwrap().list(&names));
-        }
+        let questions = self.confirmer.questions();
+        self.ask(questions);
         let decision = self.confirmer.decide();
         self.reports.extend(decision.reports);
         for event in decision.events {
             self.sidecar.handle(Event::Delivery(event));
+        }
+        let questions = self.confirmer.view_questions();
+        self.ask(questions);
+        self.reports.extend(self.confirmer.decide_views().reports);
+    }
+
+    pub(super) fn ask(&mut self, all: Vec<(Destination, Vec<Question>)>) {
+        for (to, questions) in all {
+            let alertmanager = self.alertmanagers.iter().find(|it| it.destination == to).unwrap();
+            for question in questions {
+                self.confirmer.listed(&to, &question, alertmanager.list(&question));
+                self.questions.push(question);
+            }
         }
     }
 

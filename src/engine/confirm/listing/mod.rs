@@ -1,0 +1,5 @@
+//! Asks the Alertmanagers where they route alerts and what mutes them, in requests that are small
+//! enough for any storm.
+
+pub(super) mod answers;
+pub(super) mod planner;
