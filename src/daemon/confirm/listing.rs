@@ -169,9 +169,12 @@ fn parse(body: &[u8]) -> Result<Vec<ListedAlert>, UnknownReason> {
     let groups: Vec<Group> =
         serde_json::from_slice(body).map_err(|error| failed(&error.to_string()))?;
     let alerts = groups.into_iter().flat_map(|Group { receiver, alerts }| {
+        let group_starts_at =
+            alerts.iter().map(|alert| alert.starts_at.at).min().unwrap_or_default();
         alerts.into_iter().map(move |alert| ListedAlert {
             hash: alert.hash,
             starts_at: alert.starts_at.at,
+            group_starts_at,
             group_receiver: Arc::clone(&receiver.name),
             receivers: alert.receivers.into_iter().map(|receiver| receiver.name).collect(),
             mute: alert.status.mute(),

@@ -1,13 +1,14 @@
-//! Reads one Alertmanager's status and cluster state.
+//! Reads one Alertmanager's status, cluster state and failure counters.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use smol_str::SmolStr;
 
-use super::blocking;
 use super::port::ClusterPort;
 use super::status::{PlanCache, Status};
+use super::{blocking, failed_requests};
 use crate::daemon::upstream::Client;
 use crate::engine::{ReadConfig, Reading, UnknownReason};
 use crate::gossip::{PulledState, StateKey, StateReader};
@@ -35,7 +36,9 @@ impl Source {
         client: &Client,
         reader: &StateReader,
     ) -> Result<Reading, UnknownReason> {
-        let body = client.body(&["status"], &[]).await.map_err(|error| {
+        let (body, failed_requests) =
+            tokio::join!(client.body(&["status"], &[]), failed_requests::read(client));
+        let body = body.map_err(|error| {
             let cause = format!("GET /api/v2/status failed ({error})");
             UnknownReason::new(cause, "check that it reaches the Alertmanager")
         })?;
@@ -52,7 +55,7 @@ impl Source {
         let known = std::mem::take(&mut self.silences);
         let (reading, silences) = blocking(move || {
             let silences = decode_silences(&state, &known);
-            (decode(status, &state, &silences), silences.into_iter().collect())
+            (decode(status, &state, &silences, failed_requests), silences.into_iter().collect())
         })
         .await?;
         self.silences = silences;
@@ -84,6 +87,7 @@ fn decode(
     status: Status,
     state: &PulledState,
     silences: &[(Bytes, Arc<Silence>)],
+    failed_requests: Option<BTreeMap<SmolStr, u64>>,
 ) -> Result<Reading, UnknownReason> {
     let invalid = |error: StateError| {
         UnknownReason::new(format!("invalid notification log ({error})"), "upgrade tocsin")
@@ -97,5 +101,6 @@ fn decode(
         reports_time_mutes: status.reports_time_mutes,
         log: log.collect::<Result<_, _>>().map_err(invalid)?,
         silences: silences.iter().map(|(_, silence)| Arc::clone(silence)).collect(),
+        failed_requests,
     })
 }

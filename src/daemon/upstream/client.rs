@@ -188,11 +188,13 @@ impl Client {
         Ok(self.send_get(url).await?.body)
     }
 
+    /// The response to `GET /metrics`.
+    pub(crate) async fn metrics(&self) -> Result<Bytes, String> {
+        Ok(self.send_get(below_prefix(&self.url, &["metrics"])?).await?.body)
+    }
+
     fn endpoint(&self, path: &[&str]) -> Result<Url, String> {
-        let base = self.url.strip_suffix("/alerts").ok_or("not a push URL")?;
-        let mut url = parse_url(base).map_err(|error| error.to_string())?;
-        url.path_segments_mut().map_err(|()| "not a push URL")?.extend(path);
-        Ok(url)
+        below_prefix(&self.url, &[&["api", "v2"], path].concat())
     }
 
     /// Also returns the server's identity if it is a tocsin.
@@ -215,5 +217,33 @@ impl Client {
             return Err(format!("the response is larger than {MAX_RESPONSE_BYTES} bytes"));
         }
         Ok(response)
+    }
+}
+
+/// A URL below the Alertmanager's path prefix. Prometheus 2 may list a push URL of API v1, and an
+/// Alertmanager that serves that also serves v2.
+fn below_prefix(push_url: &str, path: &[&str]) -> Result<Url, String> {
+    let suffixes = ["/api/v2/alerts", "/api/v1/alerts"];
+    let base = suffixes.into_iter().find_map(|suffix| push_url.strip_suffix(suffix));
+    let mut url = parse_url(base.ok_or("not a push URL")?).map_err(|error| error.to_string())?;
+    url.path_segments_mut().map_err(|()| "not a push URL")?.pop_if_empty().extend(path);
+    Ok(url)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_keep_the_path_prefix_of_either_api_version() {
+        for (push_url, expected) in [
+            ("http://am:9093/api/v2/alerts", "http://am:9093/api/v2/status"),
+            ("http://am:9093/eu/api/v1/alerts", "http://am:9093/eu/api/v2/status"),
+        ] {
+            assert_eq!(
+                below_prefix(push_url, &["api", "v2", "status"]).unwrap().as_str(),
+                expected
+            );
+        }
     }
 }

@@ -30,22 +30,43 @@ pub(super) enum Start {
     MayHaveEnded,
 }
 
+/// Which deadline applies.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Pace {
+    Normal,
+    /// The pager is evidently failing. The short deadline counts from the acceptance, and does not
+    /// apply once the deadline has restarted.
+    FailingPager {
+        accepted_at: Timestamp,
+    },
+    /// The alert has no pager to wait for. The short deadline restarts like the normal one.
+    Misrouted {
+        accepted_at: Timestamp,
+    },
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Deadline {
+    pub(super) pace: Pace,
     /// The latest start so far. Time that is carried over puts it before the acceptance.
     since: Timestamp,
     /// Until when every Alertmanager was seen to neither notify nor mute the alert.
     absent_until: Timestamp,
 }
 
-/// The length of a deadline: 7m30s with default timers.
+/// The length of the normal deadline: 7m30s with default timers.
 pub(super) fn length(expected: &Expectation, round: &Round<'_>) -> Duration {
     expected.flush_within.saturating_add(round.fallback_after)
 }
 
+/// The length of the short deadline: 2m30s with default timers.
+pub(super) fn short_length(expected: &Expectation, round: &Round<'_>) -> Duration {
+    expected.group_wait.saturating_add(round.fallback_after)
+}
+
 impl Deadline {
     pub(super) const fn new(accepted_at: Timestamp) -> Self {
-        Self { since: accepted_at, absent_until: Timestamp::ZERO }
+        Self { pace: Pace::Normal, since: accepted_at, absent_until: Timestamp::ZERO }
     }
 
     /// Starts the deadline again, unless it already counts from a later time. Nothing else delays it.
@@ -73,7 +94,15 @@ impl Deadline {
     }
 
     pub(super) fn ends_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
-        self.starts_at(round) + length(expected, round)
+        let starts_at = self.starts_at(round);
+        let normal = starts_at + length(expected, round);
+        // Time that is carried over never counts toward the short deadline.
+        let short_start = match self.pace {
+            Pace::FailingPager { accepted_at } if starts_at <= accepted_at => accepted_at,
+            Pace::Misrouted { accepted_at } => starts_at.max(accepted_at),
+            Pace::FailingPager { .. } | Pace::Normal => return normal,
+        };
+        normal.min(short_start + short_length(expected, round))
     }
 
     /// Notes that the alert was neither notified nor muted when the Alertmanagers last listed it.
@@ -102,7 +131,7 @@ impl Deadline {
         }
         // A repaired receiver is not notified before `group_wait` has passed.
         let carried = waited.min(length.saturating_sub(expected.group_wait));
-        Self { since: next_accepted_at - carried, absent_until: self.absent_until }
+        Self { pace: Pace::Normal, since: next_accepted_at - carried, ..self }
     }
 
     /// Returns true if a log entry of this time shows that the receiver has worked since the time

@@ -13,6 +13,7 @@ use super::listing::planner::Planner;
 use super::logs::Logs;
 use super::pagers::{Failure, Pagers, Routing};
 use super::round::Round;
+use super::short_deadline::ShortDeadlines;
 use super::source::{Reading, Source};
 use super::unknown::UnknownReason;
 use crate::engine::fallback::evidence::Ends;
@@ -204,13 +205,22 @@ impl Entry {
                 decision.unreadable.push((Arc::clone(url), reason.clone()));
             }
         }
-        let stage = Stage {
+        let mut stage = Stage {
             purpose,
             round: Round::new(&self.sources, clock),
             pagers,
+            short_deadlines: ShortDeadlines::new(&self.plans, &self.logs.activity),
             entry_url: self.url(),
             entry_failure: self.failure(),
         };
+        // This routes every alert, so it is done only if the result can matter.
+        if purpose == Purpose::Paging
+            && self.alerts.values().any(|firing| firing.waits_for_failing_pager(&stage))
+        {
+            for firing in self.alerts.values() {
+                firing.occupy_groups(&mut stage);
+            }
+        }
         let mut reasons = Vec::new();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
             if purpose == Purpose::Views && firing.purpose != Some(Purpose::Views) {
@@ -251,7 +261,7 @@ fn report_changes(
         let mut old = firing.states.iter().filter(|old| old.subject == new.subject);
         old.any(|old| match (&old.state, &new.state) {
             (Confirmed { .. }, Confirmed { .. }) | (Waiting { .. }, Waiting { .. }) => true,
-            (old, new) => old == new,
+            _ => old.state == new.state && old.requests_failed == new.requests_failed,
         })
     };
     let mut changed: Vec<_> = states.iter().filter(|new| !is_known(new)).cloned().collect();

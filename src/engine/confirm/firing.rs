@@ -1,16 +1,19 @@
 //! One forwarded alert at one entry, with its state at each integration.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::deadline::Pace;
 use super::evidence::{Kind, Mention};
 use super::expectation::{Expectations, expected};
 use super::forwarded::ForwardedAlert;
 use super::listing::answers::Purpose;
 use super::pagers::{Failure, Pagers};
 use super::round::Round;
+use super::short_deadline::ShortDeadlines;
 use super::state::{Outcome, Role};
-use super::survey::Survey;
+use super::survey::{Survey, Unmuted};
 use super::tracked::Tracked;
 use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::fallback::evidence::Mark;
@@ -34,6 +37,8 @@ pub(super) struct ForwardedFiring {
     pub(super) paused_until: Timestamp,
     /// Whether an Alertmanager last listed it with other receivers than its configuration shows.
     pub(super) is_routed_otherwise: bool,
+    /// Whether a pager of any entry has confirmed this firing.
+    was_paged: bool,
     /// Whether no log has been read since it began.
     pub(super) is_unread: bool,
     /// Why this round asks the Alertmanagers about it, if it does.
@@ -52,6 +57,7 @@ pub(super) struct Stage<'a> {
     pub(super) purpose: Purpose,
     pub(super) round: Round<'a>,
     pub(super) pagers: Pagers<'a>,
+    pub(super) short_deadlines: ShortDeadlines<'a>,
     /// The push URL that stands for the entry.
     pub(super) entry_url: Arc<str>,
     /// Set if none of its Alertmanagers can be read.
@@ -68,6 +74,7 @@ impl ForwardedFiring {
             resolved_for: Duration::ZERO,
             paused_until: Timestamp::ZERO,
             is_routed_otherwise: forwarded.mark == Some(Mark::RoutedOtherwise),
+            was_paged: false,
             is_unread: true,
             purpose: None,
             asked_at: Timestamp::ZERO,
@@ -188,6 +195,7 @@ impl ForwardedFiring {
 
     /// The states once the questions with one purpose are answered.
     pub(super) fn conclude(&mut self, stage: &Stage<'_>) -> Vec<Confirmation> {
+        self.was_paged |= matches!(self.forwarded.mark, Some(Mark::Paged(_) | Mark::PagedOrMuted));
         let mut states = Vec::with_capacity(self.subjects.len());
         if self.subjects.is_empty()
             && let Some((url, reason)) = stage.entry_failure.clone()
@@ -220,12 +228,92 @@ impl ForwardedFiring {
         let mut outcome = Outcome::Open;
         if self.subjects[index].is_asking {
             let survey = self.survey(&subject, stage);
+            if let Survey::Unmuted(listed) = &survey {
+                let pace = self.pace(&self.subjects[index], role, listed, stage);
+                self.subjects[index].set_pace(pace);
+            }
             let tracked = &mut self.subjects[index];
             outcome = tracked.apply_survey(survey, &self.forwarded, self.resolved_for, round);
         }
         let tracked = &mut self.subjects[index];
         let (state, url) = tracked.advance(role, self.forwarded.accepted_at, outcome, round);
-        Confirmation::new(url.unwrap_or_else(|| Arc::clone(&stage.entry_url)), subject, state)
+        self.was_paged |=
+            role == Role::Pager && matches!(state, ConfirmationState::Confirmed { .. });
+        let requests_failed =
+            state.missed_deadline().is_some() && self.has_failed_requests(&subject, round);
+        let url = url.unwrap_or_else(|| Arc::clone(&stage.entry_url));
+        Confirmation { url, subject, state, requests_failed }
+    }
+
+    /// Whether the short deadline applies to an alert that no Alertmanager mutes.
+    fn pace(&self, tracked: &Tracked, role: Role, listed: &Unmuted, stage: &Stage<'_>) -> Pace {
+        let Stage { short_deadlines, round, .. } = stage;
+        let accepted_at = self.forwarded.accepted_at;
+        let expected = &*tracked.expected;
+        match (role, expected.integration()) {
+            (Role::Pager, Some(pager)) => {
+                // A group outlives its muted alerts until its next flush.
+                let follows_mute = tracked.muted_until + expected.flush_within > accepted_at;
+                let is_short = !follows_mute
+                    && short_deadlines.is_failing(pager, accepted_at, round)
+                    && short_deadlines.is_first_in_group(
+                        &self.labels,
+                        expected,
+                        accepted_at,
+                        listed,
+                        round,
+                    );
+                if is_short { Pace::FailingPager { accepted_at } } else { Pace::Normal }
+            }
+            (Role::MissingPager, _) => {
+                // A firing from before tocsin's startup may have been paged.
+                let may_be_paged = self.was_paged || accepted_at.is_zero();
+                let is_short = listed.starts_at.is_some() && !may_be_paged;
+                if is_short { Pace::Misrouted { accepted_at } } else { Pace::Normal }
+            }
+            _ => Pace::Normal,
+        }
+    }
+
+    /// Once that is known, it holds for as long as the deadline stays missed, although a restart of
+    /// the Alertmanager resets its counters.
+    fn has_failed_requests(&self, subject: &ConfirmationSubject, round: &Round<'_>) -> bool {
+        let ConfirmationSubject::Integration(id) = subject else { return false };
+        self.states.iter().any(|known| known.requests_failed && known.subject == *subject)
+            || round.has_failed_requests(&id.kind, self.forwarded.accepted_at)
+    }
+
+    /// Returns true if one of its pagers is failing while the alert waits for it.
+    pub(super) fn waits_for_failing_pager(&self, stage: &Stage<'_>) -> bool {
+        if !self.is_firing() || self.purpose != Some(Purpose::Paging) {
+            return false;
+        }
+        let waiting = self.subjects.iter().filter(|tracked| tracked.is_waiting());
+        let mut integrations = waiting.filter_map(|tracked| tracked.expected.integration());
+        let accepted_at = self.forwarded.accepted_at;
+        integrations.any(|id| stage.short_deadlines.is_failing(id, accepted_at, &stage.round))
+    }
+
+    /// Notes until when the alert kept its groups alive, so that a later alert is not the first.
+    pub(super) fn occupy_groups(&self, stage: &mut Stage<'_>) {
+        for tracked in &self.subjects {
+            let Some(id) = tracked.expected.integration() else { continue };
+            if !stage.pagers.is_pager(id, &self.forwarded.alert.labels) {
+                continue;
+            }
+            let until = if self.is_firing() {
+                stage.round.began_at
+            } else if tracked.is_confirmed(&stage.round) {
+                // Its resolve has not been notified.
+                self.forwarded.alert.ends_at
+            } else if !tracked.muted_until.is_zero() {
+                tracked.muted_until
+            } else {
+                // It was undelivered, so the pager has already failed for this group.
+                continue;
+            };
+            stage.short_deadlines.occupy(&self.labels, id, self.fired_at, until);
+        }
     }
 
     fn survey(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Survey {
@@ -267,8 +355,21 @@ impl ForwardedFiring {
             }
             _ => None,
         });
-        let what = if is_misrouted { "routed this alert only to" } else { "has not notified" };
-        format!("Alertmanager {what} {}", names.collect::<Vec<_>>().join(", "))
+        let names = names.collect::<Vec<_>>().join(", ");
+        if is_misrouted {
+            return format!("Alertmanager routed this alert only to {names}");
+        }
+        let mut failing = BTreeSet::new();
+        for known in self.states.iter().filter(|it| it.state.strands() && it.requests_failed) {
+            if let ConfirmationSubject::Integration(id) = &known.subject {
+                failing.insert(&*id.kind);
+            }
+        }
+        if failing.is_empty() {
+            return format!("Alertmanager has not notified {names}");
+        }
+        let kinds = Vec::from_iter(failing).join(" and ");
+        format!("Alertmanager has not notified {names}, and reports failed {kinds} requests")
     }
 }
 

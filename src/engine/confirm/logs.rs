@@ -9,6 +9,7 @@ use super::evidence::{Kind, Mention, is_outdated};
 use super::expectation::group_labels;
 use super::firing::ForwardedFiring;
 use super::round::Round;
+use super::short_deadline::LogActivity;
 use super::unreceived::UnreceivedLog;
 use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::fallback::evidence::Ends;
@@ -25,6 +26,7 @@ pub(super) struct Logs {
     /// The timestamp of each integration's newest entry that lists a firing alert. Without
     /// `send_resolved`, other entries are written without a request.
     pub(super) last_pages: BTreeMap<IntegrationId, Timestamp>,
+    pub(super) activity: LogActivity,
     pub(super) unreceived: UnreceivedLog,
 }
 
@@ -82,7 +84,11 @@ impl Logs {
             self.newest.insert(key.clone(), seen.get(key).map_or(*at, |seen| *seen.max(at)));
         }
         self.last_pages.clear();
+        self.activity = LogActivity::default();
         for ((key, at), (_, entry)) in &read {
+            if self.newest.get(key) == Some(at) {
+                self.activity.add(key, entry);
+            }
             if !entry.firing.is_empty() {
                 let last = self.last_pages.entry(key.integration.clone()).or_default();
                 *last = (*last).max(*at);

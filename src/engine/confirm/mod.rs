@@ -12,6 +12,7 @@
 //! |---|---|
 //! | Which state is an alert in: confirmed, waiting, muted, overdue or unknown? | `state` |
 //! | How long is the deadline, and when does it restart? | `deadline` |
+//! | When does a failing pager get the short deadline? | `short_deadline` |
 //! | When does a log entry confirm a firing, even an entry that is older than it? | `evidence` |
 //! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
 //! | What do the Alertmanagers' lists of alerts show? | `survey` |
@@ -35,6 +36,7 @@ mod logs;
 mod marks;
 mod pagers;
 mod round;
+mod short_deadline;
 mod source;
 mod state;
 mod survey;

@@ -29,6 +29,12 @@ impl<'a> Round<'a> {
         Self { began_at, running_since: running_since.max(first_startup), fallback_after, sources }
     }
 
+    /// Returns true if an Alertmanager has counted more failed requests of this integration type than
+    /// at its last read before `since`.
+    pub(super) fn has_failed_requests(&self, kind: &str, since: Timestamp) -> bool {
+        self.sources.iter().any(|(_, source)| source.last_failure_seen(kind) > Some(since))
+    }
+
     /// The time by which every Alertmanager that is not down had last listed its alerts.
     pub(super) fn all_listed_at(&self) -> Timestamp {
         self.sources.iter().map(|(_, source)| source.listed_at).min().unwrap_or_default()

@@ -1,6 +1,6 @@
 //! One Alertmanager as a source of evidence: what it reported, and whether it is down.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ pub struct Reading {
     pub reports_time_mutes: bool,
     pub log: Vec<(LogKey, LogEntry)>,
     pub silences: Vec<Arc<Silence>>,
+    /// `alertmanager_notification_requests_failed_total` by integration type, if it could be read.
+    pub failed_requests: Option<BTreeMap<SmolStr, u64>>,
 }
 
 /// What one Alertmanager reports in this round about an alert at a receiver.
@@ -35,6 +37,8 @@ pub(super) enum Finding {
     /// It lists the alert, and does not mute it.
     Listed {
         starts_at: Timestamp,
+        /// How much earlier the oldest listed alert of its groups at the receiver began.
+        group_age: Duration,
     },
     NotListed,
     Unknown(Arc<str>),
@@ -51,6 +55,8 @@ pub(super) struct Source {
     /// Why this round's read failed.
     pub(super) error: Option<UnknownReason>,
     silences: SilenceTable,
+    /// By integration type: its counter of failed requests, and the last round that saw it rise.
+    failed_requests: BTreeMap<SmolStr, (u64, Timestamp)>,
     answers: Answers,
     /// The last round in which it responded to questions.
     pub(super) listed_at: Timestamp,
@@ -71,6 +77,7 @@ impl Source {
             status: None,
             error: None,
             silences: SilenceTable::default(),
+            failed_requests: BTreeMap::new(),
             answers: Answers::default(),
             listed_at: Timestamp::ZERO,
         }
@@ -84,14 +91,35 @@ impl Source {
 
     /// Takes the status and the silences of a reading, and returns its log.
     pub(super) fn read(&mut self, clock: Clock, reading: Reading) -> Vec<(LogKey, LogEntry)> {
-        let Reading { started_at, plan, reports_time_mutes, log, silences } = reading;
+        let Reading { started_at, plan, reports_time_mutes, log, silences, failed_requests } =
+            reading;
         let now = clock.began_at;
         let read_before = self.status.as_ref().map_or(clock.running_since, |status| status.read_at);
         self.copy_silences(&silences, read_before);
         self.status = Some(Status { read_at: now, started_at, plan, reports_time_mutes });
+        if let Some(counters) = failed_requests {
+            self.count_failures(counters, now);
+        }
         self.alive_at = now;
         self.error = None;
         log
+    }
+
+    /// A counter that is new or has fallen has risen from zero.
+    fn count_failures(&mut self, counters: BTreeMap<SmolStr, u64>, now: Timestamp) {
+        let before = std::mem::take(&mut self.failed_requests);
+        for (kind, count) in counters.into_iter().filter(|(_, count)| *count > 0) {
+            let rose_at = match before.get(&kind) {
+                Some(&(old, rose_at)) if old == count => rose_at,
+                _ => now,
+            };
+            self.failed_requests.insert(kind, (count, rose_at));
+        }
+    }
+
+    /// The last round in which it had counted another failed request of this integration type.
+    pub(super) fn last_failure_seen(&self, kind: &str) -> Option<Timestamp> {
+        self.failed_requests.get(kind).map(|&(_, rose_at)| rose_at)
     }
 
     /// Keeps the silences that had not ended at `since`. Unchanged ones are not compiled again.
@@ -196,8 +224,11 @@ impl Status {
                     .into(),
             );
         }
+        let groups = listed.iter().filter(|alert| Some(&*alert.group_receiver) == receiver);
+        let ages = groups.clone().map(|alert| alert.starts_at.since(alert.group_starts_at));
+        let group_age = ages.max().unwrap_or_default();
         let unmuted = match listed.iter().map(|alert| alert.starts_at).min() {
-            Some(starts_at) => Finding::Listed { starts_at },
+            Some(starts_at) => Finding::Listed { starts_at, group_age },
             None => Finding::NotListed,
         };
         let Some(receiver) = receiver else {
@@ -205,7 +236,6 @@ impl Status {
             let mute = mutes.find(|mute| !matches!(mute, UpstreamMute::Time(_)));
             return mute.map_or(unmuted, Finding::Muted);
         };
-        let groups = listed.iter().filter(|alert| &*alert.group_receiver == receiver);
         let mutes: Option<Vec<&UpstreamMute>> = groups.map(|alert| alert.mute.as_ref()).collect();
         if let Some(mute) = mutes.as_ref().and_then(|mutes| mutes.first()) {
             return Finding::Muted(UpstreamMute::clone(mute));

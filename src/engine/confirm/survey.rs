@@ -1,6 +1,7 @@
 //! What the lists of all Alertmanagers of an entry show about one alert at one receiver.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::pagers::Failure;
 use super::round::Round;
@@ -19,10 +20,12 @@ pub(super) enum Survey {
     NotAsked,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Unmuted {
     /// The alert's earliest `startsAt`. `None` if no Alertmanager lists it.
     pub(super) starts_at: Option<Timestamp>,
+    /// How much earlier the oldest listed alert of its groups began.
+    pub(super) group_age: Duration,
     /// Why another Alertmanager gave no evidence.
     pub(super) unknown: Option<Failure>,
     /// Whether that one has responded to this round's questions. After a failed read, its last
@@ -38,13 +41,14 @@ impl Survey {
         receiver: Option<&str>,
         round: &Round<'_>,
     ) -> Self {
-        let mut unmuted = Unmuted { starts_at: None, unknown: None, is_in_doubt: false };
+        let mut unmuted = Unmuted::default();
         let mut has_evidence = false;
         let mut is_postponed = false;
         for &(url, source) in &round.sources {
             match source.finding(labels, hash, receiver) {
                 Finding::Muted(cause) => return Self::Muted(Arc::clone(url), cause),
-                Finding::Listed { starts_at } => {
+                Finding::Listed { starts_at, group_age } => {
+                    unmuted.group_age = unmuted.group_age.max(group_age);
                     has_evidence = true;
                     let earliest = unmuted.starts_at.unwrap_or(starts_at).min(starts_at);
                     unmuted.starts_at = Some(earliest);

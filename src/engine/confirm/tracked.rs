@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::deadline::{self, Deadline, Start};
+use super::deadline::{self, Deadline, Pace, Start};
 use super::evidence::{Evidence, Kind, Mention};
 use super::expectation::Expectation;
 use super::forwarded::ForwardedAlert;
@@ -28,6 +28,8 @@ pub(super) struct Tracked {
     presence: Presence,
     /// The last reported mute, until the alert is listed without one.
     mute: Option<Box<Mute>>,
+    /// Until when this firing or an earlier one may have been muted. Zero if none was.
+    pub(super) muted_until: Timestamp,
     /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted.
     blind_since: Option<Timestamp>,
     /// Whether this round needs the Alertmanagers' lists of alerts.
@@ -47,6 +49,7 @@ impl Tracked {
             evidence: Evidence::default(),
             presence: Presence::default(),
             mute: None,
+            muted_until: Timestamp::ZERO,
             blind_since: None,
             is_asking: false,
         }
@@ -58,6 +61,7 @@ impl Tracked {
         if self.mute.is_none() && !self.is_confirmed(round) {
             new.deadline = self.deadline.carry_over(next.accepted_at, &self.expected, round);
         }
+        new.muted_until = self.muted_until;
         new.evidence = self.evidence.for_next_firing();
         *self = new;
     }
@@ -66,6 +70,10 @@ impl Tracked {
     pub(super) fn reroute(&mut self, expected: Arc<Expectation>, round: &Round<'_>) {
         self.expected = expected;
         self.deadline.restart(Start::Rerouted, round);
+    }
+
+    pub(super) const fn set_pace(&mut self, pace: Pace) {
+        self.deadline.pace = pace;
     }
 
     /// Takes a log entry that lists the alert. `is_current` is false if its group has a newer one.
@@ -125,6 +133,7 @@ impl Tracked {
                 return false;
             }
             self.deadline.restart(Start::SilenceEnded(silence.ends_at), round);
+            self.muted_until = self.muted_until.max(silence.ends_at);
         }
         self.mute.as_ref().is_none_or(|mute| mute.recheck_at <= now)
     }
@@ -136,6 +145,7 @@ impl Tracked {
 
     fn set_muted(&mut self, url: Arc<str>, cause: UpstreamMute, recheck_at: Timestamp) {
         self.mute = Some(Box::new(Mute { url, cause, recheck_at }));
+        self.muted_until = recheck_at;
         self.blind_since = None;
     }
 

@@ -30,9 +30,11 @@ pub(in crate::engine::confirm) enum Purpose {
 /// An alert in one group of `/api/v2/alerts/groups`.
 #[derive(Debug, Clone)]
 pub struct ListedAlert {
-    /// The [`alert_hash`](crate::engine::alert_hash) of its labels.
+    /// The [`alert_hash`] of its labels.
     pub hash: u64,
     pub starts_at: Timestamp,
+    /// The earliest `startsAt` of the group's alerts in the same response.
+    pub group_starts_at: Timestamp,
     pub group_receiver: Arc<str>,
     /// The receivers of all the alert's routes.
     pub receivers: Vec<Arc<str>>,

@@ -1,8 +1,10 @@
 //! An Alertmanager, played by a standalone engine, and the links to it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+
+use smol_str::SmolStr;
 
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
@@ -32,6 +34,8 @@ pub(super) struct Alertmanager {
     pub(super) started_at: Option<Timestamp>,
     pub(super) broken: BTreeSet<Link>,
     pub(super) reports_time_mutes: bool,
+    /// Whether `/metrics` can be read. Without it, only a misrouted alert gets the short deadline.
+    pub(super) has_metrics: bool,
     /// A request that would list more alerts fails.
     pub(super) max_listed: usize,
 }
@@ -46,6 +50,7 @@ impl Alertmanager {
             started_at: Some(now),
             broken: BTreeSet::new(),
             reports_time_mutes: true,
+            has_metrics: false,
             max_listed: usize::MAX,
         }
     }
@@ -124,7 +129,16 @@ impl Alertmanager {
             reports_time_mutes: self.reports_time_mutes,
             log: self.log(),
             silences: self.silences(),
+            failed_requests: if self.has_metrics { Some(self.failed_requests()) } else { None },
         })
+    }
+
+    fn failed_requests(&self) -> BTreeMap<SmolStr, u64> {
+        let mut by_type = BTreeMap::new();
+        for (id, counts) in &self.sim.engine.delivery().counts().integrations {
+            *by_type.entry(SmolStr::new(&id.kind)).or_default() += counts.requests_failed;
+        }
+        by_type
     }
 
     pub(super) fn list(&self, question: &Question) -> Result<Vec<ListedAlert>, UnknownReason> {
@@ -140,7 +154,10 @@ impl Alertmanager {
         for group in delivery.groups() {
             let by_time = view.muted_by(&group.options, now).filter(|_| self.reports_time_mutes);
             let alerts = group.alerts.iter().map(|member| &member.alert);
-            for alert in alerts.filter(|alert| !alert.is_resolved_at(now) && is_selected(alert)) {
+            let alerts = alerts.filter(|alert| !alert.is_resolved_at(now) && is_selected(alert));
+            let alerts: Vec<_> = alerts.collect();
+            let group_starts_at = alerts.iter().map(|it| it.starts_at).min().unwrap_or_default();
+            for alert in alerts {
                 let status = delivery.status(&alert.labels, now);
                 let silence = status.silenced_by.first().cloned().map(UpstreamMute::Silence);
                 let source = status.inhibited_by.first().map(|source| source.to_string().into());
@@ -148,6 +165,7 @@ impl Alertmanager {
                 listed.push(ListedAlert {
                     hash: alert_hash(&alert.labels),
                     starts_at: alert.starts_at,
+                    group_starts_at,
                     group_receiver: Arc::clone(&group.receiver),
                     receivers: view.receivers(&alert.labels),
                     mute: silence.or_else(|| source.map(UpstreamMute::Inhibition)).or(time),

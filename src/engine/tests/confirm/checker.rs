@@ -5,12 +5,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::alertmanager::{Alertmanager, Link};
-use super::world::{DEADLINE, FALLBACK_AFTER, MINUTE, STEP, World, labels_of};
-use crate::engine::tests::sim::{START, Sent, secs};
+use super::world::{DEADLINE, FALLBACK_AFTER, MINUTE, SHORT_DEADLINE, STEP, World, labels_of};
+use crate::engine::tests::sim::{Answer, START, Sent, secs};
 use crate::model::Timestamp;
 
 /// An alert is certain to meet a flush of its group in this time.
 const GROUP_INTERVAL: u64 = 5 * MINUTE;
+/// With `group_wait`, and the wait of the third peer.
+const NORMAL_TIME: u64 = GROUP_INTERVAL + MINUTE;
 
 #[derive(Debug, Default)]
 pub(super) struct Checker {
@@ -21,8 +23,12 @@ pub(super) struct Checker {
     pub(super) disturbed_at: Timestamp,
     /// The last step in which an Alertmanager could not be read or sent to.
     unreadable_at: Timestamp,
-    /// How often an alert became overdue.
+    /// The last step in which the pager would have failed.
+    pager_broken_at: Timestamp,
+    /// How often an alert became overdue, and how often that happened at a pager before the normal
+    /// deadline.
     pub(super) overdue: usize,
+    pub(super) overdue_early: usize,
     /// Why each page was demanded.
     pub(super) demanded: Vec<&'static str>,
 }
@@ -54,6 +60,8 @@ struct Watched {
     /// The start of the last firing that was accepted more than a deadline after that.
     renewed_at: Timestamp,
     was_overdue: bool,
+    /// Whether the short deadline has made it overdue, although the pager worked.
+    was_hurried: bool,
     was_demanded: bool,
 }
 
@@ -144,6 +152,9 @@ impl Checker {
         if !world.alertmanagers.iter().all(|it| it.has(Link::ClusterPort) && it.has(Link::Push)) {
             self.unreadable_at = now;
         }
+        if world.alertmanagers[0].sim.answers.get("team").is_some_and(|it| *it != Answer::Ok) {
+            self.pager_broken_at = now;
+        }
         for name in names {
             let stored = world.sidecar.engine.alerts().get(&labels_of(name));
             let mut watched = self.alerts.remove(name).unwrap_or_default();
@@ -203,7 +214,11 @@ impl Checker {
         if is_overdue && !watched.was_overdue {
             self.overdue += 1;
             is_valid.then_some(()).ok_or("overdue in its grace")?;
+            self.check_deadline(world, name, watched)?;
             check_overdue(world, name, watched)?;
+        }
+        if watched.was_hurried && is_delivered_in_normal_time(world, name, watched) {
+            return Err("paged by the short deadline, although the pager works".to_owned());
         }
         watched.was_overdue = is_overdue;
 
@@ -223,6 +238,32 @@ impl Checker {
             watched.excused_at = watched.excused_at.max(now);
         }
         self.check_paged(world, name, watched)
+    }
+
+    /// An alert has just become overdue.
+    fn check_deadline(
+        &mut self,
+        world: &World,
+        name: &str,
+        watched: &mut Watched,
+    ) -> Result<(), String> {
+        let now = world.sidecar.now;
+        let since = (watched.fired_at - watched.earlier).max(watched.silenced_at);
+        if now >= since + secs(DEADLINE - STEP) {
+            return Ok(());
+        }
+        let is_misrouted = receiver(world, name) == "chat";
+        let may_be_short = is_misrouted || world.alertmanagers[0].has_metrics;
+        let since = watched.fired_at.max(watched.silenced_at);
+        if !may_be_short || now < since + secs(SHORT_DEADLINE - STEP) {
+            return Err("overdue before its deadline".to_owned());
+        }
+        if !is_misrouted {
+            self.overdue_early += 1;
+            // A group that has failed keeps its rhythm until the next flush.
+            watched.was_hurried = self.pager_broken_at + secs(NORMAL_TIME) < watched.fired_at;
+        }
+        Ok(())
     }
 
     /// Returns true if every Alertmanager is either readable or down, and one is readable.
@@ -294,13 +335,13 @@ impl Checker {
     }
 }
 
+fn is_delivered_in_normal_time(world: &World, name: &str, watched: &Watched) -> bool {
+    let normal = watched.fired_at..=watched.fired_at + secs(NORMAL_TIME);
+    matches!(last_word(world, name), LastWord::Firing(at, _) if normal.contains(&at))
+}
+
 /// An alert has just become overdue.
 fn check_overdue(world: &World, name: &str, watched: &Watched) -> Result<(), String> {
-    let now = world.sidecar.now;
-    let since = (watched.fired_at - watched.earlier).max(watched.silenced_at);
-    if now < since + secs(DEADLINE - STEP) {
-        return Err("overdue before its deadline".to_owned());
-    }
     // The log of an Alertmanager that is down cannot be read.
     let is_up = |sender: &Alertmanager| sender.has(Link::Push) && sender.has(Link::ClusterPort);
     let is_outdated = |at| {

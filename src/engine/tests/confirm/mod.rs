@@ -10,6 +10,7 @@ mod outage_simulation;
 mod outages;
 mod rules;
 mod scenarios;
+mod short_deadline;
 mod simulation;
 mod storms;
 mod upgrades;

@@ -46,15 +46,15 @@ fn an_alert_that_falls_through_to_an_empty_receiver_is_paged() {
     for routes in [vec![], vec![inherits], vec![catches_all], vec![route("name=a", "null"), child]]
     {
         let mut world = paging(&routing("null", routes));
-        world.run(7);
-        assert_eq!(world.states("a"), ["no integrations", "waiting until 7:30"]);
+        world.run(2);
+        assert_eq!(world.states("a"), ["no integrations", "waiting until 2:30"]);
         world.run(20);
         assert_eq!(world.states("a"), ["no integrations", "misrouted"]);
         assert_eq!(
             world.reasons(),
             ["Alertmanager routed this alert only to null (no integrations)"]
         );
-        assert_eq!(world.pages(), ["8:00 a"]);
+        assert_eq!(world.pages(), ["3:00 a"]);
     }
 }
 
@@ -69,12 +69,12 @@ fn an_alert_that_reaches_only_chat_is_paged_until_its_route_is_fixed() {
     world.run(9 * 60);
     assert!(matches!(&world.states("a")[..], [state] if state.starts_with("confirmed")));
     assert_eq!(world.reasons(), ["Alertmanager routed this alert only to chat (webhook)"]);
-    assert_eq!(world.pages(), ["8:00 a"]);
+    assert_eq!(world.pages(), ["3:00 a"]);
 }
 
 #[test]
 fn a_route_that_discards_the_alert_is_deliberate_unless_it_also_reaches_chat() {
-    for (continues, pages) in [(false, &[][..]), (true, &["8:00 a"])] {
+    for (continues, pages) in [(false, &[][..]), (true, &["3:00 a"])] {
         let discard = RouteDefinition { continues, ..route("alertname=a", "null") };
         let mut world = paging(&routing("team", vec![discard, route("name=a", "chat")]));
         world.run(20);
@@ -97,14 +97,14 @@ fn a_silence_or_an_inhibition_mutes_a_misrouted_alert_and_a_time_interval_does_n
         RouteDefinition { mute_time_intervals: vec!["noon".into()], ..route("name=a", "chat") };
     let mut world = paging(&routing("team", vec![muted]));
     world.run(20);
-    assert_eq!(world.pages(), ["8:00 a"]);
+    assert_eq!(world.pages(), ["3:00 a"]);
 }
 
 #[test]
 fn an_alert_is_not_misrouted_while_another_entry_pages_it_or_is_unknown() {
     let other = |root| routing(root, vec![]);
     for (root, is_readable, pages) in
-        [("team", true, &[][..]), ("chat", false, &[]), ("chat", true, &["8:00 a"])]
+        [("team", true, &[][..]), ("chat", false, &[]), ("chat", true, &["3:00 a"])]
     {
         let mut world = paging(&other("chat"));
         world.add_entry(&other(root));

@@ -139,6 +139,7 @@ fn an_alert_with_other_receivers_is_unknown_and_an_unlisted_one_is_overdue() {
     let elsewhere = ListedAlert {
         hash: alert_hash(&labels_of("a")),
         starts_at: START,
+        group_starts_at: START,
         group_receiver: "elsewhere".into(),
         receivers: vec!["elsewhere".into()],
         mute: None,

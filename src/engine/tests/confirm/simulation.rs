@@ -9,12 +9,22 @@ use super::checker::Checker;
 use super::must_page::{route, routing, set_flags};
 use super::world::{MINUTE, STEP, World};
 use crate::engine::PlanDefinition;
-use crate::engine::tests::sim::{Answer, secs};
+use crate::engine::tests::sim::{self, Answer, secs};
 use crate::engine::tests::simulation::long_seeds;
 
 /// `b` flaps, `c` also comes from a second replica, and reloads change the route of `d`.
 const ALERTS: [&str; 5] = ["a", "b", "c", "d", "source"];
 const LINKS: [Link; 4] = [Link::Push, Link::ClusterPort, Link::Groups, Link::Gossip];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Setting {
+    /// The pager fails at times, and only the log shows that.
+    NoMetrics,
+    /// The Alertmanagers' counters show it too.
+    Metrics,
+    /// The pager works, and the counters rise because of another receiver of its type.
+    OnlyAnotherReceiverFails,
+}
 
 /// Returns true once in `minutes`, on average.
 fn every(random: &mut Rng, minutes: u64) -> bool {
@@ -24,7 +34,9 @@ fn every(random: &mut Rng, minutes: u64) -> bool {
 /// Sends `d` to the pager, to chat or to a route that discards it.
 fn upstream(random: &mut Rng) -> PlanDefinition {
     let receiver = random.choice(["team", "chat", "null"]).unwrap();
-    let mut definition = routing("team", vec![route("name=d", receiver)]);
+    let mut definition =
+        routing("team", vec![route("name=d", receiver), route("name=noise", "noisy")]);
+    definition.receivers.push(sim::receiver("noisy", &[true]));
     definition.routes[0].repeat_interval = Some(secs(random.u64(3..6) * 3600));
     definition
 }
@@ -60,9 +72,9 @@ fn change_alerts(world: &mut World, checker: &mut Checker, random: &mut Rng) {
     }
 }
 
-fn inject_faults(world: &mut World, checker: &mut Checker, random: &mut Rng) {
+fn inject_faults(world: &mut World, checker: &mut Checker, random: &mut Rng, setting: Setting) {
     let now = world.sidecar.now;
-    if every(random, 15) {
+    if setting != Setting::OnlyAnotherReceiverFails && every(random, 15) {
         let answers = [Answer::Ok, Answer::Ok, Answer::Refuse, Answer::Retry, Answer::Lost];
         world.answer("team", random.choice(answers).unwrap());
     }
@@ -90,7 +102,9 @@ fn inject_faults(world: &mut World, checker: &mut Checker, random: &mut Rng) {
     }
 }
 
-fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
+/// Returns how often a pager was overdue before the normal deadline.
+fn simulate(setting: Setting, seeds: impl Iterator<Item = u64> + Clone) -> usize {
+    let mut early = 0;
     let (mut overdue, mut demanded, mut failures) = (0, BTreeMap::<_, usize>::new(), Vec::new());
     for seed in seeds.clone() {
         let mut random = Rng::with_seed(seed);
@@ -98,10 +112,17 @@ fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
         world.grace = random.u64(..2) * 15 * MINUTE;
         set_flags(&mut world, "team/.*", "name=~.+");
         world.read_phase = random.u64(..MINUTE / STEP) * STEP;
+        for alertmanager in &mut world.alertmanagers {
+            alertmanager.has_metrics = setting != Setting::NoMetrics;
+        }
+        if setting == Setting::OnlyAnotherReceiverFails {
+            world.answer("noisy", Answer::Retry);
+            world.fire_elsewhere("noise");
+        }
         let mut checker = Checker::default();
         while world.elapsed() < 90 * MINUTE {
             change_alerts(&mut world, &mut checker, &mut random);
-            inject_faults(&mut world, &mut checker, &mut random);
+            inject_faults(&mut world, &mut checker, &mut random, setting);
             world.step();
             if let Err(error) = checker.check(&world, &ALERTS) {
                 failures.push(format!("seed {seed}: {error}"));
@@ -109,21 +130,45 @@ fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
             }
         }
         overdue += checker.overdue;
+        early += checker.overdue_early;
         checker.demanded.into_iter().for_each(|why| *demanded.entry(why).or_default() += 1);
     }
-    println!("{overdue} overdue alerts, pages demanded: {demanded:?}");
+    println!("{setting:?}: {overdue} overdue alerts, {early} early, pages demanded: {demanded:?}");
     assert_eq!(failures, [""; 0]);
     assert!(overdue.min(demanded.values().sum()) >= seeds.count() / 4);
+    early
 }
 
 #[test]
 fn only_undelivered_alerts_are_overdue_and_they_are_paged() {
     // In the last seed, an Alertmanager returns after tocsin has restarted.
-    simulate((0..20).chain([4804]));
+    simulate(Setting::NoMetrics, (0..20).chain([4804]));
+}
+
+#[test]
+fn the_short_deadline_pages_early_only_if_the_pager_fails() {
+    assert!(simulate(Setting::Metrics, 0..20) > 0);
+}
+
+#[test]
+fn another_receivers_failures_add_no_page() {
+    simulate(Setting::OnlyAnotherReceiverFails, 0..20);
 }
 
 #[test]
 #[ignore = "long"]
 fn long_overdue_alerts() {
-    simulate(long_seeds());
+    simulate(Setting::NoMetrics, long_seeds());
+}
+
+#[test]
+#[ignore = "long"]
+fn long_short_deadlines_with_a_failing_pager() {
+    simulate(Setting::Metrics, long_seeds());
+}
+
+#[test]
+#[ignore = "long"]
+fn long_short_deadlines_with_a_working_pager() {
+    simulate(Setting::OnlyAnotherReceiverFails, long_seeds());
 }

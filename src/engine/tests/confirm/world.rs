@@ -19,6 +19,7 @@ pub(super) const STEP: u64 = 5;
 pub(super) const MINUTE: u64 = 60;
 pub(super) const FALLBACK_AFTER: u64 = 2 * MINUTE;
 pub(super) const DEADLINE: u64 = 7 * MINUTE + 30;
+pub(super) const SHORT_DEADLINE: u64 = 2 * MINUTE + 30;
 
 pub(super) struct World {
     pub(super) sidecar: Sim,

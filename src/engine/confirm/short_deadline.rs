@@ -1,0 +1,124 @@
+//! When a pager is evidently failing, so that its alert gets the short deadline.
+//!
+//! All of these must hold:
+//!
+//! - An Alertmanager has counted failed requests of the pager's type since the acceptance.
+//! - The pager is not merely busy: it has delivered nothing since the acceptance.
+//! - Alertmanager is not waiting for `group_interval`: the alert is the first of its group.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::deadline::short_length;
+use super::expectation::{Expectation, group_keys, routes};
+use super::round::Round;
+use super::survey::Unmuted;
+use crate::engine::routing::plan::Plan;
+use crate::engine::routing::route::group_key;
+use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, Timestamp};
+
+/// What the logs show about the pagers and the groups, as last read.
+#[derive(Debug, Default)]
+pub(super) struct LogActivity {
+    /// The timestamp of each integration's newest entry.
+    last_entries: HashMap<IntegrationId, Timestamp>,
+    /// By group key: the receiver and the timestamp of each current entry that lists a firing alert.
+    open_groups: HashMap<Arc<str>, Vec<(Arc<str>, Timestamp)>>,
+}
+
+impl LogActivity {
+    /// Takes the newest entry of a group and integration.
+    pub(super) fn add(&mut self, key: &LogKey, entry: &LogEntry) {
+        let last = self.last_entries.entry(key.integration.clone()).or_default();
+        *last = entry.timestamp.max(*last);
+        if !entry.firing.is_empty() {
+            let open = self.open_groups.entry(Arc::clone(&key.group_key)).or_default();
+            open.push((Arc::clone(&key.integration.receiver), entry.timestamp));
+        }
+    }
+}
+
+/// The time in which tocsin's own alerts kept a group alive at the Alertmanagers.
+#[derive(Debug, Clone, Copy)]
+struct Occupancy {
+    since: Timestamp,
+    until: Timestamp,
+}
+
+/// The evidence of one entry in one round.
+#[derive(Debug)]
+pub(super) struct ShortDeadlines<'a> {
+    plans: &'a [Arc<Plan>],
+    log: &'a LogActivity,
+    /// By receiver and group key. A listing shows only the alerts of one name.
+    occupied: HashMap<(Arc<str>, String), Occupancy>,
+}
+
+impl<'a> ShortDeadlines<'a> {
+    pub(super) fn new(plans: &'a [Arc<Plan>], log: &'a LogActivity) -> Self {
+        Self { plans, log, occupied: HashMap::new() }
+    }
+
+    /// Returns true if requests of the pager's type fail, and it has delivered nothing since then.
+    pub(super) fn is_failing(
+        &self,
+        pager: &IntegrationId,
+        accepted_at: Timestamp,
+        round: &Round<'_>,
+    ) -> bool {
+        let is_busy = self.log.last_entries.get(pager).is_some_and(|at| *at > accepted_at);
+        !accepted_at.is_zero() && !is_busy && round.has_failed_requests(&pager.kind, accepted_at)
+    }
+
+    /// Notes that an alert was in its groups at the pager's receiver during this time.
+    pub(super) fn occupy(
+        &mut self,
+        labels: &LabelSet,
+        pager: &IntegrationId,
+        since: Timestamp,
+        until: Timestamp,
+    ) {
+        for key in group_keys(self.plans, labels, Some(&pager.receiver)) {
+            let known = self.occupied.entry((Arc::clone(&pager.receiver), key));
+            let known = known.or_insert(Occupancy { since, until });
+            known.since = known.since.min(since);
+            known.until = known.until.max(until);
+        }
+    }
+
+    /// Returns true if the Alertmanagers list the alert, and flush it after `group_wait`.
+    pub(super) fn is_first_in_group(
+        &self,
+        labels: &LabelSet,
+        expected: &Expectation,
+        accepted_at: Timestamp,
+        listed: &Unmuted,
+        round: &Round<'_>,
+    ) -> bool {
+        let Some(IntegrationId { receiver, .. }) = expected.integration() else { return false };
+        if listed.starts_at.is_none() || listed.group_age > expected.group_wait {
+            return false;
+        }
+        // An entry from this time is another integration's notification of the alert's first flush.
+        let first_flush = accepted_at..accepted_at + short_length(expected, round);
+        let was_notified = |key: &str| {
+            let mut entries = self.log.open_groups.get(key).into_iter().flatten();
+            entries
+                .any(|(to, at)| to == receiver && (*at == accepted_at || !first_flush.contains(at)))
+        };
+        for route in routes(self.plans, labels).filter(|it| it.options.receiver == *receiver) {
+            let key = group_key(&route.key, &route.options.group_labels(labels));
+            // Alertmanager does not print `group_by: []`, so the route may have a single group.
+            if was_notified(&key) || was_notified(&group_key(&route.key, &LabelSet::default())) {
+                return false;
+            }
+            if let Some(occupied) = self.occupied.get(&(Arc::clone(receiver), key))
+                && occupied.since + expected.group_wait < accepted_at
+                && occupied.until + expected.flush_within > accepted_at
+            {
+                return false;
+            }
+        }
+        true
+    }
+}

@@ -1,0 +1,217 @@
+//! A failing pager and a misrouted alert get the short deadline: 2m30s with default timers.
+
+use super::must_page::{route, routing, set_flags};
+use super::scenarios::NOTHING;
+use super::storms::{by_name, push_storm};
+use super::world::{MINUTE, STEP, World, upstream};
+use crate::engine::PlanDefinition;
+use crate::engine::tests::sim::{Answer, START, labels, receiver, secs};
+use crate::model::GroupBy;
+
+/// One Alertmanager whose `/metrics` can be read. The receiver `team` is the pager.
+fn world(definition: &PlanDefinition) -> World {
+    let mut world = World::new(definition, 1);
+    world.alertmanagers[0].has_metrics = true;
+    set_flags(&mut world, "team/webhook", "name=a");
+    world
+}
+
+/// The pager works, and requests of the same type keep failing at another receiver.
+fn with_failing_chat() -> World {
+    let mut world = world(&routing("team", vec![route("name=noise", "chat")]));
+    world.answer("chat", Answer::Retry);
+    world.fire_elsewhere("noise");
+    world
+}
+
+#[test]
+fn a_pager_that_fails_for_a_groups_first_alert_is_replaced_by_3m30s() {
+    let mut slow = upstream();
+    slow.routes[0].group_interval = Some(secs(12 * 3600));
+    for definition in [upstream(), slow] {
+        for answer in [Answer::Refuse, Answer::Retry] {
+            for (read_phase, page) in [(30, "2:30 a"), (0, "3:00 a"), (25, "3:25 a")] {
+                let mut world = world(&definition);
+                world.read_phase = read_phase;
+                world.answer("team", answer);
+                world.fire("a");
+                world.run(2);
+                assert_eq!(world.states("a"), ["waiting until 2:30"]);
+                world.run(4);
+                let reason = "Alertmanager has not notified team (webhook), and reports failed webhook requests";
+                assert_eq!(world.reasons(), [reason]);
+                assert_eq!(world.pages(), [page]);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_deadline_stays_long_if_the_pager_hangs_or_the_metrics_are_blocked() {
+    for (answer, has_metrics) in [(Answer::Never, true), (Answer::Refuse, false)] {
+        let mut world = world(&upstream());
+        world.alertmanagers[0].has_metrics = has_metrics;
+        world.answer("team", answer);
+        world.fire("a");
+        world.run(5);
+        assert_eq!(world.states("a"), ["waiting until 7:30"]);
+        world.run(8);
+        assert_eq!(world.pages().len(), 1);
+    }
+}
+
+#[test]
+fn failures_before_the_acceptance_do_not_count() {
+    let mut world = world(&routing("team", vec![route("name=noise", "chat")]));
+    world.answer("chat", Answer::Refuse);
+    world.answer("team", Answer::Never);
+    world.fire_elsewhere("noise");
+    world.run(1);
+    world.fire("a");
+    world.run(5);
+    assert_eq!(world.states("a"), ["waiting until 8:30"]);
+}
+
+#[test]
+fn a_counter_that_has_fallen_counts_from_zero() {
+    let mut world = with_failing_chat();
+    world.run(10);
+    world.elsewhere.clear();
+    world.alertmanagers[0].restart(world.sidecar.now);
+    world.answer("team", Answer::Refuse);
+    world.fire("a");
+    world.run(14);
+    assert_eq!(world.pages(), ["13:00 a"]);
+}
+
+#[test]
+fn an_alert_that_joins_a_paged_group_waits_for_group_interval() {
+    let mut world = with_failing_chat();
+    // Only the log shows this alert.
+    world.fire_elsewhere("other");
+    world.run(1);
+    world.fire("a");
+    world.run(10);
+    assert_eq!((world.states("a"), world.pages()), (vec!["confirmed at 5:30".into()], vec![]));
+}
+
+#[test]
+fn an_alert_that_joins_a_silenced_group_waits_for_group_interval() {
+    // Only tocsin's own alerts show one with another name, and only the listing one from elsewhere.
+    for is_forwarded in [true, false] {
+        let mut world = with_failing_chat();
+        world.silence("other", 3600);
+        if is_forwarded {
+            world.fire("other");
+        } else {
+            world.alertmanagers[0].sim.fire(&[("alertname", "a"), ("name", "other")]);
+        }
+        world.run(1);
+        world.fire("a");
+        world.run(10);
+        assert_eq!((world.states("a"), world.pages()), (vec!["confirmed at 5:30".into()], vec![]));
+    }
+}
+
+#[test]
+fn a_pager_that_recovers_within_a_minute_is_not_replaced() {
+    let mut world = world(&upstream());
+    world.answer("team", Answer::Retry);
+    world.fire("a");
+    while world.elapsed() < 90 {
+        world.step();
+    }
+    world.answer("team", Answer::Ok);
+    world.run(10);
+    assert!(world.states("a")[0].starts_with("confirmed"));
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
+fn a_working_chat_of_the_same_receiver_does_not_delay_the_page() {
+    let mut definition =
+        PlanDefinition { receivers: vec![receiver("team", &[true, true])], ..upstream() };
+    definition.receivers[0].integrations[1].kind = "slack".into();
+    let mut world = world(&definition);
+    world.answer("team/webhook/0", Answer::Refuse);
+    world.fire("a");
+    world.run(4);
+    assert_eq!(world.pages(), ["3:00 a"]);
+}
+
+#[test]
+fn a_deadline_that_has_restarted_is_long() {
+    let mut world = world(&upstream());
+    world.answer("team", Answer::Retry);
+    world.fire("a");
+    world.run(1);
+    world.silence("a", MINUTE + 30);
+    world.run(10);
+    assert_eq!(world.pages(), ["9:00 a"]);
+}
+
+fn page_beside_inhibited_warnings(warnings: usize) {
+    let mut world = world(&by_name());
+    world.alertmanagers[0].max_listed = 1000;
+    world.answer("team", Answer::Refuse);
+    world.fire("source");
+    push_storm(&mut world, "a", "warning", 0..warnings);
+    world.fire("a");
+    world.run(4);
+    assert_eq!(world.pages(), ["3:00 a"]);
+}
+
+#[test]
+fn a_storm_of_the_same_name_does_not_delay_the_page() {
+    page_beside_inhibited_warnings(1200);
+}
+
+#[test]
+#[ignore = "long"]
+fn long_storm_of_60_000_warnings() {
+    page_beside_inhibited_warnings(60_000);
+}
+
+#[test]
+fn a_pager_that_works_through_its_rate_limit_is_not_replaced() {
+    let mut definition = upstream();
+    definition.routes[0].group_by = Some(GroupBy::Labels(vec!["number".into()]));
+    let mut world = world(&definition);
+    push_storm(&mut world, "Many", "many", 0..20);
+    world.step();
+    world.step();
+    push_storm(&mut world, "Many", "many", 20..500);
+    // The first groups are delivered, and the others meet the limit.
+    while world.alertmanagers[0].sim.sent.len() < 20 {
+        world.step();
+    }
+    world.answer("team", Answer::Retry);
+    world.run(4);
+    let last = labels(&[("alertname", "Many"), ("name", "many"), ("number", "499")]);
+    assert!(world.confirmer.states().of(&last)[0].state.missed_deadline().is_none());
+    assert!(world.alertmanagers[0].sim.sent.len() < 500);
+    world.answer("team", Answer::Ok);
+    world.run(9);
+    let sent = &world.alertmanagers[0].sim.sent;
+    assert_eq!(sent.len(), 500);
+    assert!(sent.iter().all(|sent| sent.at <= START + secs(5 * MINUTE + 30 + 2 * STEP)));
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
+fn a_route_that_is_dropped_for_4m_pages_only_the_alerts_that_were_not_paged() {
+    for (was_paged, pages) in [(true, &[][..]), (false, &["13:00 a"])] {
+        let with_route = routing("chat", vec![route("name=a", "team")]);
+        let mut world = world(&with_route);
+        if was_paged {
+            world.fire("a");
+        }
+        world.run(10);
+        world.reload(&routing("chat", vec![]));
+        world.fire("a");
+        world.run(14);
+        world.reload(&with_route);
+        world.run(30);
+        assert_eq!(world.pages(), pages);
+    }
+}
