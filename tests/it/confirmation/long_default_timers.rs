@@ -9,7 +9,8 @@ use crate::harness::{
     Alertmanager, Prometheus, Release, TocsinBuilder, eventually_within, free_addr,
 };
 
-const DEADLINE: Duration = Duration::from_secs(450);
+/// The short one: `group_wait` plus `--delivery.fallback-after`.
+const DEADLINE: Duration = Duration::from_secs(150);
 const INTERVAL: Duration = Duration::from_secs(60);
 const STEP_LIMIT: Duration = Duration::from_mins(12);
 

@@ -12,7 +12,7 @@ use super::{
 use crate::harness::{Alertmanager, Api, Release, ago, eventually};
 
 /// The annotation `fallback_reason` of the fallback's first notification of an alert.
-fn reason(receivers: &Receivers, name: &str) -> String {
+pub(super) fn reason(receivers: &Receivers, name: &str) -> String {
     let mut requests = receivers.0.received().into_iter();
     let page =
         requests.find(|it| it.path == "/fallback" && it.body["commonLabels"]["alertname"] == name);

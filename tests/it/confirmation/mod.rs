@@ -6,7 +6,9 @@
 mod long_cost;
 mod long_default_timers;
 mod lost_pages;
+mod ports;
 mod reading;
+mod short_deadline;
 mod unknown;
 mod verdicts;
 mod views;
