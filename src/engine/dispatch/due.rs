@@ -4,6 +4,7 @@ use super::flush::Phase;
 use super::group::AggregationGroup;
 use super::local_delivery::LocalDelivery;
 use super::pipeline::driver::FlushEvent;
+use super::scheduler::Step;
 use super::timer::{Timer, TimerKind};
 use crate::engine::mute::budget::WorkSlice;
 use crate::model::Timestamp;
@@ -66,6 +67,17 @@ impl LocalDelivery {
         match self.first_due(now)? {
             Due::Timer(Timer { kind: TimerKind::Tick, slot, .. }) => self.dispatcher.group(slot),
             _ => None,
+        }
+    }
+
+    /// Starts and abandons the requests that are due. Follows every change to the flushes.
+    pub(super) fn run_scheduler(&mut self, now: Timestamp) {
+        let limit = self.plan.as_ref().map_or(0, |plan| plan.options().max_requests);
+        while let Some(step) = self.dispatcher.scheduler.next(&self.outbox, limit, now) {
+            match step {
+                Step::Start(slot, index) => self.on_flush(slot, FlushEvent::Turn(index), now),
+                Step::Abandon(slot, index) => self.on_flush(slot, FlushEvent::Hung(index), now),
+            }
         }
     }
 

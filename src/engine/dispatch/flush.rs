@@ -10,11 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::batch::{FlushAlert, FlushBatch};
-use super::group::AggregationGroup;
-use super::nflog::Nflog;
-use super::pipeline::context::FlushContext;
-use super::receipts::Receipts;
-use super::scheduler::Ticket;
+use super::scheduler::ticket::Ticket;
 use crate::engine::routing::route::RouteOptions;
 use crate::model::{
     AlertId, DeliveryId, FailureReason, IntegrationId, NotificationReason, ReceiverData, Timestamp,
@@ -161,11 +157,6 @@ impl IntegrationRun {
         }
     }
 
-    pub(super) fn receipts(&self, group: &AggregationGroup, nflog: &Nflog) -> Receipts {
-        let entry = nflog.get(&group.key, &self.integration);
-        Receipts::new(self.bit, self.send_resolved, entry.cloned())
-    }
-
     pub(crate) fn is_done(&self) -> bool {
         matches!(self.state, RunState::Done(_))
     }
@@ -198,25 +189,6 @@ impl IntegrationRun {
     /// The alerts in the integration's notification.
     pub(super) fn alerts<'a>(&self, batch: &'a FlushBatch) -> impl Iterator<Item = &'a FlushAlert> {
         batch.unmuted().filter(|alert| self.includes(alert))
-    }
-
-    /// The firing alerts whose page the notification carries.
-    pub(super) fn due<'a>(
-        &self,
-        batch: &'a FlushBatch,
-        context: &FlushContext<'_>,
-    ) -> Vec<&'a FlushAlert> {
-        match self.reason {
-            NotificationReason::FirstNotification => batch.firing(self.bit).collect(),
-            NotificationReason::NewAlertsAdded => {
-                let receipts = self.receipts(context.group, context.nflog);
-                let is_due = |alert: &&FlushAlert| {
-                    context.group.member(alert.id).is_none_or(|member| !receipts.covers(member))
-                };
-                batch.firing(self.bit).filter(is_due).collect()
-            }
-            _ => Vec::new(),
-        }
     }
 
     /// The error that a failed flush logs for this integration.

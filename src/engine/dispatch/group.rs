@@ -11,7 +11,7 @@ use super::flush::Flush;
 use super::marker::GroupMarker;
 use super::member::GroupMember;
 use super::nflog::Nflog;
-use super::scheduler::Ticket;
+use super::scheduler::ticket::Ticket;
 use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::mute::silence::Silences;
 use crate::engine::report::GroupOrigin;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::balance::record_outcome;
-use super::firing::GroupFiring;
+use super::firing::group_firing::GroupFiring;
 use super::marker::AlertState;
 use super::nflog::alert_hash;
 use crate::engine::routing::integration_set::IntegrationSet;

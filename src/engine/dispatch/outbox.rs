@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::firing::AcknowledgedFirings;
 use super::group::GroupSlot;
 use crate::engine::action::Action;
 use crate::engine::report::Reports;
 use crate::model::{
-    DeliveryId, HashedMap, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy,
+    DeliveryId, HashedMap, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy, Silence,
+    Timestamp,
 };
 
 #[derive(Debug, Default)]
@@ -26,6 +26,23 @@ pub(crate) struct Outbox {
     pub(super) acknowledged: AcknowledgedFirings,
     /// Set during shutdown. New requests then wait for the next startup.
     pub(crate) is_closed: bool,
+}
+
+/// The acknowledgements that have been reported. It affects no decision, and is not in snapshots.
+#[derive(Debug, Default)]
+pub(super) struct AcknowledgedFirings {
+    /// When the last acknowledgement arrived, unless it has been reported.
+    pub(super) arrived_at: Option<Timestamp>,
+    /// By the combined hash of acknowledgement and alert.
+    pub(super) reported: HashedMap<()>,
+}
+
+impl AcknowledgedFirings {
+    pub(super) fn note_arrival(&mut self, silence: &Silence, now: Timestamp) {
+        if silence.is_acknowledgement() {
+            self.arrived_at = Some(now);
+        }
+    }
 }
 
 impl Outbox {

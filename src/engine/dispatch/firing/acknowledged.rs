@@ -12,27 +12,10 @@ use crate::engine::dispatch::outbox::Outbox;
 use crate::engine::mute::silence::Silences;
 use crate::engine::report::Report;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{HashedMap, Silence, Timestamp};
+use crate::model::Timestamp;
 
 /// After this many reports, all are forgotten. The history ignores a repeated one.
 const MAX_REMEMBERED: usize = 200_000;
-
-/// What has been reported. It affects no decision, and is not in snapshots.
-#[derive(Debug, Default)]
-pub(in crate::engine::dispatch) struct AcknowledgedFirings {
-    /// When the last acknowledgement arrived, unless it has been reported.
-    arrived_at: Option<Timestamp>,
-    /// By the combined hash of acknowledgement and alert.
-    reported: HashedMap<()>,
-}
-
-impl AcknowledgedFirings {
-    pub(in crate::engine::dispatch) fn note_arrival(&mut self, silence: &Silence, now: Timestamp) {
-        if silence.is_acknowledgement() {
-            self.arrived_at = Some(now);
-        }
-    }
-}
 
 impl LocalDelivery {
     /// Reports the firings of the acknowledgements that have arrived since the last call.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
-use super::GroupFiring;
+use super::group_firing::GroupFiring;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::nflog::Nflog;
 use crate::engine::routing::escalation::is_derived;

@@ -10,84 +10,9 @@
 
 mod acknowledged;
 mod ends;
+pub(super) mod group_firing;
 mod review;
 mod waits;
 
-use serde::{Deserialize, Serialize};
-
-pub(super) use self::acknowledged::AcknowledgedFirings;
 pub(in crate::engine) use self::ends::Firings;
-use crate::engine::mute::silence::Silences;
-use crate::engine::routing::integration_set::IntegrationSet;
-use crate::model::{Alert, AlertId, Silence, SilenceState, Timestamp};
-
-/// An alert's current firing in one group. Snapshots store this type, so the order of its fields is
-/// part of the journal format.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct GroupFiring {
-    /// An acknowledgement covers the firing if it starts at this time or later.
-    pub(crate) began_at: Timestamp,
-    /// When its page became due: after the previous firing, or at the end of an acknowledgement.
-    pub(crate) due_since: Timestamp,
-    /// The last flush that found it muted, resolved or left to the Alertmanagers.
-    pub(crate) paused_at: Timestamp,
-    /// The integrations that have accepted that page, from this instance or a peer.
-    pub(crate) delivered: IntegrationSet,
-    /// Whether this instance has tried to send that page. Only set while escalation clocks run.
-    pub(crate) was_attempted: bool,
-}
-
-impl GroupFiring {
-    /// A firing whose beginning was not seen. It has nothing due beyond what the log lacks.
-    pub(crate) fn ongoing(alert: &Alert) -> Self {
-        // An alert that is pushed without `startsAt` starts at its `endsAt`, but fires on arrival.
-        let has_started = alert.starts_at <= alert.updated_at;
-        Self {
-            began_at: if has_started { alert.starts_at } else { Timestamp::ZERO },
-            ..Self::default()
-        }
-    }
-
-    /// The firing as an escalation's receiver sees it, whose page is also due after a pause.
-    pub(crate) fn escalated(self) -> Self {
-        Self {
-            began_at: self.began_at,
-            due_since: self.due_since.max(self.paused_at),
-            ..Self::default()
-        }
-    }
-
-    /// Returns true if the page has reached an integration, which its log shows as notified of the
-    /// alert at `notified_at`.
-    pub(crate) fn is_delivered(&self, bit: u8, notified_at: Timestamp) -> bool {
-        self.delivered.contains(bit) || notified_at > self.due_since
-    }
-
-    pub(crate) fn is_acknowledged(&self, id: AlertId, silences: &Silences, now: Timestamp) -> bool {
-        silences.acknowledgements(id, now).any(|silence| acknowledges(silence, self.began_at, now))
-    }
-
-    /// Makes the page due again, unless it became due at `at` or later.
-    pub(super) fn make_due(&mut self, at: Timestamp) {
-        if at > self.due_since {
-            self.due_since = at;
-            self.delivered = IntegrationSet::EMPTY;
-            self.was_attempted = false;
-        }
-    }
-
-    /// Keeps its times out of the future after the clock was set back to `now`.
-    pub(crate) fn set_clock_back(&mut self, now: Timestamp) {
-        for time in [&mut self.began_at, &mut self.due_since, &mut self.paused_at] {
-            *time = now.min(*time);
-        }
-    }
-}
-
-/// Returns true if a matching silence is an active acknowledgement of a firing that began at
-/// `began_at`.
-pub(crate) fn acknowledges(silence: &Silence, began_at: Timestamp, now: Timestamp) -> bool {
-    began_at <= silence.starts_at
-        && silence.state_at(now) == SilenceState::Active
-        && silence.is_acknowledgement()
-}
+pub(crate) use self::group_firing::{GroupFiring, acknowledges};

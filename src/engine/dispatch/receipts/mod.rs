@@ -14,6 +14,7 @@
 
 mod member;
 mod record;
+mod run;
 mod standing;
 
 use std::collections::HashSet;

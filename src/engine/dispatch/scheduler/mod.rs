@@ -4,24 +4,23 @@
 //! A lane indexes the runs of the running flushes, and orders them by their [`Ticket`]s.
 //! `docs/paging.md` has the rules.
 
+mod backoff;
 mod hangs;
 mod lane;
 mod pace;
-mod ticket;
+pub(super) mod ticket;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::backoff::shuffle;
 use self::lane::{Lane, LaneState, RunRef};
 pub(crate) use self::ticket::Ticket;
 use super::flush::{Flush, IntegrationRun};
 use super::group::GroupSlot;
-use super::local_delivery::LocalDelivery;
 use super::outbox::Outbox;
-use super::pipeline::driver::FlushEvent;
 use crate::model::{DeliveryOutcome, IntegrationId, LogKey, Timestamp};
 
 #[derive(Debug, Default)]
@@ -36,6 +35,12 @@ pub(crate) struct Scheduler {
 
 #[derive(Serialize, Deserialize)]
 pub(in crate::engine) struct StoredScheduler(Option<Timestamp>, Vec<(IntegrationId, LaneState)>);
+
+/// What to do with a run, given by its group and its index in the group's flush.
+pub(super) enum Step {
+    Start(GroupSlot, u8),
+    Abandon(GroupSlot, u8),
+}
 
 impl Scheduler {
     pub(super) fn add(&mut self, serial: u64, slot: GroupSlot, flush: &Flush) {
@@ -101,12 +106,7 @@ impl Scheduler {
     }
 
     /// The next step that is due at `now`. Otherwise sets `wake_at`.
-    fn next(
-        &mut self,
-        outbox: &Outbox,
-        limit: usize,
-        now: Timestamp,
-    ) -> Option<(RunRef, FlushEvent)> {
+    pub(super) fn next(&mut self, outbox: &Outbox, limit: usize, now: Timestamp) -> Option<Step> {
         self.lanes.retain(|_, lane| !lane.is_idle(now));
         let urgent: Vec<(usize, Timestamp)> =
             self.lanes.values().filter_map(|lane| lane.urgency(now)).collect();
@@ -114,7 +114,7 @@ impl Scheduler {
         let (mut first, mut wake_at) = (None, Timestamp::MAX);
         for (integration, lane) in &mut self.lanes {
             match lane.next_hang() {
-                Some((at, run)) if at <= now => return Some((run, FlushEvent::Hung(run.index))),
+                Some((at, run)) if at <= now => return Some(Step::Abandon(run.slot, run.index)),
                 Some((at, _)) => wake_at = wake_at.min(at),
                 None => {}
             }
@@ -129,7 +129,7 @@ impl Scheduler {
             }
         }
         self.wake_at = (wake_at < Timestamp::MAX).then_some(wake_at);
-        first.map(|(_, run)| (run, FlushEvent::Turn(run.index)))
+        first.map(|(_, run)| Step::Start(run.slot, run.index))
     }
 
     /// What a snapshot stores. The rest is derived from the flushes.
@@ -153,33 +153,5 @@ impl Scheduler {
             lane.state = LaneState::default();
             lane.state.responses.add(Timestamp::ZERO, now);
         }
-    }
-}
-
-impl LocalDelivery {
-    /// Starts and abandons the requests that are due. Follows every change to the flushes.
-    pub(super) fn run_scheduler(&mut self, now: Timestamp) {
-        let limit = self.plan.as_ref().map_or(0, |plan| plan.options().max_requests);
-        while let Some((run, event)) = self.dispatcher.scheduler.next(&self.outbox, limit, now) {
-            self.on_flush(run.slot, event, now);
-        }
-    }
-}
-
-/// SplitMix64's output function, which maps similar numbers far apart. It stands in for randomness,
-/// so that a replay computes the same times.
-fn mix(number: u64) -> u64 {
-    let mut z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
-}
-
-/// All peers have the same groups, so those after the first order them with an offset per group.
-/// Otherwise they would all send the same notifications at the same time.
-pub(super) fn shuffle(serial: u64, position: u32) -> Duration {
-    match u64::from(position) {
-        0 => Duration::ZERO,
-        position => Duration::from_millis(mix(serial ^ (position << 48)) % 60_000),
     }
 }
