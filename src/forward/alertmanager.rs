@@ -317,7 +317,8 @@ impl Alertmanager {
     /// Records the start time of a process that has kept running while tocsin restarted.
     pub(super) fn resumed(&mut self, at: Timestamp, now: Timestamp) {
         self.mark_healthy(now);
-        (self.started_at, self.has_new_process) = (Some(at), false);
+        self.started_at = Some(at);
+        self.has_new_process = false;
     }
 
     /// Records a restart. Queued alerts then wait until the firing alerts have been resent.
@@ -439,7 +440,8 @@ impl Alertmanager {
     }
 
     fn mark_unblocked(&mut self) {
-        (self.blocked, self.blocked_check_at) = (None, None);
+        self.blocked = None;
+        self.blocked_check_at = None;
     }
 
     /// Starts a backoff and logs the outage.

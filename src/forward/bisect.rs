@@ -114,7 +114,8 @@ impl Bisector {
     /// Records an accepted batch.
     pub(super) fn record_success(&mut self, ids: &[AlertId], now: Instant) {
         self.accepted_batches += 1;
-        (self.failures, self.throttled_until) = (0, None);
+        self.failures = 0;
+        self.throttled_until = None;
         if self.forget(ids) {
             self.distrusted_until = Some(now + DISTRUST_PERIOD);
         }

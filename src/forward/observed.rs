@@ -110,16 +110,17 @@ impl Observed {
     /// The problems that do not make requests fail.
     pub(super) fn warnings(&self) -> Vec<String> {
         let state = self.state();
-        let lacks_api = (state.lacks_api && !state.is_replaced).then(|| {
-            "The target does not serve /api/v2/status, so tocsin cannot tell whether an \
-             Alertmanager receives the alerts. Check the address and any proxy"
-                .to_owned()
-        });
-        let balancing = state.is_balanced().then(|| BALANCING_WARNING.to_owned());
-        [lacks_api, state.clock_offset.map(clock_warning), balancing]
-            .into_iter()
-            .flatten()
-            .collect()
+        let mut warnings = Vec::new();
+        if state.lacks_api && !state.is_replaced {
+            let warning = "The target does not serve /api/v2/status, so tocsin cannot tell whether \
+                           an Alertmanager receives the alerts. Check the address and any proxy";
+            warnings.push(warning.to_owned());
+        }
+        warnings.extend(state.clock_offset.map(clock_warning));
+        if state.is_balanced() {
+            warnings.push(BALANCING_WARNING.to_owned());
+        }
+        warnings
     }
 }
 

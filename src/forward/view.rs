@@ -105,9 +105,10 @@ impl QueueView {
             holds_resolves: alertmanager.holds_resolves(),
             failing: alertmanager.is_failing() || alertmanager.blocked.is_some(),
             // An accepted probe must not hide that alerts are blocked.
-            last_response: (alertmanager.last_response.clone()).map(|last| {
-                alertmanager.blocked.clone().filter(|_| last.delivered).unwrap_or(last)
-            }),
+            last_response: match (&alertmanager.last_response, &alertmanager.blocked) {
+                (Some(last), Some(blocked)) if last.delivered => Some(blocked.clone()),
+                (last, _) => last.clone(),
+            },
             back_off_until: back_off_until.map(Timestamp::to_rfc3339_millis),
             tocsin: alertmanager.tocsin.as_ref().map(|tocsin| tocsin.id.to_string()),
             warnings: alertmanager.observed.warnings(),

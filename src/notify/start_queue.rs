@@ -25,12 +25,13 @@ const MAX_DRIFT: Duration = Duration::from_millis(10);
 #[derive(Default)]
 pub(super) struct StartQueue {
     /// The integrations that have a waiting or running attempt.
-    lanes: BTreeMap<IntegrationId, Lane>,
+    by_integration: BTreeMap<IntegrationId, PacedAttempts>,
     len: usize,
     timer: Option<Pin<Box<Sleep>>>,
 }
 
-struct Lane {
+/// One integration's waiting and running attempts.
+struct PacedAttempts {
     integration: Arc<Integration>,
     /// Each with the future that completes when its journal record is on disk.
     waiting: VecDeque<(Box<Notification>, BoxFuture<'static, ()>)>,
@@ -48,13 +49,14 @@ impl StartQueue {
         notification: Box<Notification>,
         recorded: BoxFuture<'static, ()>,
     ) {
-        let lane = self.lanes.entry(integration.id().clone()).or_insert_with(|| Lane {
-            integration: Arc::clone(integration),
-            waiting: VecDeque::new(),
-            running: 0,
-            due: behind(Instant::now()),
-        });
-        lane.waiting.push_back((notification, recorded));
+        let attempts =
+            self.by_integration.entry(integration.id().clone()).or_insert_with(|| PacedAttempts {
+                integration: Arc::clone(integration),
+                waiting: VecDeque::new(),
+                running: 0,
+                due: behind(Instant::now()),
+            });
+        attempts.waiting.push_back((notification, recorded));
         self.len += 1;
     }
 
@@ -75,13 +77,13 @@ impl StartQueue {
         }
         let now = Instant::now();
         let mut next_due = None;
-        for lane in self.lanes.values_mut() {
-            while let Some(notification) = lane.pop(now, context) {
+        for attempts in self.by_integration.values_mut() {
+            while let Some(notification) = attempts.pop(now, context) {
                 self.len -= 1;
-                start(&lane.integration, notification);
+                start(&attempts.integration, notification);
             }
-            if !lane.waiting.is_empty() && lane.is_paced(now) {
-                next_due = Some(lane.due.min(next_due.unwrap_or(lane.due)));
+            if !attempts.waiting.is_empty() && attempts.is_paced(now) {
+                next_due = Some(attempts.due.min(next_due.unwrap_or(attempts.due)));
             }
         }
         if let Some(due) = next_due {
@@ -95,30 +97,30 @@ impl StartQueue {
 
     /// Notes that a started attempt has ended.
     pub(super) fn ended(&mut self, integration: &IntegrationId) {
-        let Some(lane) = self.lanes.get_mut(integration) else { return };
-        lane.running -= 1;
-        if lane.is_idle() {
-            self.lanes.remove(integration);
+        let Some(attempts) = self.by_integration.get_mut(integration) else { return };
+        attempts.running -= 1;
+        if attempts.is_idle() {
+            self.by_integration.remove(integration);
         }
     }
 
     /// Removes an attempt. Returns false if it is not waiting.
     pub(super) fn remove(&mut self, delivery: DeliveryId) -> bool {
-        let removed = self.lanes.values_mut().find_map(|lane| {
+        let removed = self.by_integration.values_mut().find_map(|attempts| {
             let index =
-                lane.waiting.iter().position(|(waiting, _)| waiting.delivery == delivery)?;
-            lane.waiting.remove(index)
+                attempts.waiting.iter().position(|(waiting, _)| waiting.delivery == delivery)?;
+            attempts.waiting.remove(index)
         });
-        self.lanes.retain(|_, lane| !lane.is_idle());
+        self.by_integration.retain(|_, attempts| !attempts.is_idle());
         self.len -= usize::from(removed.is_some());
         removed.is_some()
     }
 
     /// Lets the waiting attempts use the integrations of a new config, where it has them.
     pub(super) fn apply(&mut self, integrations: &BTreeMap<IntegrationId, Arc<Integration>>) {
-        for (id, lane) in &mut self.lanes {
+        for (id, attempts) in &mut self.by_integration {
             if let Some(new) = integrations.get(id) {
-                lane.integration = Arc::clone(new);
+                attempts.integration = Arc::clone(new);
             }
         }
     }
@@ -130,7 +132,7 @@ impl fmt::Debug for StartQueue {
     }
 }
 
-impl Lane {
+impl PacedAttempts {
     fn is_idle(&self) -> bool {
         self.running == 0 && self.waiting.is_empty()
     }

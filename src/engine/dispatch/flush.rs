@@ -172,12 +172,16 @@ impl IntegrationRun {
 
     /// Notes that the last attempt may have arrived although it did not succeed.
     pub(super) fn set_unconfirmed(&mut self) {
-        (self.unconfirmed, self.unconfirmed_at) = (true, Some(self.started));
+        self.unconfirmed = true;
+        self.unconfirmed_at = Some(self.started);
     }
 
     /// When the last request began that may have arrived. A rejected one has changed nothing.
     pub(super) fn last_unconfirmed(&self) -> Timestamp {
-        self.unconfirmed_at.filter(|_| self.state != RunState::InFlight).unwrap_or(self.started)
+        match self.unconfirmed_at {
+            Some(at) if self.state != RunState::InFlight => at,
+            _ => self.started,
+        }
     }
 
     /// Returns true if the integration's notification contains the alert, unless it is muted.

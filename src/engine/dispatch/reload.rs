@@ -252,8 +252,11 @@ impl LocalDelivery {
             *began_at = member.firing.began_at.max(*began_at);
         }
         for (id, alert) in alerts {
-            let routes = matched.remove(id).filter(|_| self.grace.is_firing(alert, now));
-            for route_index in routes.unwrap_or_else(|| plan.routes.matching(&alert.labels)) {
+            let routes = match matched.remove(id) {
+                Some(routes) if self.grace.is_firing(alert, now) => routes,
+                _ => plan.routes.matching(&alert.labels),
+            };
+            for route_index in routes {
                 let Some(route) = plan.routes.get(route_index) else { continue };
                 let labels = route.options.group_labels(&alert.labels);
                 let found = self.dispatcher.find(route_index, &labels);

@@ -30,8 +30,8 @@ impl Manager {
                     alertmanager.in_flight = None;
                     alertmanager.fill_backlog(&backlog, now, instant);
                     // Only now, so that a crash during the hold begins it again.
-                    if let Some(at) =
-                        alertmanager.started_at.filter(|_| !alertmanager.holds_resolves())
+                    if let Some(at) = alertmanager.started_at
+                        && !alertmanager.holds_resolves()
                     {
                         state.update_known(|known| known.set_refilled(&destination.url, at));
                     }

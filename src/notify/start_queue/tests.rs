@@ -54,7 +54,7 @@ async fn a_fast_service_gets_eight_attempts_at_a_time() {
     }
     assert!(rounds[1..].iter().all(|running| *running <= MAX_UNPACED), "{rounds:?}");
     assert!(rounds.len() <= 2_000 / MAX_UNPACED, "{rounds:?}");
-    assert!(queue.lanes.is_empty());
+    assert!(queue.by_integration.is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -92,8 +92,10 @@ impl LocalDelivery {
 
     /// Outside a rule's time intervals, makes its pages due again for when the shift returns.
     fn pause_off_shift(&mut self, plan: &Plan, slot: GroupSlot, now: Timestamp) {
-        let is_suspended = self.dispatcher.scheduler.is_suspended;
-        let Some(group) = self.dispatcher.group_mut(slot).filter(|_| !is_suspended) else { return };
+        if self.dispatcher.scheduler.is_suspended {
+            return;
+        }
+        let Some(group) = self.dispatcher.group_mut(slot) else { return };
         let is_active = group.options.escalation.as_ref().is_none_or(|it| plan.is_active(it, now));
         if !is_active && !group.announces_acknowledgements() {
             group.members.iter_mut().for_each(|member| member.firing.make_due(now));

@@ -88,8 +88,10 @@ fn special_reason(
         is_early.then_some(DecisionReason::Reminder)
     } else if run.logged_at.is_zero() {
         Some(DecisionReason::LogExpired)
+    } else if !receipts.lists(alert.hash) {
+        Some(DecisionReason::Unmuted)
     } else {
-        (!receipts.lists(alert.hash)).then_some(DecisionReason::Unmuted)
+        None
     }
 }
 

@@ -45,7 +45,7 @@ pub(super) fn dedup(
 
 /// The most important reason to notify. The first five are Alertmanager's.
 fn needs_update(found: Comparison, send_resolved: bool, is_repeat_due: bool) -> NotificationReason {
-    let resolved = found.resolved.filter(|_| send_resolved);
+    let resolved = if send_resolved { found.resolved } else { None };
     match (found.is_open, found.firing, resolved) {
         (false, Some(_), _) => NotificationReason::FirstNotification,
         // Also without `send_resolved`, so that the log entry is cleared.

@@ -32,8 +32,10 @@ pub(super) fn deduplicate_run(
     run.reason = NotificationReason::None;
     match dedup(run, &receipts, batch, context) {
         Decision::Notify(reason) => {
-            let open = receipts.entry().filter(|_| reason != NotificationReason::FirstNotification);
-            run.receiver_data = open.and_then(|entry| entry.receiver_data.clone());
+            run.receiver_data = match reason {
+                NotificationReason::FirstNotification => None,
+                _ => receipts.entry().and_then(|entry| entry.receiver_data.clone()),
+            };
             run.reason = reason;
         }
         Decision::UpToDate => skip(run, &receipts, batch, context),

@@ -97,8 +97,9 @@ fn start(flush: &mut Flush, context: &mut FlushContext<'_>) {
             .map(|(bit, (id, send_resolved))| IntegrationRun::new(id, *send_resolved, bit))
             .collect();
         for (id, ticket) in &context.group.tickets {
-            let run = flush.runs.iter_mut().find(|run| run.integration == *id);
-            run.into_iter().for_each(|run| run.ticket = ticket.clone());
+            if let Some(run) = flush.runs.iter_mut().find(|run| run.integration == *id) {
+                run.ticket = ticket.clone();
+            }
         }
     }
     if wait(flush, context).is_continue() {

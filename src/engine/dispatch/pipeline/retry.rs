@@ -104,7 +104,8 @@ pub(super) fn attempt(
     run.state = RunState::InFlight;
     run.is_watched = !context.group.receiver.with_timeout.contains(run.bit);
     context.scheduler.started(run);
-    (run.ticket.is_new, run.ticket.place) = (false, Some(last_place(context)));
+    run.ticket.is_new = false;
+    run.ticket.place = Some(last_place(context));
     let notification = notification(run, batch, context);
     context.outbox.send(notification, context.slot, index);
     report(run, RequestStatus::InFlight, batch, context);
@@ -147,7 +148,8 @@ fn newly_firing(
 
 /// Cancels a request that seems to hang. Its outcome then leads to a retry.
 pub(super) fn abandon(run: &mut IntegrationRun, context: &mut FlushContext<'_>) {
-    (run.is_watched, run.ticket.abandoned) = (false, run.ticket.abandoned + 1);
+    run.is_watched = false;
+    run.ticket.abandoned += 1;
     context.outbox.cancel(run.delivery);
 }
 
@@ -177,7 +179,7 @@ pub(super) fn attempt_ended(
     let is_abandoned = unconfirmed
         && run.attempts >= MAX_UNCONFIRMED_RESOLVES
         && batch.firing(run.bit).next().is_none();
-    let retry_at = retry_at.filter(|_| may_retry && !is_abandoned);
+    let retry_at = if may_retry && !is_abandoned { retry_at } else { None };
     let status = RequestStatus::Failed {
         error: error.clone(),
         reason,

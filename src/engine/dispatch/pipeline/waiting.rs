@@ -41,8 +41,10 @@ fn is_overtaken(run: &IntegrationRun, batch: &FlushBatch, context: &FlushContext
 
 fn newer_receipts(run: &IntegrationRun, context: &FlushContext<'_>) -> Option<Receipts> {
     let entry = context.nflog.get(&context.group.key, &run.integration)?;
-    (entry.by == NotifiedBy::Peer && entry.timestamp > run.logged_at)
-        .then(|| run.receipts(context.group, context.nflog))
+    if entry.by != NotifiedBy::Peer || entry.timestamp <= run.logged_at {
+        return None;
+    }
+    Some(run.receipts(context.group, context.nflog))
 }
 
 /// Returns true if the run would close an incident although one of its alerts fires again.
@@ -65,7 +67,10 @@ pub(super) fn due_pages(
     context: &FlushContext<'_>,
 ) -> Vec<u64> {
     let mut pages = Vec::new();
-    for run in runs.iter().filter(|run| !run.is_done() && !context.scheduler.is_suspended) {
+    if context.scheduler.is_suspended {
+        return pages;
+    }
+    for run in runs.iter().filter(|run| !run.is_done()) {
         let resolved = newer_receipts(run, context).map(|it| it.resolved()).unwrap_or_default();
         let due = run.due(batch, context).into_iter().map(|alert| alert.hash);
         pages.extend(due.filter(|hash| !resolved.contains(hash)));
@@ -89,9 +94,12 @@ pub(super) fn leave_out_muted(
     let mut muted_by = |alert: &FlushAlert| {
         let labels = &alert.alert.labels;
         if inhibitor.muted_by(plan, labels, *now, &mut scratch).is_some() {
-            return Some(Suppression::Inhibition);
+            Some(Suppression::Inhibition)
+        } else if silences.mutes(alert.id, labels, *now) {
+            Some(Suppression::Silence)
+        } else {
+            None
         }
-        silences.mutes(alert.id, labels, *now).then_some(Suppression::Silence)
     };
     let reasons: Vec<Option<Suppression>> = batch.firing(run.bit).map(&mut muted_by).collect();
     if reasons.iter().all(Option::is_some) {

@@ -115,7 +115,10 @@ impl Receipts {
     ) -> Vec<u64> {
         let may_miss =
             firings.is_tracking() && (is_starting || group.members.len() > batch.alerts.len());
-        let Some(entry) = entry.filter(|_| may_miss) else { return Vec::new() };
+        let Some(entry) = entry else { return Vec::new() };
+        if !may_miss {
+            return Vec::new();
+        }
         let mut missing: HashSet<u64> = entry.firing.iter().copied().collect();
         batch.alerts.iter().for_each(|alert| _ = missing.remove(&alert.hash));
         let mut awaited = Vec::new();

@@ -47,6 +47,6 @@ impl Responses {
 
     /// When a slow group's request is sent again, if a later one has shown that the receiver works.
     pub(super) fn passed_at(&self, started: Timestamp) -> Option<Timestamp> {
-        (self.succeeded > started).then(|| started + HANG_TIMEOUT)
+        if self.succeeded > started { Some(started + HANG_TIMEOUT) } else { None }
     }
 }

@@ -49,7 +49,7 @@ pub(super) struct LaneState {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Lane {
+pub(super) struct IntegrationLane {
     pub(super) state: LaneState,
     /// The first requests of pages that wait for an open file, newest first.
     new: BTreeSet<(Reverse<Timestamp>, RunRef)>,
@@ -67,7 +67,7 @@ pub(super) struct Lane {
     unfinished: usize,
 }
 
-impl Lane {
+impl IntegrationLane {
     /// Adds a run to the sets that it belongs in, or removes it from them.
     pub(super) fn index(&mut self, at: RunRef, run: &IntegrationRun, is_added: bool) {
         fn set<T: Ord>(set: &mut BTreeSet<T>, item: T, is_added: bool) {

@@ -1,6 +1,6 @@
 //! The scheduler: decides when the requests of all groups start, and when one is abandoned.
 //!
-//! Groups share their integration's rate limit and capacity, so each integration has a [`Lane`].
+//! Groups share their integration's rate limit and capacity, so each integration has a [`IntegrationLane`].
 //! A lane indexes the runs of the running flushes, and orders them by their [`Ticket`]s.
 //! `docs/paging.md` has the rules.
 
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::backoff::shuffle;
-use self::lane::{Lane, LaneState, RunRef};
+use self::lane::{IntegrationLane, LaneState, RunRef};
 pub(crate) use self::ticket::Ticket;
 use super::flush::{Flush, IntegrationRun};
 use super::group::GroupSlot;
@@ -26,7 +26,7 @@ use crate::model::{DeliveryOutcome, IntegrationId, LogKey, Timestamp};
 #[derive(Debug, Default)]
 pub(crate) struct Scheduler {
     /// The integrations that have a running request, a waiting one or a recent rate limit.
-    lanes: BTreeMap<IntegrationId, Lane>,
+    lanes: BTreeMap<IntegrationId, IntegrationLane>,
     /// When time alone next lets a request start or abandons one.
     pub(super) wake_at: Option<Timestamp>,
     /// Set while records are replayed that predate the scheduler; see `persist::legacy::v4`.
@@ -55,13 +55,13 @@ impl Scheduler {
         }
     }
 
-    fn lane(&mut self, integration: &IntegrationId) -> &mut Lane {
+    fn lane(&mut self, integration: &IntegrationId) -> &mut IntegrationLane {
         self.lanes.entry(integration.clone()).or_default()
     }
 
     /// Returns true if a run's first request passes no one by starting now.
     pub(super) fn admits(&self, run: &IntegrationRun) -> bool {
-        run.ticket.is_new || self.lanes.get(&run.integration).is_none_or(Lane::is_clear)
+        run.ticket.is_new || self.lanes.get(&run.integration).is_none_or(IntegrationLane::is_clear)
     }
 
     pub(super) fn is_limited(&self) -> bool {
