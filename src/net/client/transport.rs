@@ -20,8 +20,8 @@ use crate::net::NetError;
 
 /// Same as in Prometheus.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
-/// An HTTP/2 connection idle for this long is pinged, and closed if there is no reply within
-/// [`PING_TIMEOUT`].
+/// An HTTP/2 connection with a request in flight is pinged after this long without data, and closed
+/// if there is no reply within [`PING_TIMEOUT`]. An idle connection is not pinged.
 const PING_INTERVAL: Duration = Duration::from_secs(60);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
 /// The size limit of `Current::servers`.
