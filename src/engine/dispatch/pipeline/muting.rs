@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::context::FlushContext;
+use super::fallback::is_left_to_alertmanagers;
 use crate::engine::counts::PipelineCounts;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
@@ -63,11 +64,16 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
     }
     let mut muted: Vec<(Suppression, Vec<MutedAlert>)> = Vec::new();
     for alert in &batch.alerts {
-        // The Alertmanagers' silences apply to a covered alert, but tocsin's inhibition rules and
-        // time intervals do not.
-        let is_covered = context.is_covered(alert.id);
-        let by =
-            alert.muted_by.as_ref().filter(|by| !is_covered || matches!(by, MutedBy::Silence(_)));
+        let by = match &alert.muted_by {
+            // The idle fallback would have sent nothing anyway.
+            _ if is_left_to_alertmanagers(alert, context) => None,
+            // The Alertmanagers' silences apply to a covered alert, but tocsin's inhibition rules
+            // and time intervals do not.
+            Some(MutedBy::Inhibition { .. } | MutedBy::Time(_)) if context.is_covered(alert.id) => {
+                None
+            }
+            by => by.as_ref(),
+        };
         let key = by.map_or(0, MutedBy::key);
         let Some(member) = context.group.member_mut(alert.id) else { continue };
         let is_new = std::mem::replace(&mut member.muted_by, key) != key;
