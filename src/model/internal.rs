@@ -16,7 +16,6 @@ pub use super::duration::{
 pub use super::encoding::{EncodingError, decode_text, name_invisible, without_invisible};
 pub use super::endpoint::{Endpoint, EndpointError};
 pub use super::escalation::{EscalateWhen, Escalation};
-pub use super::failure::FailureReason;
 pub use super::fingerprint::Fingerprint;
 pub use super::group_by::GroupBy;
 pub use super::hashed::{HashedMap, hash_labels};
@@ -39,7 +38,7 @@ pub use super::matcher::{
 pub use super::matcher_mistakes::{MatcherMistake, MistakeKind};
 pub use super::matcher_sets::{MatcherSets, SilenceMatcher};
 pub use super::notification::{
-    DeliveryId, DeliveryOutcome, Notification, NotificationReason, Receipt,
+    DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
 };
 pub use super::percent::{percent_encode, query_escape};
 pub use super::printable::{printable, printable_line, truncate_for_display};

@@ -11,7 +11,6 @@ mod duration;
 mod encoding;
 mod endpoint;
 mod escalation;
-mod failure;
 mod fingerprint;
 mod group_by;
 mod hashed;

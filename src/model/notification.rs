@@ -1,6 +1,8 @@
 //! A notification, which is one message to one integration about one aggregation group, and its
 //! outcome.
 
+mod failure;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -9,7 +11,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::{Alert, FailureReason, Fingerprint, IntegrationId, LabelSet, ReceiverData, Timestamp};
+pub use self::failure::FailureReason;
+use super::{Alert, Fingerprint, IntegrationId, LabelSet, ReceiverData, Timestamp};
 
 /// Identifies all attempts to send one notification to one integration. Never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
