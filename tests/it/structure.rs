@@ -1,7 +1,7 @@
 //! The structure of the source tree: dependencies between modules, folder sizes, the names on the
 //! architecture page, and required crates.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -11,6 +11,7 @@ use crate::docs::markdown::{Page, code_spans, files, is_test, read, root};
 
 const ARCHITECTURE: &str = "docs/dev/architecture.md";
 const MAX_FILES_PER_FOLDER: usize = 25;
+const MAX_FILES_PER_CYCLE: usize = 5;
 
 fn sources(directory: &Path) -> Vec<PathBuf> {
     files(directory, "rs")
@@ -137,6 +138,97 @@ fn modules_use_only_their_allowed_dependencies() {
         }
     }
     assert!(violations.is_empty(), "{}", violations.join("\n"));
+}
+
+/// A path from `crate`, `super` or `self`, and the group that may follow it.
+static IMPORT: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\b((?:crate|super|self)(?:::\w+)*)::(?:\{([^}]*)\}|(\w+))").expect("a regex")
+});
+
+/// The innermost of `modules` that `path` leads into, as seen from the module `from`.
+fn module_of<'a>(path: &str, from: &str, modules: &'a BTreeMap<String, String>) -> Option<&'a str> {
+    let mut segments: Vec<&str> = from.split("::").collect();
+    for segment in path.split("::") {
+        match segment {
+            "crate" => segments.clear(),
+            "super" => drop(segments.pop()),
+            "self" => {}
+            name => segments.push(name),
+        }
+    }
+    while !segments.is_empty() {
+        if let Some((module, _)) = modules.get_key_value(&segments.join("::")) {
+            return Some(module);
+        }
+        segments.pop();
+    }
+    None
+}
+
+/// The modules that the product code of `module` names.
+fn imports<'a>(module: &str, modules: &'a BTreeMap<String, String>) -> BTreeSet<&'a str> {
+    let lines = modules[module].lines().take_while(|line| *line != "mod tests {");
+    let code: String = lines.filter(|line| !line.trim_start().starts_with("//")).collect();
+    let mut found = BTreeSet::new();
+    for import in IMPORT.captures_iter(&code) {
+        let names = import.get(2).or_else(|| import.get(3)).expect("a name or a group");
+        for name in names.as_str().split(',').map(str::trim).filter(|name| !name.is_empty()) {
+            found.extend(module_of(&format!("{}::{name}", &import[1]), module, modules));
+        }
+    }
+    found
+}
+
+/// The largest set of modules that all import each other, directly or not. `modules` has the source
+/// of each module path.
+fn largest_cycle(modules: &BTreeMap<String, String>) -> Vec<&str> {
+    let mut reached: BTreeMap<&str, BTreeSet<&str>> =
+        modules.keys().map(|module| (module.as_str(), imports(module, modules))).collect();
+    for via in modules.keys().map(String::as_str) {
+        let onward = reached[via].clone();
+        for targets in reached.values_mut().filter(|targets| targets.contains(via)) {
+            targets.extend(&onward);
+        }
+    }
+    let mut largest = Vec::new();
+    for (module, targets) in &reached {
+        let cycle: Vec<&str> =
+            targets.iter().copied().filter(|target| reached[target].contains(module)).collect();
+        if cycle.len() > largest.len() {
+            largest = cycle;
+        }
+    }
+    largest
+}
+
+#[test]
+fn the_cycle_check_follows_paths_groups_and_reexports() {
+    let modules = [
+        ("e", "pub use self::a::A;"),
+        ("e::a", "use super::{b::B, d};"),
+        ("e::b", "fn f() { crate::e::c::g() }"),
+        ("e::c", "use crate::e::A;"),
+        ("e::d", "// See super::a::A.\nmod tests {\n    use crate::e::a;\n}"),
+    ];
+    let modules = modules.map(|(name, source)| (name.to_owned(), source.to_owned())).into();
+    assert_eq!(largest_cycle(&modules), ["e", "e::a", "e::b", "e::c"]);
+}
+
+#[test]
+fn the_engine_has_no_large_import_cycle() {
+    let mut modules = BTreeMap::new();
+    for file in sources(&root().join("src/engine")).into_iter().filter(|file| !is_test(file)) {
+        let relative = file.strip_prefix(root().join("src")).expect("a source").with_extension("");
+        let module = relative.to_string_lossy().trim_end_matches("/mod").replace('/', "::");
+        modules.insert(module, read(&file));
+    }
+    assert!(modules.len() > MAX_FILES_PER_CYCLE);
+    let cycle = largest_cycle(&modules);
+    assert!(
+        cycle.len() <= MAX_FILES_PER_CYCLE,
+        "these files import each other; a type's file must not also extend a type that holds it: \
+         {cycle:#?}"
+    );
 }
 
 #[test]
