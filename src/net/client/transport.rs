@@ -106,9 +106,12 @@ impl Transport {
         };
         let is_renamed = routed.host_str() != url.host_str()
             || url.host_str().is_some_and(|host| host.ends_with(NUMERIC_HOST_SUFFIX));
-        let host = is_renamed.then(|| HeaderValue::from_str(&authority(url))).transpose();
-        let host = host.map_err(|error| SendError::Request(error.to_string()))?;
-        Ok(Route { client, url: routed, host })
+        if !is_renamed {
+            return Ok(Route { client, url: routed, host: None });
+        }
+        let host = HeaderValue::from_str(&authority(url))
+            .map_err(|error| SendError::Request(error.to_string()))?;
+        Ok(Route { client, url: routed, host: Some(host) })
     }
 
     fn checkout(&self, url: &Url) -> reqwest::Result<Arc<PooledClient>> {
@@ -149,9 +152,8 @@ impl Transport {
         if let Some(path) = &self.options.unix_socket {
             return builder.unix_socket(path.as_path());
         }
-        let (Some(rule), Some((address, _))) = (&self.proxy, self.proxy_for(url)) else {
-            return builder;
-        };
+        let Some(rule) = &self.proxy else { return builder };
+        let Some(address) = rule.select(url) else { return builder };
         let proxy = reqwest::Proxy::custom(move |_| Some(address.clone()));
         // Only a tunnel has a CONNECT request. reqwest would add the headers to any other.
         let is_tunnel = url.scheme() == "https";
@@ -160,7 +162,10 @@ impl Transport {
 
     /// The proxy for `url`, and the setting that selects it.
     pub(super) fn proxy_for(&self, url: &Url) -> Option<(Url, &'static str)> {
-        let rule = self.proxy.as_ref().filter(|_| self.options.unix_socket.is_none())?;
+        if self.options.unix_socket.is_some() {
+            return None;
+        }
+        let rule = self.proxy.as_ref()?;
         Some((rule.select(url)?, rule.setting))
     }
 
@@ -176,7 +181,11 @@ impl Transport {
         let direct = self.options.unix_socket.is_none()
             && self.proxy.as_ref().is_none_or(|proxy| proxy.select(url).is_none());
         let domain = matches!(Host::parse(name), Ok(Host::Domain(_)));
-        (url.scheme() == "https" && direct && domain && host != name).then_some((host, name))
+        if url.scheme() == "https" && direct && domain && host != name {
+            Some((host, name))
+        } else {
+            None
+        }
     }
 
     async fn refresh(&self) -> Result<(), SendError> {
