@@ -169,6 +169,8 @@ fn module_of<'a>(path: &str, from: &str, modules: &'a BTreeMap<String, String>) 
 fn imports<'a>(module: &str, modules: &'a BTreeMap<String, String>) -> BTreeSet<&'a str> {
     let lines = modules[module].lines().take_while(|line| *line != "mod tests {");
     let code: String = lines.filter(|line| !line.trim_start().starts_with("//")).collect();
+    // A visibility names a module without using it, and a re-export may leave out `self`.
+    let code = code.replace("pub(in crate", "").replace("pub use ", "use self::");
     let mut found = BTreeSet::new();
     for import in IMPORT.captures_iter(&code) {
         let names = import.get(2).or_else(|| import.get(3)).expect("a name or a group");
@@ -204,11 +206,14 @@ fn largest_cycle(modules: &BTreeMap<String, String>) -> Vec<&str> {
 #[test]
 fn the_cycle_check_follows_paths_groups_and_reexports() {
     let modules = [
-        ("e", "pub use self::a::A;"),
+        ("e", "pub use a::A;"),
         ("e::a", "use super::{b::B, d};"),
         ("e::b", "fn f() { crate::e::c::g() }"),
         ("e::c", "use crate::e::A;"),
-        ("e::d", "// See super::a::A.\nmod tests {\n    use crate::e::a;\n}"),
+        (
+            "e::d",
+            "// See super::a::A.\npub(in crate::e) struct D;\nmod tests {\n    use crate::e::a;\n}",
+        ),
     ];
     let modules = modules.map(|(name, source)| (name.to_owned(), source.to_owned())).into();
     assert_eq!(largest_cycle(&modules), ["e", "e::a", "e::b", "e::c"]);
