@@ -19,7 +19,7 @@ struct Upgraded {
 }
 
 impl Upgraded {
-    async fn start(fixture: Fixture) -> Self {
+    async fn start(fixture: Fixture, poll_interval: &str) -> Self {
         let alertmanager = Sink::start_at(ALERTMANAGER.parse().expect("an address")).await;
         let receiver = Sink::start_at(RECEIVER.parse().expect("an address")).await;
         let config = include_str!("../../fixtures/releases/alertmanager.yml")
@@ -27,7 +27,7 @@ impl Upgraded {
             .replace("RECEIVER", RECEIVER);
         let builder = TocsinBuilder::new(&config)
             .flag(format!("--prometheus.url=http://{PROMETHEUS}"))
-            .flag("--prometheus.poll-interval=2s")
+            .flag(format!("--prometheus.poll-interval={poll_interval}"))
             .flag("--delivery.must-page=severity=\"critical\"")
             .flag("--delivery.fallback-after=1h")
             .flag("--data.retention=36500d");
@@ -51,7 +51,7 @@ impl Upgraded {
 
 /// Prometheus stays down, so the Alertmanager is known only from the data.
 async fn check_main_scenario(fixture: Fixture) {
-    let mut site = Upgraded::start(fixture).await;
+    let mut site = Upgraded::start(fixture, "15s").await;
     let storm: Vec<String> = (0..STORM_SIZE).map(|number| format!("Storm{number:02}")).collect();
     let mut names = vec!["Confirmed", "Overdue"];
     names.extend(storm.iter().map(String::as_str));
@@ -94,7 +94,22 @@ async fn incidents_a_storm_the_alertmanagers_and_the_drill_are_kept() {
 }
 
 async fn check_silent_scenario(fixture: Fixture) {
-    let mut site = Upgraded::start(fixture).await;
+    // At the fixture's interval, the stored downtime is enough to renew the alert at once. It would
+    // otherwise have timed out a day after the fixture was written.
+    let mut site = Upgraded::start(fixture, "300ms").await;
+    let labels = json!({
+        "alertname": "RuleEngineSilent",
+        "rule_engine": "http://prometheus.example:9090",
+        "severity": "critical",
+        "site": "eu",
+    });
+    eventually("the alert is renewed, with the release's labels", || async {
+        let mut alerts = site.alertmanager.accepted().into_iter();
+        alerts
+            .find(|alert| alert["labels"] == labels && text(&alert["endsAt"]) > ago(-3600).as_str())
+    })
+    .await;
+
     let static_configs = json!([{ "targets": [ALERTMANAGER, site.tocsin.address()] }]);
     let config = json!({
         "global": { "evaluation_interval": "1s", "external_labels": { "site": "eu" } },
@@ -111,13 +126,7 @@ async fn check_silent_scenario(fixture: Fixture) {
     let mut prometheus = Prometheus::start_with("3.", &config.to_string(), rules, &flags).await;
     site.wait_for_resolve("RuleEngineSilent").await;
 
-    let labels = json!({
-        "alertname": "RuleEngineSilent",
-        "rule_engine": "http://prometheus.example:9090",
-        "severity": "critical",
-        "site": "eu",
-    });
-    eventually("the Alertmanager gets the resolve, with the release's labels", || async {
+    eventually("the Alertmanager gets the resolve", || async {
         site.alertmanager
             .accepted()
             .into_iter()
