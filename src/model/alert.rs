@@ -59,6 +59,36 @@ impl Alert {
             + self.generator_url.len()
     }
 
+    /// The name of the rule engine that sent the alert: see [`Self::sender_of`].
+    #[must_use]
+    pub(crate) fn sender(&self) -> Option<&str> {
+        Self::sender_of(&self.generator_url)
+    }
+
+    /// Names a rule engine by the scheme and host of its `generatorURL`, such as
+    /// `http://prometheus-0:9090`. Without a host, the name is the path before `/graph`. `None` if
+    /// the URL has neither, or contains credentials.
+    #[must_use]
+    pub(crate) fn sender_of(url: &str) -> Option<&str> {
+        const MAX_NAME_BYTES: usize = 256;
+        let url = url.split(['?', '#']).next()?;
+        let name = match url.split_once("://") {
+            Some((scheme, rest)) => {
+                let host = rest.split('/').next()?;
+                if host.is_empty() {
+                    return None;
+                }
+                &url[..scheme.len() + "://".len() + host.len()]
+            }
+            None if url == "/graph" => "/",
+            None => url.strip_suffix("/graph")?,
+        };
+        if name.len() > MAX_NAME_BYTES || name.contains('@') {
+            return None;
+        }
+        Some(name)
+    }
+
     /// The `alertname` label, or an empty string.
     #[must_use]
     pub fn name(&self) -> &str {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use super::origin;
 use crate::model::{Alert, Timestamp};
 
 const MAX_RULE_ENGINES: usize = 100;
@@ -15,7 +14,7 @@ pub(crate) struct Pushes(Mutex<BTreeMap<String, Timestamp>>);
 impl Pushes {
     /// A push comes from one rule engine, so one of its alerts is enough.
     pub(crate) fn record(&self, alert: &Alert) {
-        let name = origin(&alert.generator_url);
+        let name = alert.sender().unwrap_or_default();
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(last) = all.get_mut(name) {
             *last = alert.updated_at;

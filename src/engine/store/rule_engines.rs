@@ -5,8 +5,7 @@
 //! minutes, because a restarted rule engine holds back alerts that have a `for`. It then counts as
 //! *silent* until it pushes again, or for a day.
 //!
-//! A rule engine is identified by the origin of its alerts' `generatorURL`, such as
-//! `http://prometheus-0:9090`. These senders are not watched:
+//! A rule engine is identified by [`Alert::sender`]. These senders are not watched:
 //!
 //! - those that omit `generatorURL` or `endsAt`, and so need not resend;
 //! - the one that `--prometheus.url` polls, for which the daemon has better evidence;
@@ -25,9 +24,8 @@ use crate::model::{Alert, Change, LabelSet, Timestamp};
 pub(super) const ALERT_NAME: &str = "RuleEngineSilent";
 /// A push can name any number of rule engines, so the number watched is limited.
 pub(in crate::engine) const MAX_RULE_ENGINES: usize = 100;
-const MAX_NAME_BYTES: usize = 256;
 /// The characters that end the host of a URL.
-const AFTER_NAME: [char; 3] = ['/', '?', '#'];
+const AFTER_HOST: [char; 3] = ['/', '?', '#'];
 /// After this long, a silent rule engine is assumed to have been removed.
 pub(in crate::engine) const MAX_SILENT_DURATION: Duration = Duration::from_hours(24);
 
@@ -39,7 +37,7 @@ pub(in crate::engine) const SILENT_AFTER_PERIODS: u32 = 3;
 /// A rule engine that has stopped pushing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SilentRuleEngine {
-    /// The origin of its `generatorURL`.
+    /// See [`Alert::sender`].
     pub name: Box<str>,
     /// The time of its last push.
     pub last_push_at: Timestamp,
@@ -263,20 +261,19 @@ pub(in crate::engine) fn is_resent(alert: &Alert) -> bool {
     !alert.timeout && !alert.ends_at.is_zero()
 }
 
-/// The scheme and host of the generator URL. `None` if it contains credentials.
+/// The name of the alert's rule engine.
 pub(in crate::engine) fn name(alert: &Alert) -> Option<&str> {
-    let url = &*alert.generator_url;
-    let host = url.find("://")? + 3;
-    let end = url[host..].find(AFTER_NAME).map_or(url.len(), |end| host + end);
-    let name = &url[..end];
-    (end > host && end <= MAX_NAME_BYTES && !name.contains('@')).then_some(name)
+    alert.sender()
 }
 
-/// Returns true if the generator URL has this scheme and host. Cheaper than [`name`].
+/// Returns true if the alert's rule engine has this name. Usually cheaper than [`name`].
 #[inline]
 pub(in crate::engine) fn has_name(alert: &Alert, name: &str) -> bool {
+    if !name.starts_with("http") {
+        return alert.sender() == Some(name);
+    }
     let rest = alert.generator_url.strip_prefix(name);
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(AFTER_NAME))
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(AFTER_HOST))
 }
 
 /// Yields each run of consecutive alerts from one rule engine, with its name. Only the first URL of
@@ -314,12 +311,17 @@ mod tests {
             "/x",
             "http://a#z",
             "http://ab",
+            "/a/graph?g0.expr=http://b",
+            "/a/graph",
+            "/a/b/graph",
+            "/graph?x",
         ];
         let alerts = urls.map(|url| Alert {
             generator_url: url.into(),
             ..resolved_silent_alert("", Timestamp::ZERO)
         });
         let runs: Vec<_> = runs_by_name(&alerts).map(|(name, run)| (name, run.len())).collect();
-        assert_eq!(runs, [("http://a", 3), ("http://a:1", 1), ("http://a", 1), ("http://ab", 1)]);
+        let hosts = [("http://a", 3), ("http://a:1", 1), ("http://a", 1), ("http://ab", 1)];
+        assert_eq!(runs, [&hosts[..], &[("/a", 2), ("/a/b", 1), ("/", 1)]].concat());
     }
 }
