@@ -20,7 +20,7 @@ impl Handle {
             self.metrics.set_engine(&stats);
             self.delivery_metrics.set(&stats);
         }
-        self.metrics.set_silent(&self.engine.silent_rule_engines());
+        self.metrics.set_silent(&self.silent_rule_engines());
         self.metrics.set_heartbeats(&self.heartbeats.borrow());
         self.metrics.set_unreadable(&self.unreadable.borrow());
         self.metrics.journal.set(&self.journal.status(), &self.journal.stats());

@@ -5,34 +5,84 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{Method, StatusCode};
+use http::Method;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::task::spawn_blocking;
 use url::{Url, form_urlencoded};
 
-use super::origin;
+use super::metrics::Metrics;
 use super::rules::{Rule, RuleGroups};
+use super::server::Server;
 use super::settings::Settings;
-use super::targets::Identity;
+use super::targets::{Identity, Reply, with_api_v2};
 use crate::config::HttpClientConfig;
 use crate::forward::PeerInfo;
 use crate::model::truncate_for_display;
-use crate::net::{ClientOptions, HttpClient, Request, Response};
+use crate::net::{ClientOptions, HttpClient, Request, Response, SendError};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Short, because a dead Alertmanager delays the list by this much.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 
-/// Why Prometheus is not ready.
+/// Why a request did not return what tocsin asked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum NotReady {
-    /// A server rejects the request, so the setup is wrong. This is not an outage.
-    Rejected(String),
-    /// Nothing responds, or Prometheus is still starting.
-    Down(String),
+pub(crate) struct ReadError {
+    pub(crate) kind: ReadErrorKind,
+    pub(crate) message: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ReadErrorKind {
+    /// The credentials or a certificate are rejected, or tocsin cannot load its own.
+    Denied,
+    /// Something else responds in its place, such as a login page.
+    WebPage,
+    /// The server has no such endpoint.
+    NotFound,
+    TooLarge,
+    /// Nothing responds, the server has an error, or the response is invalid.
+    Other,
+}
+
+impl ReadError {
+    pub(super) fn new(kind: ReadErrorKind, message: impl ToString) -> Self {
+        Self { kind, message: truncate_for_display(&message.to_string()).into_owned() }
+    }
+
+    pub(super) fn other(message: impl ToString) -> Self {
+        Self::new(ReadErrorKind::Other, message)
+    }
+
+    fn unsent(error: SendError) -> Self {
+        match error {
+            SendError::Tls(_) | SendError::AuthFile { .. } | SendError::Token(_) => {
+                Self::new(ReadErrorKind::Denied, error)
+            }
+            _ => Self::other(error),
+        }
+    }
+
+    /// Accepts only a complete 200 that is not a web page.
+    fn check(response: &Response) -> Result<(), Self> {
+        use ReadErrorKind::{Denied, NotFound, TooLarge, WebPage};
+        match response.status.as_u16() {
+            200 if response.is_web_page() => {
+                Err(Self::new(WebPage, "the response is a web page, such as a login page"))
+            }
+            200 if response.truncated => {
+                let limit = MAX_RESPONSE_BYTES >> 20;
+                Err(Self::new(TooLarge, format!("the response is larger than {limit} MiB")))
+            }
+            200 => Ok(()),
+            401 | 403 | 407 => Err(Self::new(Denied, response.status_text())),
+            // vmalert responds with 400 to a path that it does not know.
+            400 | 404 | 405 | 501 => Err(Self::new(NotFound, response.status_text())),
+            _ => Err(Self::other(response.status_text())),
+        }
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -54,38 +104,13 @@ impl Client {
         })
     }
 
-    pub(super) async fn ready(&self) -> Result<(), NotReady> {
-        let url = format!("{}/-/ready", self.base);
-        let response = get(&self.prometheus, &url, TIMEOUT).await.map_err(NotReady::Down)?;
-        match response.status.as_u16() {
-            200 => Ok(()),
-            401 | 403 | 404 => Err(NotReady::Rejected(response.status_text())),
-            _ => Err(NotReady::Down(response.status_text())),
-        }
-    }
-
-    /// Passes the field `data` of `/api/v1/PATH` to `convert`, off the worker.
-    pub(super) async fn data<D: DeserializeOwned, T: Send + 'static>(
-        &self,
-        path: &str,
-        convert: impl FnOnce(D) -> Result<T, String> + Send + 'static,
-    ) -> Result<T, String> {
-        #[derive(Deserialize)]
-        struct Envelope<D> {
-            data: D,
-        }
-        let read = async {
-            let url = format!("{}/api/v1/{path}", self.base);
-            let response = get(&self.prometheus, &url, TIMEOUT).await?;
-            decode(response, |envelope: Envelope<D>| convert(envelope.data)).await
-        };
-        let name = path.split('?').next().unwrap_or(path);
-        let describe = |error: String| format!("/api/v1/{name}: {}", truncate_for_display(&error));
-        read.await.map_err(describe)
+    pub(super) async fn ready(&self) -> Result<(), ReadError> {
+        let response = get(&self.prometheus, &format!("{}/-/ready", self.base), TIMEOUT).await?;
+        ReadError::check(&response)
     }
 
     /// The push URLs of Prometheus's Alertmanagers.
-    pub(super) async fn alertmanagers(&self) -> Result<Vec<String>, String> {
+    pub(super) async fn alertmanagers(&self) -> Result<Vec<String>, ReadError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct List {
@@ -100,23 +125,39 @@ impl Client {
         self.data("alertmanagers", urls).await
     }
 
+    pub(super) async fn metrics(&self) -> Result<Metrics, ReadError> {
+        self.read("/metrics", |body| Ok(Metrics::parse(&String::from_utf8_lossy(body)))).await
+    }
+
+    /// This is expensive for Prometheus, which serializes all its scrape jobs for each request.
+    pub(super) async fn settings(&self) -> Result<Settings, ReadError> {
+        self.data("status/config", Settings::from_status).await
+    }
+
+    /// `None` for a rule engine that does not report its flags.
+    pub(super) async fn server(&self) -> Option<Server> {
+        let flags: Value = self.data("status/flags", Ok).await.ok()?;
+        let runtime: Value = self.data("status/runtimeinfo", Ok).await.unwrap_or_default();
+        Some(Server::new(&flags, &runtime))
+    }
+
     /// All alerting rules, without their alerts. `previous` are those of the previous read.
     pub(super) async fn rules(
         &self,
         settings: Arc<Settings>,
         previous: Arc<[Rule]>,
-    ) -> Result<Arc<[Rule]>, String> {
+    ) -> Result<Arc<[Rule]>, ReadError> {
         self.query_rules("exclude_alerts=true", settings, previous).await
     }
 
-    /// The rules that are called `name` or like one of `previous`. Prometheus before 2.44 returns
-    /// all rules.
+    /// The rules that are called `name` or like one of `previous`. An old Prometheus ignores the
+    /// filter, and returns all rules.
     pub(super) async fn rules_named(
         &self,
         name: &str,
         settings: Arc<Settings>,
         previous: Arc<[Rule]>,
-    ) -> Result<Arc<[Rule]>, String> {
+    ) -> Result<Arc<[Rule]>, ReadError> {
         let names: BTreeSet<&str> = previous.iter().map(|rule| &*rule.name).chain([name]).collect();
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(names.into_iter().map(|name| ("rule_name[]", name)))
@@ -124,59 +165,77 @@ impl Client {
         self.query_rules(&query, settings, previous).await
     }
 
+    /// Asks a listed target what it is, without credentials. `None` if the response does not say.
+    pub(super) async fn identify(self, push_url: &str, own_id: &str) -> Option<Reply> {
+        let url = format!("{}/status", with_api_v2(push_url).strip_suffix("/alerts")?);
+        let response = get(&self.plain, &url, STATUS_TIMEOUT).await.ok()?;
+        let tocsin = match PeerInfo::of(&response.headers) {
+            Some(peer) if *peer.id == *own_id => Some(Identity::Itself),
+            Some(_) => Some(Identity::Sidecar),
+            None => None,
+        };
+        match ReadError::check(&response) {
+            Ok(()) if tocsin == Some(Identity::Itself) => Some(Reply::Status(Identity::Itself)),
+            Ok(()) => {
+                let decode =
+                    move || serde_json::from_slice(&response.body).map(|it| Identity::of(&it));
+                Some(Reply::Status(spawn_blocking(decode).await.ok()?.ok()?))
+            }
+            Err(error) if error.kind == ReadErrorKind::Denied => tocsin.map(Reply::Denied),
+            Err(_) => None,
+        }
+    }
+
     async fn query_rules(
         &self,
         query: &str,
         settings: Arc<Settings>,
         previous: Arc<[Rule]>,
-    ) -> Result<Arc<[Rule]>, String> {
+    ) -> Result<Arc<[Rule]>, ReadError> {
         let convert = move |groups: RuleGroups| Ok(groups.into_rules(&settings, &previous).into());
         self.data(&format!("rules?type=alert&{query}"), convert).await
     }
 
-    /// How the origin of this Prometheus's `generatorURL` ends, which tells its pushes from those of
-    /// another replica. Empty for a rule engine that does not report its flags.
-    pub(super) async fn origin_suffix(&self) -> String {
-        let flags: Value = self.data("status/flags", Ok).await.unwrap_or_default();
-        let external = origin(flags["web.external-url"].as_str().unwrap_or_default());
-        let listen = flags["web.listen-address"].as_str().and_then(|all| all.split(',').next());
-        let port = listen.and_then(|address| address.rsplit(':').next()?.parse::<u16>().ok());
-        let Some(port) = port.filter(|_| external.is_empty()) else { return external.to_owned() };
-        // Older releases do not report the host name.
-        let runtime: Value = self.data("status/runtimeinfo", Ok).await.unwrap_or_default();
-        let host = runtime["hostname"].as_str().map(|host| format!("//{host}"));
-        format!("{}:{port}", host.unwrap_or_default())
+    /// Passes the field `data` of `/api/v1/PATH` to `convert`.
+    async fn data<D: DeserializeOwned, T: Send + 'static>(
+        &self,
+        path: &str,
+        convert: impl FnOnce(D) -> Result<T, String> + Send + 'static,
+    ) -> Result<T, ReadError> {
+        #[derive(Deserialize)]
+        struct Envelope<D> {
+            data: D,
+        }
+        let decode = |body: &[u8]| match serde_json::from_slice::<Envelope<D>>(body) {
+            Ok(envelope) => convert(envelope.data),
+            Err(error) => Err(format!("the response is not from Prometheus's API: {error}")),
+        };
+        self.read(&format!("/api/v1/{path}"), decode).await
     }
 
-    /// Asks a listed target what it is. `None` if it gives no status.
-    pub(super) async fn identify(self, push_url: &str, own_id: &str) -> Option<Identity> {
-        let url = format!("{}/status", push_url.strip_suffix("/alerts")?);
-        let response = get(&self.plain, &url, STATUS_TIMEOUT).await.ok()?;
-        if PeerInfo::of(&response.headers).is_some_and(|peer| *peer.id == *own_id) {
-            return Some(Identity::Itself);
-        }
-        decode(response, |status: Value| Ok(Identity::of(&status))).await.ok()
+    /// Passes the body to `decode`, off the worker. An error names the path.
+    async fn read<T: Send + 'static>(
+        &self,
+        path: &str,
+        decode: impl FnOnce(&[u8]) -> Result<T, String> + Send + 'static,
+    ) -> Result<T, ReadError> {
+        let read = async {
+            let response = get(&self.prometheus, &format!("{}{path}", self.base), TIMEOUT).await?;
+            ReadError::check(&response)?;
+            let decoded = spawn_blocking(move || decode(&response.body)).await;
+            decoded.map_err(ReadError::other)?.map_err(ReadError::other)
+        };
+        let name = path.split('?').next().unwrap_or(path);
+        read.await.map_err(|error: ReadError| ReadError {
+            kind: error.kind,
+            message: format!("{name}: {}", error.message),
+        })
     }
 }
 
-async fn get(client: &HttpClient, url: &str, timeout: Duration) -> Result<Response, String> {
-    let url = Url::parse(url).map_err(|error| error.to_string())?;
+async fn get(client: &HttpClient, url: &str, timeout: Duration) -> Result<Response, ReadError> {
+    let url = Url::parse(url).map_err(ReadError::other)?;
     let mut request = Request::new(Method::GET, url, timeout);
     request.max_response_bytes = MAX_RESPONSE_BYTES;
-    client.send(request).await.map_err(|error| error.to_string())
-}
-
-async fn decode<D: DeserializeOwned, T: Send + 'static>(
-    response: Response,
-    convert: impl FnOnce(D) -> Result<T, String> + Send + 'static,
-) -> Result<T, String> {
-    if response.status != StatusCode::OK {
-        return Err(response.status_text());
-    }
-    if response.truncated {
-        return Err(format!("the response is larger than {} MiB", MAX_RESPONSE_BYTES >> 20));
-    }
-    let work =
-        move || convert(serde_json::from_slice(&response.body).map_err(|it| it.to_string())?);
-    spawn_blocking(work).await.map_err(|error| error.to_string())?
+    client.send(request).await.map_err(ReadError::unsent)
 }

@@ -3,34 +3,53 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use crate::model::{Alert, Timestamp};
+use crate::model::{Alert, LabelSet, Timestamp};
 
 const MAX_RULE_ENGINES: usize = 100;
 
-/// The pushes since startup, by the origin of their `generatorURL`, which may be empty.
+/// The last push of each sender since startup.
 #[derive(Debug, Default)]
-pub(crate) struct Pushes(Mutex<BTreeMap<String, Timestamp>>);
+pub(crate) struct Pushes(Mutex<BTreeMap<String, Push>>);
+
+#[derive(Debug, Clone)]
+pub(crate) struct Push {
+    /// See [`Alert::sender`]. Empty for the senders that have no name.
+    pub(super) sender: String,
+    pub(crate) at: Timestamp,
+    /// The labels of one of its alerts.
+    pub(super) labels: LabelSet,
+}
 
 impl Pushes {
     /// A push comes from one rule engine, so one of its alerts is enough.
     pub(crate) fn record(&self, alert: &Alert) {
-        let name = alert.sender().unwrap_or_default();
+        let sender = alert.sender().unwrap_or_default();
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(last) = all.get_mut(name) {
-            *last = alert.updated_at;
+        if let Some(last) = all.get_mut(sender) {
+            last.at = alert.updated_at;
+            last.labels = alert.labels.clone();
             return;
         }
         if all.len() >= MAX_RULE_ENGINES {
-            let oldest = all.values().min().copied();
-            all.retain(|_, at| Some(*at) != oldest);
+            let oldest = all.values().map(|push| push.at).min();
+            all.retain(|_, push| Some(push.at) != oldest);
         }
-        all.insert(name.to_owned(), alert.updated_at);
+        let push =
+            Push { sender: sender.to_owned(), at: alert.updated_at, labels: alert.labels.clone() };
+        all.insert(sender.to_owned(), push);
     }
 
-    /// The latest push among the rule engines whose name ends with `suffix`.
-    pub(crate) fn latest(&self, suffix: &str) -> Option<(String, Timestamp)> {
+    /// The latest push among the senders whose name ends with `suffix`.
+    pub(crate) fn latest(&self, suffix: &str) -> Option<Push> {
+        self.matching(suffix).into_iter().next()
+    }
+
+    /// The last push of each sender whose name ends with `suffix`, latest first.
+    pub(super) fn matching(&self, suffix: &str) -> Vec<Push> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let matching = all.iter().filter(|(name, _)| name.ends_with(suffix));
-        matching.max_by_key(|(_, at)| **at).map(|(name, at)| (name.clone(), *at))
+        let mut matching: Vec<Push> =
+            all.values().filter(|push| push.sender.ends_with(suffix)).cloned().collect();
+        matching.sort_by_key(|push| std::cmp::Reverse(push.at));
+        matching
     }
 }

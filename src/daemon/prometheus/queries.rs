@@ -34,7 +34,7 @@ impl Handle {
         let mut polled = PolledRules {
             rules: observed.rules.clone(),
             read_at: observed.rules_read_at,
-            lists_tocsin: observed.lists_tocsin.as_ref().ok().copied(),
+            lists_tocsin: observed.lists_tocsin(),
             is_ready: observed.ready.is_ok(),
         };
         let Some(alertname) = alertname else { return Some(polled) };
@@ -46,7 +46,7 @@ impl Handle {
             return Some(polled);
         }
         let previous = polled.rules.clone().unwrap_or_default();
-        let read = prometheus.client.rules_named(alertname, observed.last_settings, previous);
+        let read = prometheus.client.rules_named(alertname, observed.settings, previous);
         if let Ok(Ok(rules)) = timeout(LOOKUP_TIMEOUT, read).await {
             polled.rules = Ok(named(rules));
             polled.read_at = Some(clock::now());
@@ -54,9 +54,13 @@ impl Handle {
         Some(polled)
     }
 
-    /// The rule engines that have stopped sending.
+    /// The rule engines that have stopped sending, including the polled one.
     pub(crate) fn silent_rule_engines(&self) -> Vec<SilentRuleEngine> {
-        self.engine.silent_rule_engines()
+        let mut silent = self.engine.silent_rule_engines();
+        if let Some(prometheus) = &self.prometheus {
+            silent.extend(prometheus.observed.borrow().silent.clone());
+        }
+        silent
     }
 }
 

@@ -6,10 +6,31 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use url::{Host, Url};
 
-use super::origin;
 use crate::discovery::TargetGroup;
-use crate::model::{LabelSet, Timestamp};
+use crate::model::{Alert, LabelSet, Timestamp};
+
+const API_V1: &str = "/api/v1/alerts";
+
+/// The scheme and host of a URL. Empty if it has none, or credentials.
+pub(super) fn origin(url: &str) -> &str {
+    Alert::sender_of(url).unwrap_or_default()
+}
+
+/// The host and port of a URL.
+fn address(url: &str) -> &str {
+    origin(url).split_once("://").unwrap_or_default().1
+}
+
+/// tocsin uses API v2 whatever the `api_version` of Prometheus's entry. Alertmanager has had it
+/// since 0.16.
+pub(super) fn with_api_v2(push_url: &str) -> String {
+    match push_url.strip_suffix(API_V1) {
+        Some(base) => format!("{base}/api/v2/alerts"),
+        None => push_url.to_owned(),
+    }
+}
 
 /// What a target has said about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +52,27 @@ impl Identity {
         let peers = status["cluster"]["peers"].as_array().into_iter().flatten();
         Self::Alertmanager(peers.filter_map(|peer| Some(peer["name"].as_str()?.into())).collect())
     }
+}
+
+/// A target's response to a request for its status.
+#[derive(Debug)]
+pub(super) enum Reply {
+    Status(Identity),
+    /// A tocsin wants credentials. It reveals only its ID, so its identity is a default.
+    Denied(Identity),
+}
+
+/// The target that is this tocsin.
+#[derive(Debug)]
+pub(crate) struct OwnTarget<'a> {
+    /// Its host and port.
+    pub(crate) address: &'a str,
+    /// Whether it returns this tocsin's status to a request without credentials.
+    pub(crate) is_reachable: bool,
+    /// If so, it is this tocsin only for a Prometheus on the same host.
+    pub(crate) is_loopback: bool,
+    /// tocsin rejects pushes to API v1.
+    pub(crate) is_api_v1: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,20 +98,31 @@ impl Targets {
         self.0.get(url).is_some_and(|target| target.identity.is_some())
     }
 
-    /// Adds or updates a target. `response` is `None` if it gave no status.
-    pub(super) fn identify(&mut self, url: String, response: Option<Identity>) {
+    /// Adds or updates a target. `is_own_address` means that tocsin listens at its address.
+    pub(super) fn identify(&mut self, url: String, reply: Option<Reply>, is_own_address: bool) {
         let target = self.0.entry(url).or_default();
-        target.is_reachable = response.is_some();
-        target.identity = response.or_else(|| target.identity.take());
+        target.is_reachable = matches!(reply, Some(Reply::Status(_)));
+        match reply {
+            _ if is_own_address => target.identity = Some(Identity::Itself),
+            Some(Reply::Status(identity) | Reply::Denied(identity @ Identity::Itself)) => {
+                target.identity = Some(identity);
+            }
+            Some(Reply::Denied(identity)) => {
+                target.identity.get_or_insert(identity);
+            }
+            None => {}
+        }
     }
 
     /// Removes the targets that every list has omitted for `delay`. Prometheus's list is empty for a
     /// few seconds after its startup.
     pub(super) fn expire(&mut self, listed: &[String], now: Timestamp, delay: Duration) {
         self.0.retain(|url, target| {
-            let since = target.omitted_since.unwrap_or(now);
-            target.omitted_since = (!listed.contains(url)).then_some(since);
-            target.omitted_since.is_none_or(|since| now.since(since) < delay)
+            if listed.contains(url) {
+                target.omitted_since = None;
+                return true;
+            }
+            now.since(*target.omitted_since.get_or_insert(now)) < delay
         });
     }
 
@@ -78,16 +131,37 @@ impl Targets {
         self.0.values_mut().for_each(|target| target.omitted_since = None);
     }
 
-    pub(super) fn has_itself(&self) -> bool {
-        self.0.values().any(|target| target.identity == Some(Identity::Itself))
+    /// If tocsin is listed more than once, prefers a target that works.
+    pub(super) fn own(&self) -> Option<OwnTarget<'_>> {
+        let own = self.0.iter().filter(|(_, target)| target.identity == Some(Identity::Itself));
+        let own = own.map(|(url, target)| OwnTarget {
+            address: address(url),
+            is_reachable: target.is_reachable,
+            is_loopback: is_loopback(url),
+            is_api_v1: url.ends_with(API_V1),
+        });
+        own.max_by_key(|target| (!target.is_api_v1, target.is_reachable, !target.is_loopback))
+    }
+
+    /// The address of a target with this port that has never responded.
+    pub(super) fn unidentified_at(&self, port: u16) -> Option<&str> {
+        let suffix = format!(":{port}");
+        let unidentified = self.0.iter().filter(|(_, target)| target.identity.is_none());
+        unidentified.map(|(url, _)| address(url)).find(|address| address.ends_with(&suffix))
+    }
+
+    /// The push URLs of the Alertmanagers, as Prometheus lists them.
+    pub(super) fn alertmanagers(&self) -> impl Iterator<Item = &str> {
+        let alertmanagers = self.0.iter().filter(|(_, target)| {
+            !matches!(target.identity, Some(Identity::Itself | Identity::Sidecar))
+        });
+        alertmanagers.map(|(url, _)| url.as_str())
     }
 
     /// One group for each Alertmanager.
     pub(super) fn groups(&self) -> Vec<TargetGroup> {
-        let alertmanagers = self.0.iter().filter(|(_, target)| {
-            !matches!(target.identity, Some(Identity::Itself | Identity::Sidecar))
-        });
-        let group = |(url, _): (&String, _)| {
+        let group = |url: &str| {
+            let url = &with_api_v2(url);
             let origin = origin(url);
             let (scheme, address) = origin.split_once("://")?;
             // Forwarding escapes the path again.
@@ -97,7 +171,7 @@ impl Targets {
             let labels = LabelSet::from_iter([("__scheme__", scheme), ("__alerts_path__", &*path)]);
             Some(TargetGroup::new(url.clone(), &[address.to_owned()], labels))
         };
-        alertmanagers.filter_map(group).collect()
+        self.alertmanagers().filter_map(group).collect()
     }
 
     /// Two reachable Alertmanagers that have no peer in common.
@@ -114,14 +188,37 @@ impl Targets {
     }
 }
 
+fn is_loopback(url: &str) -> bool {
+    let Ok(url) = Url::parse(url) else { return false };
+    match url.host() {
+        Some(Host::Domain(name)) => name == "localhost",
+        Some(Host::Ipv4(ip)) => ip.is_loopback() || ip.is_unspecified(),
+        Some(Host::Ipv6(ip)) => ip.is_loopback() || ip.is_unspecified(),
+        None => false,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
+    fn a_tocsin_that_wants_credentials_is_a_sidecar_unless_it_has_said_otherwise() {
+        let mut targets = Targets::default();
+        let standalone = Reply::Status(Identity::Alertmanager(BTreeSet::new()));
+        targets.identify("http://standalone".to_owned(), Some(standalone), false);
+        for url in ["http://standalone", "http://other"] {
+            targets.identify(url.to_owned(), Some(Reply::Denied(Identity::Sidecar)), false);
+        }
+        targets.identify("http://own".to_owned(), Some(Reply::Denied(Identity::Itself)), false);
+        assert_eq!(Vec::from_iter(targets.alertmanagers()), ["http://standalone"]);
+        assert!(targets.own().is_some_and(|own| own.address == "own" && !own.is_reachable));
+    }
+
+    #[test]
     fn a_target_leaves_only_after_an_unbroken_series_of_lists_without_it() {
         let mut targets = Targets::default();
-        targets.identify("https://a:1/my%20am+/api/v2/alerts".to_owned(), None);
+        targets.identify("https://a:1/my%20am+/api/v1/alerts".to_owned(), None, false);
         let omit = |targets: &mut Targets, seconds| {
             targets.expire(&[], Timestamp::from_unix(seconds, 0), Duration::from_mins(1));
             targets.groups().pop()

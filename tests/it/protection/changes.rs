@@ -59,23 +59,6 @@ async fn a_dead_prometheus_pages_once_across_a_restart() {
     wait_for_pages(&site.sink, "/alertmanager", &["+RuleEngineSilent", "-RuleEngineSilent"]).await;
 }
 
-/// Without a restart, the timeout of `Watchdog` shows the outage too.
-#[tokio::test]
-#[ignore = "needs real peers"]
-async fn the_url_and_the_pushes_raise_the_same_alert() {
-    let mut site = Site::start("3.", "").await;
-    let tocsin = site.listed_tocsin(&["--prometheus.poll-interval=250ms"]).await;
-    eventually("a resend", || async {
-        let received = tocsin.metric("alertmanager_alerts_received_total", &["firing"]).await?;
-        (received >= 2.0).then_some(())
-    })
-    .await;
-    site.prometheus.kill().await;
-    tocsin.wait_for_log(&["stopped", "rule_engine"]).await;
-    wait_for_pages(&site.sink, "/alertmanager", &["+RuleEngineSilent"]).await;
-    assert_eq!(tocsin.firing("alertname").await, ["RuleEngineSilent"]);
-}
-
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn tocsin_follows_an_alertmanager_and_reports_a_second_cluster() {

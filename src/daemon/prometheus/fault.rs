@@ -1,0 +1,152 @@
+//! The one rule for `RuleEngineSilent` of the polled Prometheus: it fires when every poll has found
+//! one of these faults for long enough.
+
+use std::time::Duration;
+
+use super::client::ReadErrorKind;
+use super::observation::{List, Observation};
+use crate::model::{LabelSet, format_duration};
+
+/// Evidence that new problems would go unnoticed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Fault {
+    /// It was readable before. Now it is not, with this error, and it does not push.
+    Down(String),
+    /// It has listed tocsin before, and now lists no target at all.
+    ListsNothing,
+    /// It has pushed before, and this rule is firing, but no push arrives.
+    NoPush(String),
+    StoresNoSamples,
+}
+
+impl Fault {
+    /// `is_pushing` means that a push has arrived since the previous poll.
+    pub(super) fn find(observed: &Observation, is_pushing: bool) -> Option<Self> {
+        let state = &observed.state;
+        if state.ready_url != observed.url {
+            return None;
+        }
+        if observed.stores_no_samples() {
+            return Some(Self::StoresNoSamples);
+        }
+        if observed.list == List::Empty && state.has_listed_tocsin {
+            return Some(Self::ListsNothing);
+        }
+        if is_pushing {
+            return None;
+        }
+        if let Some(error) = observed.read_error() {
+            // An idle Prometheus with a new password is no outage.
+            if error.kind == ReadErrorKind::Denied && !state.has_timed_out {
+                return None;
+            }
+            return Some(Self::Down(error.message.clone()));
+        }
+        if observed.has_pushed() && observed.lists_tocsin() != Some(false) {
+            return Some(Self::NoPush(observed.expected_push.as_ref()?.rule.clone()));
+        }
+        None
+    }
+
+    /// The annotations of the alert. `after` is how long faults have lasted at least.
+    pub(super) fn annotations(&self, url: &str, after: Duration) -> LabelSet {
+        let (problem, detail) = match self {
+            Self::Down(error) => {
+                ("is down", format!("It sends no alerts, and tocsin cannot read it ({error})."))
+            }
+            Self::ListsNothing => (
+                "has no Alertmanagers",
+                "Its list is empty. Check alerting.alertmanagers and its discovery.".to_owned(),
+            ),
+            Self::NoPush(rule) => (
+                "has stopped sending alerts",
+                format!("{rule} is firing, but no push reaches tocsin. Check Prometheus's log."),
+            ),
+            Self::StoresNoSamples => {
+                ("stores no samples", "Writes to its WAL fail. Check its disk.".to_owned())
+            }
+        };
+        let after = format_duration(after);
+        LabelSet::from_iter([
+            ("summary", format!("Prometheus at {url} {problem}")),
+            (
+                "description",
+                format!("{detail} New problems may have gone unnoticed for over {after}."),
+            ),
+        ])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::client::ReadError;
+    use super::super::observation::{ExpectedPush, State};
+    use super::*;
+
+    const URL: &str = "http://prometheus";
+
+    /// A Prometheus that has pushed before and lists tocsin, with a firing rule.
+    fn firing() -> Observation {
+        let mut state = State {
+            ready_url: URL.to_owned(),
+            has_listed_tocsin: true,
+            pushed_as: Some(URL.to_owned()),
+            ..State::default()
+        };
+        state.targets.identify("http://127.0.0.1:9095/api/v2/alerts".to_owned(), None, true);
+        let mut observed = Observation::restored(URL, false, state);
+        observed.ready = Ok(());
+        observed.list = List::Read;
+        observed.expected_push = Some(ExpectedPush { rule: "A".to_owned(), due_since: None });
+        observed
+    }
+
+    /// The faults without a push and with one.
+    fn faults(change: impl FnOnce(&mut Observation)) -> [Option<Fault>; 2] {
+        let mut observed = firing();
+        change(&mut observed);
+        [Fault::find(&observed, false), Fault::find(&observed, true)]
+    }
+
+    fn unreadable(kind: ReadErrorKind) -> List {
+        List::Unreadable(ReadError::new(kind, "error"))
+    }
+
+    #[test]
+    fn a_push_is_missed_only_if_one_is_expected() {
+        let missed = [Some(Fault::NoPush("A".to_owned())), None];
+        assert_eq!(faults(|_| {}), missed);
+        assert_eq!(faults(|it| it.list = List::Unsupported), missed);
+        assert_eq!(faults(|it| it.expected_push = None), [None, None]);
+        assert_eq!(faults(|it| it.state.pushed_as = None), [None, None]);
+        assert_eq!(faults(|it| it.state.targets = State::default().targets), [None, None]);
+    }
+
+    #[test]
+    fn a_server_is_down_only_if_it_was_readable_and_does_not_merely_deny_access() {
+        let down = [Some(Fault::Down("error".to_owned())), None];
+        assert_eq!(faults(|it| it.list = unreadable(ReadErrorKind::NotFound)), down);
+        assert_eq!(faults(|it| it.list = unreadable(ReadErrorKind::Denied)), [None, None]);
+        let denied_and_timed_out = |it: &mut Observation| {
+            it.list = unreadable(ReadErrorKind::Denied);
+            it.state.has_timed_out = true;
+        };
+        assert_eq!(faults(denied_and_timed_out), down);
+        let wrong_url = |it: &mut Observation| {
+            it.list = unreadable(ReadErrorKind::Other);
+            it.url = "http://other".to_owned();
+        };
+        assert_eq!(faults(wrong_url), [None, None]);
+    }
+
+    #[test]
+    fn pushes_excuse_neither_lost_samples_nor_an_empty_list() {
+        assert_eq!(faults(|it| it.state.stalled_at = Some(1))[1], Some(Fault::StoresNoSamples));
+        assert_eq!(faults(|it| it.list = List::Empty)[1], Some(Fault::ListsNothing));
+        let never_listed = |it: &mut Observation| {
+            it.list = List::Empty;
+            it.state.has_listed_tocsin = false;
+        };
+        assert_eq!(faults(never_listed)[1], None);
+    }
+}

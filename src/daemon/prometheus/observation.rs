@@ -1,0 +1,261 @@
+//! What tocsin knows about the polled Prometheus.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::client::ReadError;
+use super::own_alert::{HOST, Raised};
+use super::pushes::Push;
+use super::rules::Rule;
+use super::server::Server;
+use super::settings::Settings;
+use super::targets::{OwnTarget, Targets, origin};
+use crate::engine::SilentRuleEngine;
+use crate::model::Timestamp;
+
+const UNREAD: &str = "Prometheus has not been ready yet";
+
+/// `prometheus.json` in the data directory. This is a stored format.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct State {
+    /// The URL at which its list, or the rules of a server without one, were last read.
+    pub(super) ready_url: String,
+    /// Whether the server at that URL has a list of Alertmanagers.
+    pub(super) has_list: bool,
+    pub(super) has_listed_tocsin: bool,
+    pub(super) targets: Targets,
+    /// Whether the targets are forwarded to, or were until the list became empty.
+    pub(super) is_adopted: bool,
+    /// Whether one of them has accepted a request since `clients` gained an element.
+    pub(super) has_accepted: bool,
+    /// [`Settings::clients`]
+    pub(super) clients: Option<BTreeSet<String>>,
+    /// [`Settings::text`]
+    pub(super) settings: String,
+    /// [`Server::sender_suffix`]
+    pub(super) origin_suffix: Option<String>,
+    /// The sender of its last push.
+    pub(super) pushed_as: Option<String>,
+    /// Whether that sender has pushed an alert of one of its rules. Until then it may be another
+    /// rule engine that matches the suffix.
+    pub(super) is_sender_certain: bool,
+    /// While it stores no samples: how many it had appended when it stopped.
+    pub(super) stalled_at: Option<u64>,
+    /// Whether its alerts have timed out since it last pushed or could be read.
+    pub(super) has_timed_out: bool,
+    /// For how much of tocsin's running time each poll has found a fault.
+    pub(super) silent_for: Duration,
+    pub(super) raised: Option<Raised>,
+}
+
+/// Its list of Alertmanagers at the last poll.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum List {
+    Unreadable(ReadError),
+    /// This kind of server has none, as vmalert and Thanos Ruler.
+    Unsupported,
+    Empty,
+    Read,
+}
+
+/// A rule that must cause pushes.
+#[derive(Debug, Clone)]
+pub(crate) struct ExpectedPush {
+    pub(crate) rule: String,
+    /// A push should have arrived since this time. `None` until such a rule has fired for that long.
+    pub(crate) due_since: Option<Timestamp>,
+}
+
+/// The result of the last poll.
+#[derive(Debug, Clone)]
+pub(crate) struct Observation {
+    pub(crate) url: String,
+    /// Whether `--prometheus.http.config.file` is set.
+    pub(crate) has_http_config: bool,
+    pub(super) state: State,
+    pub(crate) ready: Result<(), ReadError>,
+    pub(crate) list: List,
+    pub(super) server: Server,
+    /// The last settings that were read, even before a restart.
+    pub(super) settings: Arc<Settings>,
+    /// Why the last read of the settings failed.
+    pub(crate) settings_error: Option<ReadError>,
+    pub(crate) rules: Result<Arc<[Rule]>, String>,
+    /// Why the last read of the rules failed.
+    pub(super) rules_error: Option<ReadError>,
+    pub(crate) rules_read_at: Option<Timestamp>,
+    /// Changes with the rules' names, labels and health, but not with their state.
+    pub(crate) rules_version: u64,
+    /// Whether a rule is firing whose alerts Prometheus sends to every entry.
+    pub(crate) has_alerts_to_push: bool,
+    pub(crate) expected_push: Option<ExpectedPush>,
+    /// Its last push since tocsin's startup.
+    pub(crate) last_push_at: Option<Timestamp>,
+    /// Two listed Alertmanagers that have long been in separate clusters.
+    pub(crate) separate_pair: Option<[String; 2]>,
+    /// Whether the fallback pages for all alerts that the listed Alertmanagers do not accept.
+    pub(crate) is_proven: bool,
+    /// Set once a fault has lasted long enough for `RuleEngineSilent`.
+    pub(super) silent: Option<SilentRuleEngine>,
+    /// When the last poll that read the rules began.
+    pub(super) refreshed_at: Option<Instant>,
+}
+
+impl Observation {
+    /// The state before the first poll.
+    pub(super) fn restored(url: &str, has_http_config: bool, mut state: State) -> Self {
+        if state.ready_url != url {
+            state.has_list = false;
+            state.has_listed_tocsin = false;
+            state.is_sender_certain = false;
+            state.stalled_at = None;
+        }
+        Self {
+            url: url.to_owned(),
+            has_http_config,
+            ready: Err(ReadError::other("no response yet")),
+            list: List::Unreadable(ReadError::other(UNREAD)),
+            server: Server::default(),
+            settings: Arc::new(Settings::parse(state.settings.clone()).unwrap_or_default()),
+            settings_error: None,
+            rules: Err(UNREAD.to_owned()),
+            rules_error: None,
+            rules_read_at: None,
+            rules_version: 0,
+            has_alerts_to_push: false,
+            expected_push: None,
+            last_push_at: None,
+            separate_pair: None,
+            is_proven: state.has_accepted,
+            silent: None,
+            refreshed_at: None,
+            state,
+        }
+    }
+
+    /// The value of the label `rule_engine`. A sender without a host would name no server.
+    pub(crate) fn name(&self) -> &str {
+        match self.state.pushed_as.as_deref() {
+            Some(sender) if sender.contains("://") => sender,
+            _ => origin(&self.url),
+        }
+    }
+
+    /// The name under which it certainly pushes.
+    pub(super) fn sender(&self) -> Option<&str> {
+        match self.state.pushed_as.as_deref() {
+            Some(sender) if self.state.is_sender_certain && !sender.is_empty() => Some(sender),
+            _ => None,
+        }
+    }
+
+    /// Finds its last push among those that match its suffix, latest first.
+    pub(super) fn record_pushes(&mut self, pushes: &[Push]) {
+        let rules = self.rules.as_deref().unwrap_or_default();
+        let state = &mut self.state;
+        let is_own = |push: &&Push| {
+            let name = push.labels.get("alertname").unwrap_or_default();
+            let is_known =
+                state.is_sender_certain && state.pushed_as.as_ref() == Some(&push.sender);
+            is_known || rules.iter().any(|rule| rule.is_named(name))
+        };
+        let own = pushes.iter().find(is_own);
+        if own.is_some() {
+            state.is_sender_certain = true;
+        }
+        let last = if state.is_sender_certain { own } else { pushes.first() };
+        if let Some(push) = last {
+            state.pushed_as = Some(push.sender.clone());
+            self.last_push_at = Some(push.at);
+        }
+    }
+
+    /// Why its list, or the rules of a server without one, cannot be read.
+    pub(crate) fn read_error(&self) -> Option<&ReadError> {
+        match &self.list {
+            List::Unreadable(error) => Some(error),
+            List::Unsupported => self.rules_error.as_ref(),
+            List::Empty | List::Read => None,
+        }
+    }
+
+    /// Includes tocsin's earlier runs.
+    pub(crate) fn has_pushed(&self) -> bool {
+        self.state.pushed_as.is_some()
+    }
+
+    /// `None` if its list is unknown.
+    pub(crate) fn lists_tocsin(&self) -> Option<bool> {
+        match self.list {
+            List::Empty | List::Read => Some(self.own_target().is_some()),
+            List::Unreadable(_) | List::Unsupported => None,
+        }
+    }
+
+    /// The target in its list that is this tocsin.
+    pub(crate) fn own_target(&self) -> Option<OwnTarget<'_>> {
+        self.state.targets.own()
+    }
+
+    /// The address of a target with this port that has never responded to tocsin.
+    pub(crate) fn unidentified_target(&self, port: u16) -> Option<&str> {
+        self.state.targets.unidentified_at(port)
+    }
+
+    /// Its host name, if it reports one that is not tocsin's.
+    pub(crate) fn other_host(&self) -> Option<&str> {
+        match self.server.host.as_deref() {
+            Some(host) if !HOST.is_empty() && host != HOST.as_str() => Some(host),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn stores_no_samples(&self) -> bool {
+        self.ready.is_ok() && self.state.stalled_at.is_some()
+    }
+
+    /// Returns true if its configuration has been read, even before a restart.
+    pub(crate) fn has_settings(&self) -> bool {
+        // Earlier releases stored neither `clients` nor the relabeling of entries, and adopted no
+        // list that had any.
+        self.state.clients.is_some() || self.state.is_adopted
+    }
+
+    /// Returns true if an entry of its `alertmanagers` has `alert_relabel_configs` of its own.
+    pub(crate) fn relabels_per_entry(&self) -> bool {
+        self.settings.relabels_per_entry()
+    }
+
+    /// Returns true while its `RuleEngineSilent` fires.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.state.raised.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::LabelSet;
+
+    fn push(sender: &str, alertname: &str, seconds: i64) -> Push {
+        let labels = LabelSet::from_iter([("alertname", alertname)]);
+        Push { sender: sender.to_owned(), at: Timestamp::from_unix(seconds, 0), labels }
+    }
+
+    #[test]
+    fn another_rule_engine_does_not_stand_in_for_the_polled_one() {
+        let mut observed = Observation::restored("http://vmalert", false, State::default());
+        observed.rules = Ok(Arc::from([Rule::for_test("Own", &[])]));
+        observed.record_pushes(&[push("http://loki", "Logs", 1)]);
+        assert_eq!(observed.sender(), None);
+        observed.record_pushes(&[push("http://loki", "Logs", 3), push("http://vm", "Own", 2)]);
+        observed.record_pushes(&[push("http://loki", "Logs", 5), push("http://vm", "Removed", 4)]);
+        assert_eq!(observed.sender(), Some("http://vm"));
+        assert_eq!(observed.last_push_at, Some(Timestamp::from_unix(4, 0)));
+    }
+}

@@ -1,0 +1,117 @@
+//! Counts how long the polled Prometheus has had a [`Fault`], and raises `RuleEngineSilent`.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::client::ReadErrorKind;
+use super::fault::Fault;
+use super::observation::Observation;
+use super::own_alert::{Raised, silent_labels};
+use super::timeouts::TimedOut;
+use crate::daemon::{Handle, clock};
+use crate::engine::SilentRuleEngine;
+use crate::model::Timestamp;
+
+// Periods in polls. At the default interval they are 12m and 1m.
+const SILENCE_DELAY: u32 = 48;
+const RESEND_PERIOD: u32 = 4;
+
+pub(super) struct Outage {
+    interval: Duration,
+    /// The last push that the previous poll saw.
+    seen_push_at: Option<Timestamp>,
+    /// When Prometheus last pushed or could be read.
+    alive_at: Timestamp,
+    /// The time of the previous poll, if it found a fault.
+    fault_at: Option<Instant>,
+    resend_at: Instant,
+}
+
+impl Outage {
+    pub(super) fn new(interval: Duration) -> Self {
+        Self {
+            interval,
+            seen_push_at: None,
+            alive_at: Timestamp::ZERO,
+            fault_at: None,
+            resend_at: Instant::now(),
+        }
+    }
+
+    /// Judges the poll that has just ended.
+    pub(super) async fn judge(&mut self, daemon: &Handle, observed: &mut Observation) {
+        let is_pushing = observed.last_push_at != self.seen_push_at;
+        self.seen_push_at = observed.last_push_at;
+        match observed.read_error().map(|error| error.kind) {
+            Some(ReadErrorKind::Denied) if !is_pushing && !observed.state.has_timed_out => {
+                observed.state.has_timed_out = self.count_timed_out(daemon, observed).await > 0;
+            }
+            Some(_) if !is_pushing => {}
+            _ => {
+                observed.state.has_timed_out = false;
+                self.alive_at = clock::now();
+            }
+        }
+        let Some(fault) = Fault::find(observed, is_pushing) else {
+            self.fault_at = None;
+            observed.state.silent_for = Duration::ZERO;
+            observed.silent = None;
+            if let Some(raised) = observed.state.raised.take() {
+                raised.resolve(&daemon.engine).await;
+            }
+            return;
+        };
+        let now = Instant::now();
+        let elapsed = now - self.fault_at.replace(now).unwrap_or(now);
+        let limit = self.interval * SILENCE_DELAY;
+        // A suspended process was not running.
+        let silent_for = observed.state.silent_for + elapsed.min(self.interval * 2);
+        observed.state.silent_for = silent_for.min(limit);
+        if silent_for >= limit && now >= self.resend_at {
+            self.resend_at = now + self.interval * RESEND_PERIOD;
+            self.raise(daemon, observed, &fault).await;
+        }
+    }
+
+    /// Counts the alerts that it has pushed in this run, and that timed out after its last sign of
+    /// life.
+    async fn count_timed_out(&self, daemon: &Handle, observed: &Observation) -> usize {
+        let timed_out = own_timed_out(daemon, observed).await;
+        timed_out.iter().filter(|it| it.valid_until > self.alive_at).count()
+    }
+
+    async fn raise(&self, daemon: &Handle, observed: &mut Observation, fault: &Fault) {
+        let limit = self.interval * SILENCE_DELAY;
+        let annotations = fault.annotations(&observed.url, limit);
+        if observed.silent.is_none() {
+            let last_push_at = observed.last_push_at.unwrap_or_else(|| clock::now() - limit);
+            let timed_out = own_timed_out(daemon, observed).await;
+            let alerts = timed_out.iter().filter(|it| it.valid_until > last_push_at).count();
+            let name = observed.name();
+            tracing::warn!(
+                component = "prometheus",
+                rule_engine = name,
+                reason = annotations.get("description"),
+                "{}",
+                annotations.get("summary").unwrap_or_default()
+            );
+            observed.silent = Some(SilentRuleEngine { name: name.into(), last_push_at, alerts });
+        }
+        // A shadow would forward the alert, and page, when its trial ends.
+        if daemon.prepared.borrow().is_shadow() {
+            return;
+        }
+        let labels = silent_labels(observed.name(), &daemon.own_rules().borrow());
+        let raised = observed.state.raised.get_or_insert_with(|| Raised::new(&labels));
+        raised.send(&daemon.engine, annotations).await;
+    }
+}
+
+/// A restored alert may have been resolved while tocsin was down, so it does not count.
+async fn own_timed_out(daemon: &Handle, observed: &Observation) -> Vec<TimedOut> {
+    let Some(sender) = observed.sender() else { return Vec::new() };
+    let mut timed_out = TimedOut::of(&daemon.engine, sender).await;
+    timed_out.retain(|it| it.alert.updated_at >= daemon.started);
+    timed_out
+}

@@ -1,0 +1,350 @@
+//! One poll: decides what to read from Prometheus, and records it in the [`Observation`].
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::client::{Client, ReadError, ReadErrorKind};
+use super::metrics::Metrics;
+use super::observation::{ExpectedPush, List, Observation};
+use super::proof::Proof;
+use super::rules::{Rule, RuleHealth, RuleState};
+use crate::daemon::clock;
+use crate::forward::is_own;
+use crate::model::Timestamp;
+
+// Periods in polls. At the default interval, 4 are 1m and 20 are 5m.
+const IDENTIFY_PERIOD: u32 = 4;
+const LARGE_METRICS_PERIOD: u32 = 4;
+const REMOVAL_DELAY: u32 = 4;
+const RETRY_DELAY: u32 = 4;
+const READ_PERIOD: u32 = 20;
+const SEPARATION_DELAY: u32 = 20;
+
+const MAX_TARGETS: usize = 100;
+/// Prometheus exports about 2 KB for each scrape job, and gathers all of it for each request.
+const LARGE_METRICS_BYTES: usize = 512 << 10;
+
+pub(super) struct Reader {
+    pub(super) client: Client,
+    pub(super) observed: Observation,
+    pub(super) proof: Proof,
+    interval: Duration,
+    listeners: Vec<SocketAddr>,
+    /// The last list and the last metrics that were read.
+    listed: Vec<String>,
+    metrics: Option<Metrics>,
+    identify_at: Instant,
+    read_metrics_at: Instant,
+    /// Applies only while Prometheus's metrics do not show that the settings are current.
+    read_settings_at: Instant,
+    read_rules_at: Instant,
+    /// Since when each read of the rules has shown one that must cause pushes.
+    firing_since: Option<Timestamp>,
+    separate_since: Option<Instant>,
+}
+
+/// What Prometheus's metrics say about its configuration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Reload {
+    /// It has loaded its files since the last poll.
+    Happened,
+    None,
+    /// The metrics are missing, or its last reload has failed and may have applied in part.
+    Unknown,
+}
+
+impl Reader {
+    pub(super) fn new(
+        client: Client,
+        observed: Observation,
+        interval: Duration,
+        listeners: &[SocketAddr],
+    ) -> Self {
+        let now = Instant::now();
+        Self {
+            client,
+            observed,
+            proof: Proof::default(),
+            interval,
+            listeners: listeners.to_vec(),
+            listed: Vec::new(),
+            metrics: None,
+            identify_at: now,
+            read_metrics_at: now,
+            read_settings_at: now,
+            read_rules_at: now,
+            firing_since: None,
+            separate_since: None,
+        }
+    }
+
+    /// `is_asked` means that a user waits for the result. Returns true if the rules were read.
+    pub(super) async fn poll(&mut self, own_id: &Arc<str>, is_asked: bool) -> bool {
+        let has_returned = self.observed.ready.is_err();
+        self.read_readiness().await;
+        if let Err(error) = &self.observed.ready {
+            self.observed.list = List::Unreadable(error.clone());
+            self.observed.state.targets.interrupt();
+            self.observed.expected_push = None;
+            self.firing_since = None;
+            return false;
+        }
+        let now = Instant::now();
+        if has_returned {
+            self.read_settings_at = now;
+        }
+        // The settings are read after the list, so they are at least as new as a new target.
+        let has_new_target = self.read_list().await;
+        let mut reload = Reload::None;
+        if has_returned || is_asked || now >= self.read_metrics_at {
+            reload = self.read_metrics().await;
+        }
+        let has_failed = self.observed.settings_error.is_some();
+        let may_be_stale = has_failed || reload == Reload::Unknown;
+        if reload == Reload::Happened
+            || has_new_target
+            || (has_failed && is_asked)
+            || (may_be_stale && now >= self.read_settings_at)
+        {
+            self.read_settings().await;
+        }
+        if matches!(self.observed.list, List::Empty | List::Read) {
+            self.identify_targets(own_id, is_asked).await;
+            self.update_targets();
+        }
+        let are_rules_new = has_returned || reload == Reload::Happened;
+        if !are_rules_new && !is_asked && now < self.read_rules_at {
+            return false;
+        }
+        self.read_server().await;
+        self.read_rules(are_rules_new).await;
+        self.expect_pushes();
+        true
+    }
+
+    fn after(&self, polls: u32) -> Instant {
+        Instant::now() + self.interval * polls
+    }
+
+    async fn read_readiness(&mut self) {
+        let ready = self.client.ready().await;
+        if ready == self.observed.ready {
+            return;
+        }
+        let url = &self.client.base;
+        match &ready {
+            Ok(()) => tracing::info!(component = "prometheus", url, "Prometheus is ready"),
+            Err(error) => {
+                tracing::warn!(component = "prometheus", url, err = error.message, "Not ready");
+            }
+        }
+        self.observed.ready = ready;
+    }
+
+    /// Returns true if the list has a target that is new.
+    async fn read_list(&mut self) -> bool {
+        let read = self.client.alertmanagers().await;
+        let state = &mut self.observed.state;
+        let mut listed = match read {
+            Ok(listed) => listed,
+            Err(error) => {
+                state.targets.interrupt();
+                let is_unsupported = error.kind == ReadErrorKind::NotFound && !state.has_list;
+                self.observed.list =
+                    if is_unsupported { List::Unsupported } else { List::Unreadable(error) };
+                return false;
+            }
+        };
+        listed.truncate(MAX_TARGETS);
+        state.ready_url.clone_from(&self.client.base);
+        state.has_list = true;
+        let has_new_target =
+            listed.iter().any(|url| !state.targets.contains(url) && !self.listed.contains(url));
+        self.observed.list = if listed.is_empty() { List::Empty } else { List::Read };
+        self.listed = listed;
+        has_new_target
+    }
+
+    async fn read_metrics(&mut self) -> Reload {
+        // A server without a list evaluates its rules against another server's samples.
+        if self.observed.list == List::Unsupported {
+            return Reload::Unknown;
+        }
+        let metrics = match self.client.metrics().await {
+            Ok(metrics) => metrics,
+            // This may pass, so the last result stays.
+            Err(ReadError { kind: ReadErrorKind::Other, .. }) => return Reload::Unknown,
+            Err(_) => Metrics::default(),
+        };
+        let previous = self.metrics.as_ref();
+        let state = &mut self.observed.state;
+        state.stalled_at = metrics.stalled_at(previous, state.stalled_at);
+        self.proof.record(metrics.notifications.as_ref(), Instant::now());
+        let reload = if metrics.config_loaded_at.is_none() {
+            Reload::Unknown
+        } else if metrics.config_loaded_at != previous.and_then(|it| it.config_loaded_at) {
+            Reload::Happened
+        } else if metrics.is_config_loaded {
+            Reload::None
+        } else {
+            Reload::Unknown
+        };
+        // After a failed write, the next read shows whether samples are still stored.
+        let has_failed =
+            previous.is_some_and(|it| it.wal_writes_failed < metrics.wal_writes_failed);
+        if metrics.bytes > LARGE_METRICS_BYTES && !has_failed {
+            self.read_metrics_at = self.after(LARGE_METRICS_PERIOD);
+        }
+        self.metrics = Some(metrics);
+        reload
+    }
+
+    /// After an error, the last settings stay in use.
+    async fn read_settings(&mut self) {
+        match self.client.settings().await {
+            Ok(settings) => {
+                let state = &mut self.observed.state;
+                if state.clients.as_ref().is_some_and(|old| !settings.clients.is_subset(old)) {
+                    state.has_accepted = false;
+                    self.proof.withdraw(clock::now());
+                }
+                state.clients = Some(settings.clients.clone());
+                state.settings.clone_from(&settings.text);
+                self.observed.settings = Arc::new(settings);
+                self.observed.settings_error = None;
+            }
+            Err(error) => self.observed.settings_error = Some(error),
+        }
+        let polls = if self.observed.has_settings() { READ_PERIOD } else { RETRY_DELAY };
+        self.read_settings_at = self.after(polls);
+    }
+
+    /// Asks the new targets what they are, and periodically all of them.
+    async fn identify_targets(&mut self, own_id: &Arc<str>, is_asked: bool) {
+        let is_due = is_asked || Instant::now() >= self.identify_at;
+        if is_due {
+            self.identify_at = self.after(IDENTIFY_PERIOD);
+        }
+        let mut requests = JoinSet::new();
+        for url in &self.listed {
+            if is_due || !self.observed.state.targets.is_identified(url) {
+                let client = self.client.clone();
+                let url = url.clone();
+                let own_id = Arc::clone(own_id);
+                requests.spawn(async move { (client.identify(&url, &own_id).await, url) });
+            }
+        }
+        for (response, url) in requests.join_all().await {
+            let is_own_address = is_own(&url, &self.listeners);
+            self.observed.state.targets.identify(url, response, is_own_address);
+        }
+    }
+
+    fn update_targets(&mut self) {
+        let has_settings = self.observed.has_settings();
+        let state = &mut self.observed.state;
+        state.targets.expire(&self.listed, clock::now(), self.interval * REMOVAL_DELAY);
+        if !self.listed.is_empty() && state.targets.own().is_some() {
+            state.has_listed_tocsin = true;
+        }
+        if self.observed.settings.relabels_per_entry() {
+            state.is_adopted = false;
+            state.has_accepted = false;
+        } else if has_settings && state.targets.alertmanagers().next().is_some() {
+            state.is_adopted = true;
+        }
+
+        self.observed.separate_pair = None;
+        let Some(pair) = state.targets.separate_pair() else {
+            self.separate_since = None;
+            return;
+        };
+        let since = self.separate_since.get_or_insert_with(Instant::now);
+        if since.elapsed() >= self.interval * SEPARATION_DELAY {
+            self.observed.separate_pair = Some(pair);
+        }
+    }
+
+    async fn read_server(&mut self) {
+        match self.client.server().await {
+            Some(server) => {
+                self.observed.state.origin_suffix = Some(server.sender_suffix.clone());
+                self.observed.server = server;
+            }
+            None => {
+                self.observed.state.origin_suffix.get_or_insert_default();
+            }
+        }
+    }
+
+    /// `are_new` means that Prometheus has just loaded the rules, and may not have evaluated them.
+    async fn read_rules(&mut self, are_new: bool) {
+        let previous = self.observed.rules.clone().unwrap_or_default();
+        let read = self.client.rules(Arc::clone(&self.observed.settings), previous).await;
+        let is_retried = match &read {
+            Ok(_) => are_new,
+            Err(error) => error.kind != ReadErrorKind::TooLarge,
+        };
+        self.read_rules_at = self.after(if is_retried { RETRY_DELAY } else { READ_PERIOD });
+
+        let observed = &mut self.observed;
+        observed.rules_error = read.as_ref().err().cloned();
+        if read.is_ok() {
+            observed.rules_read_at = Some(clock::now());
+            if observed.list == List::Unsupported {
+                observed.state.ready_url.clone_from(&self.client.base);
+            }
+        }
+        let read = read.map_err(|error| error.message);
+        if !are_alike(&observed.rules, &read) {
+            observed.rules_version += 1;
+        }
+        observed.rules = read;
+    }
+
+    /// Finds out whether the rules must cause pushes.
+    fn expect_pushes(&mut self) {
+        let observed = &mut self.observed;
+        let is_relabeling_known = observed.has_settings() || observed.list == List::Unsupported;
+        let is_sent = |rule: &&Rule| {
+            rule.state == RuleState::Firing
+                && rule.labels.as_ref().is_some_and(|labels| observed.settings.sends_all(labels))
+        };
+        let mut sent =
+            observed.rules.as_deref().unwrap_or_default().iter().filter(is_sent).peekable();
+        let has_alerts_to_push = sent.peek().is_some();
+        // Prometheus resends an alert at the first successful evaluation after the resend delay.
+        let period = self.interval * READ_PERIOD;
+        let resend_delay = observed.server.resend_delay;
+        let resent = sent.find(|rule| rule.health == RuleHealth::Ok && rule.interval <= period / 2);
+        let name = resent.map(|rule| rule.name.clone());
+        observed.has_alerts_to_push = has_alerts_to_push;
+        match name {
+            Some(rule) if is_relabeling_known && resend_delay <= period => {
+                let now = clock::now();
+                let window_start = now - period.max(resend_delay + period / 2);
+                let is_due = *self.firing_since.get_or_insert(now) <= window_start;
+                let due_since = if is_due { Some(window_start) } else { None };
+                observed.expected_push = Some(ExpectedPush { rule, due_since });
+            }
+            _ => {
+                self.firing_since = None;
+                observed.expected_push = None;
+            }
+        }
+    }
+}
+
+fn are_alike(old: &Result<Arc<[Rule]>, String>, new: &Result<Arc<[Rule]>, String>) -> bool {
+    match (old, new) {
+        (Ok(old), Ok(new)) => {
+            old.len() == new.len() && old.iter().zip(new.iter()).all(|(old, new)| old.is_like(new))
+        }
+        (Err(old), Err(new)) => old == new,
+        _ => false,
+    }
+}

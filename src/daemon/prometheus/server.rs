@@ -1,0 +1,66 @@
+//! What Prometheus's flags and runtime information say about its pushes.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::model::{Alert, parse_duration};
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Server {
+    /// How the name under which it pushes ends. That tells its pushes from another replica's.
+    pub(super) sender_suffix: String,
+    /// Prometheus reports its host name since 3.2.
+    pub(super) host: Option<String>,
+    /// `--rules.alert.resend-delay`
+    pub(super) resend_delay: Duration,
+}
+
+impl Server {
+    /// Takes the data of `/api/v1/status/flags` and `/api/v1/status/runtimeinfo`.
+    pub(super) fn new(flags: &Value, runtime: &Value) -> Self {
+        let flag = |name: &str| flags[name].as_str().unwrap_or_default();
+        let host = runtime["hostname"].as_str();
+        Self {
+            sender_suffix: sender_suffix(
+                flag("web.external-url"),
+                flag("web.listen-address"),
+                host,
+            ),
+            host: host.map(str::to_owned),
+            resend_delay: parse_duration(flag("rules.alert.resend-delay")).unwrap_or_default(),
+        }
+    }
+}
+
+/// Without an external URL, Prometheus forms one from its host name and its first port.
+fn sender_suffix(external_url: &str, listen_addresses: &str, host: Option<&str>) -> String {
+    if !external_url.is_empty() {
+        let generator_url = format!("{}/graph", external_url.trim_end_matches('/'));
+        return Alert::sender_of(&generator_url).unwrap_or_default().to_owned();
+    }
+    let first = listen_addresses.split(',').next().unwrap_or_default();
+    match (host, first.rsplit_once(':')) {
+        (Some(host), Some((_, port))) => format!("//{host}:{port}"),
+        (None, Some((_, port))) => format!(":{port}"),
+        (_, None) => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_suffix_follows_the_generator_url() {
+        for (external_url, host, expected) in [
+            ("", Some("a"), "//a:9090"),
+            ("", None, ":9090"),
+            ("https://example.com/prometheus/", Some("a"), "https://example.com"),
+            ("/prometheus/", Some("a"), "/prometheus"),
+            ("/", None, "/"),
+        ] {
+            assert_eq!(sender_suffix(external_url, "[::1]:9090,:9091", host), expected);
+        }
+    }
+}
