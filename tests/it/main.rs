@@ -54,6 +54,7 @@ mod odd_input;
 mod operations;
 mod pagers;
 mod paging;
+mod polling;
 mod protection;
 mod real_peers;
 mod receiver_tests;

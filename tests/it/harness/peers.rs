@@ -225,6 +225,19 @@ impl Prometheus {
         assert_eq!(status, 200, "{text}");
     }
 
+    /// Replaces the config file and reloads it.
+    pub(crate) async fn set_config(&self, prometheus_yml: &str) {
+        std::fs::write(self.directory.path().join("prometheus.yml"), prometheus_yml)
+            .expect("the config file");
+        let (status, text) = self.api.reload().await;
+        assert_eq!(status, 200, "{text}");
+    }
+
+    /// The process ID.
+    pub(crate) fn id(&self) -> u32 {
+        self.child.as_ref().and_then(Child::id).expect("a running Prometheus")
+    }
+
     pub(crate) fn api(&self) -> &Api {
         &self.api
     }

@@ -1,0 +1,197 @@
+//! What tocsin requests, and its advice for responses that only a mock can give.
+
+use std::sync::{Arc, Mutex};
+
+use serde_json::json;
+
+use crate::harness::{
+    MockResponse, MockServer, RecordedRequest, Sink, Tocsin, TocsinBuilder, eventually, ok,
+};
+use crate::protection::{flags, paging, wait_for_check};
+
+const CONFIG: &str = "/api/v1/status/config";
+
+/// What the mock reports.
+#[derive(Default)]
+struct Facts {
+    listed: Vec<String>,
+    host: Option<&'static str>,
+    /// Further keys of its one entry.
+    entry: &'static str,
+    reloads: u32,
+    denies_config: bool,
+    /// How many bytes are added to its metrics.
+    padding: usize,
+}
+
+impl Facts {
+    fn respond(&self, path: &str) -> MockResponse {
+        let data = match path {
+            "/-/ready" => return ok("Ready"),
+            "/metrics" => {
+                return ok(format!(
+                    "prometheus_config_last_reload_success_timestamp_seconds {}\n\
+                     prometheus_config_last_reload_successful 1\n\
+                     prometheus_notifications_queue_capacity 10000\n# {}\n",
+                    self.reloads,
+                    "-".repeat(self.padding)
+                ));
+            }
+            CONFIG if self.denies_config => return (403, Vec::new(), String::new()),
+            CONFIG => {
+                let entry = self.entry;
+                json!({ "yaml": format!("global: {{}}\nalerting: {{alertmanagers: [{{{entry}}}]}}") })
+            }
+            "/api/v1/alertmanagers" => {
+                let target = |address| json!({ "url": format!("http://{address}/api/v2/alerts") });
+                json!({ "activeAlertmanagers": Vec::from_iter(self.listed.iter().map(target)) })
+            }
+            "/api/v1/status/flags" => json!({ "web.listen-address": ":9090" }),
+            "/api/v1/status/runtimeinfo" => json!({ "hostname": self.host }),
+            _ => json!({ "groups": [] }),
+        };
+        ok(json!({ "data": data }).to_string())
+    }
+}
+
+struct Mock {
+    facts: Arc<Mutex<Facts>>,
+    server: MockServer,
+}
+
+impl Mock {
+    async fn start() -> Self {
+        let facts = Arc::<Mutex<Facts>>::default();
+        let shared = Arc::clone(&facts);
+        let server = MockServer::start(move |request| {
+            shared.lock().expect("an unpoisoned lock").respond(request.uri.path())
+        });
+        Self { facts, server: server.await }
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Facts)) {
+        change(&mut self.facts.lock().expect("an unpoisoned lock"));
+    }
+
+    fn reads(&self, path: &str) -> usize {
+        self.server.requests().iter().filter(|request| request.uri.path() == path).count()
+    }
+
+    async fn wait_for_polls(&self, count: usize) {
+        let wanted = self.reads("/-/ready") + count;
+        eventually("more polls", || async { (self.reads("/-/ready") >= wanted).then_some(()) })
+            .await;
+    }
+}
+
+async fn start_tocsin(prometheus: &MockServer, sink: &Sink) -> Tocsin {
+    let changed = ["--prometheus.poll-interval=50ms", "--delivery.fallback-after=1s"];
+    let builder = TocsinBuilder::new(&paging(sink, "/fallback"));
+    flags(&prometheus.address(), &changed)
+        .into_iter()
+        .fold(builder, TocsinBuilder::flag)
+        .start()
+        .await
+}
+
+async fn start_alertmanager() -> MockServer {
+    let respond = |request: &RecordedRequest| {
+        if request.method == "GET" { (404, Vec::new(), String::new()) } else { ok("") }
+    };
+    MockServer::start(respond).await
+}
+
+#[tokio::test]
+async fn the_configuration_is_read_only_after_a_reload_and_for_a_new_target() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    mock.wait_for_polls(30).await;
+    tocsin.command(&["check"]).await;
+    assert_eq!(mock.reads(CONFIG), 1);
+    mock.change(|facts| facts.reloads += 1);
+    mock.wait_for_polls(5).await;
+    assert_eq!(mock.reads(CONFIG), 2);
+    mock.change(|facts| facts.listed.push(tocsin.address()));
+    mock.wait_for_polls(5).await;
+    assert_eq!(mock.reads(CONFIG), 3);
+}
+
+#[tokio::test]
+async fn large_metrics_are_read_less_often() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    mock.change(|facts| facts.padding = 1 << 20);
+    let builder = TocsinBuilder::new(&paging(&sink, "/fallback"));
+    let builder = builder.flag(format!("--prometheus.url=http://{}", mock.server.address()));
+    let _tocsin = builder.flag("--prometheus.poll-interval=1s").start().await;
+    eventually("a poll without the metrics", || async {
+        (mock.reads("/-/ready") > mock.reads("/metrics") + 1).then_some(())
+    })
+    .await;
+    eventually("a second read", || async { (mock.reads("/metrics") > 1).then_some(()) }).await;
+}
+
+#[tokio::test]
+async fn the_last_configuration_stays_in_use_while_it_cannot_be_read() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    let (old, new) = (start_alertmanager().await, start_alertmanager().await);
+    mock.change(|facts| facts.listed = vec![old.address()]);
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    wait_for_check(&tocsin, 1, &["1 of 1 accept alerts"]).await;
+    mock.change(|facts| {
+        facts.denies_config = true;
+        facts.listed = vec![new.address()];
+    });
+    eventually("a probe", || async { new.pushes().pop() }).await;
+    wait_for_check(&tocsin, 1, &["an earlier copy", "403", "1 of 1 accept alerts"]).await;
+}
+
+#[tokio::test]
+async fn new_client_settings_withdraw_the_proof() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    let alertmanager = start_alertmanager().await;
+    mock.change(|facts| facts.listed = vec![alertmanager.address()]);
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    wait_for_check(&tocsin, 1, &["1 of 1 accept alerts"]).await;
+    mock.wait_for_polls(2).await;
+    drop(alertmanager);
+    mock.change(|facts| {
+        facts.entry = "timeout: 5s";
+        facts.reloads += 1;
+    });
+    mock.wait_for_polls(2).await;
+    wait_for_check(&tocsin, 1, &["only the fallback can page"]).await;
+    mock.change(|facts| {
+        facts.entry = "basic_auth: {username: a}";
+        facts.reloads += 1;
+    });
+    wait_for_check(&tocsin, 1, &["the fallback is off until forwarding has worked"]).await;
+}
+
+#[tokio::test]
+async fn a_prometheus_in_another_container_gets_advice_about_the_address() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    mock.change(|facts| facts.host = Some("other-container"));
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    let listen = format!("Set --web.listen-address=:{}", tocsin.port());
+    wait_for_check(&tocsin, 1, &["✗ Prometheus     it runs on other-container", &listen]).await;
+
+    let elsewhere = format!("127.0.0.2:{}", tocsin.port());
+    mock.change(|facts| facts.listed = vec![elsewhere.clone()]);
+    wait_for_check(&tocsin, 1, &[&format!("it lists {elsewhere}, but"), &listen]).await;
+
+    mock.change(|facts| facts.listed = vec![tocsin.address()]);
+    wait_for_check(&tocsin, 1, &["? Prometheus", "may not be this tocsin", "empty receiver"]).await;
+    mock.change(|facts| facts.host = None);
+    wait_for_check(&tocsin, 1, &["! Prometheus", "has had no alert to push yet"]).await;
+}
+
+#[tokio::test]
+async fn a_login_page_is_named() {
+    let proxy = MockServer::start(|request| match request.uri.path() {
+        "/login" => ok("<!DOCTYPE html><title>Sign in</title>"),
+        _ => (302, vec![("location", "/login".to_owned())], String::new()),
+    });
+    let (proxy, sink) = (proxy.await, Sink::start().await);
+    let tocsin = start_tocsin(&proxy, &sink).await;
+    wait_for_check(&tocsin, 1, &["✗ Prometheus", "a login page", "Prometheus's own port"]).await;
+}
