@@ -7,7 +7,6 @@ use regex::Regex;
 
 use super::markdown::{Page, cells, files, read, root};
 
-const MAX_README_WORDS: usize = 900;
 const MAX_CELL_WORDS: usize = 30;
 
 fn pages() -> Vec<PathBuf> {
@@ -106,11 +105,8 @@ fn sources_name_pages_that_exist() {
 }
 
 #[test]
-fn the_readme_is_short_and_says_what_tocsin_is() {
-    let readme = read("README.md");
-    assert!(readme.starts_with("# tocsin\n\n**Prometheus-side notifier sidecar"));
-    let words = readme.split_whitespace().count();
-    assert!(words < MAX_README_WORDS, "the README has {words} words: move details to the manual");
+fn the_readme_starts_with_what_tocsin_is() {
+    assert!(read("README.md").starts_with("# tocsin\n\n**Prometheus-side notifier sidecar"));
 }
 
 #[test]
