@@ -25,27 +25,81 @@ tests:
               description: "Run `tocsin check` to see which link is broken."
               runbook: docs/runbooks.md#tocsinnotprotected
 
-  - name: a fallback from minute 3 to minute 7
+  - name: a fallback from minute 3 to minute 12, whose page waits for a whole group_interval
     interval: 1m
     input_series:
       - series: 'tocsin_fallback_stranded_alerts{job="tocsin", instance="a"}'
-        values: 0x2 4x4 0x5
+        values: 0x2 4x9 0x5
+      - series: 'tocsin_confirmation_alerts{job="tocsin", instance="a", state="overdue"}'
+        values: 0x2 4x9 0x5
+      - series: 'tocsin_fallback_unreached_alerts{job="tocsin", instance="a"}'
+        values: 0x2 1x4 0x10
     alert_rule_test:
       - eval_time: 2m
         alertname: TocsinAlertsStranded
       - eval_time: 3m
         alertname: TocsinAlertsStranded
         exp_alerts:
-          - exp_labels:
-              job: tocsin
-              instance: a
-              severity: critical
+          - exp_labels: { job: tocsin, instance: a, severity: warning }
             exp_annotations:
               summary: "tocsin a is sending fallback notifications"
-              description: "4 firing alerts are stranded. Run `tocsin queues` and `tocsin rejected` to see why."
+              description: "4 firing alerts are stranded. Run `tocsin check` to see why."
               runbook: docs/runbooks.md#tocsinalertsstranded
-      - eval_time: 8m
+      - eval_time: 7m
         alertname: TocsinAlertsStranded
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, severity: warning }
+            exp_annotations:
+              summary: "tocsin a is sending fallback notifications"
+              description: "4 firing alerts are stranded. Run `tocsin check` to see why."
+              runbook: docs/runbooks.md#tocsinalertsstranded
+      - eval_time: 7m
+        alertname: TocsinAlertsOverdue
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, state: overdue, severity: warning }
+            exp_annotations:
+              summary: "An Alertmanager has accepted alerts and not delivered them"
+              description: "4 alerts are overdue, so the fallback of tocsin a takes over. `tocsin history` names them and their receivers."
+              runbook: docs/runbooks.md#tocsinalertsoverdue
+      - eval_time: 13m
+        alertname: TocsinAlertsStranded
+
+  - name: the backup fails from minute 3 to minute 12, while another tocsin is healthy
+    interval: 1m
+    input_series:
+      - series: 'tocsin_fallback_stranded_alerts{job="tocsin", instance="a"}'
+        values: 0x2 4x15
+      - series: 'tocsin_confirmation_alerts{job="tocsin", instance="a", state="misrouted"}'
+        values: 0x2 4x15
+      - series: 'tocsin_fallback_unreached_alerts{job="tocsin", instance="a"}'
+        values: 0x2 1x9 0x5
+      - series: 'tocsin_fallback_unreached_alerts{job="tocsin", instance="b"}'
+        values: 0x18
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: TocsinAlertsStranded
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, severity: critical }
+            exp_annotations:
+              summary: "Neither an Alertmanager nor tocsin a has delivered a page"
+              description: "4 firing alerts are stranded, and at least one has reached no one. Run `tocsin check` to see why."
+              runbook: docs/runbooks.md#tocsinalertsstranded
+      - eval_time: 10m
+        alertname: TocsinAlertsOverdue
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, state: misrouted, severity: critical }
+            exp_annotations:
+              summary: "An Alertmanager has accepted alerts, and a page has reached no one"
+              description: "4 alerts from tocsin a are misrouted. `tocsin history` names them and their receivers."
+              runbook: docs/runbooks.md#tocsinalertsoverdue
+      - eval_time: 13m
+        alertname: TocsinAlertsStranded
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, severity: warning }
+            exp_annotations:
+              summary: "tocsin a is sending fallback notifications"
+              description: "4 firing alerts are stranded. Run `tocsin check` to see why."
+              runbook: docs/runbooks.md#tocsinalertsstranded
 
   - name: an alert that resolved before an Alertmanager accepted it
     interval: 1m
@@ -143,7 +197,7 @@ tests:
       - eval_time: 12m
         alertname: TocsinReceiverFailing
 
-  - name: two alerts are overdue for three minutes, while others wait
+  - name: without a fallback, two alerts are overdue for three minutes, while others wait
     interval: 1m
     input_series:
       - series: 'tocsin_confirmation_alerts{job="tocsin", instance="a", state="overdue"}'
@@ -156,7 +210,7 @@ tests:
         exp_alerts:
           - exp_labels: { job: tocsin, instance: a, state: overdue, severity: critical }
             exp_annotations:
-              summary: "An Alertmanager has accepted alerts and not delivered them"
+              summary: "An Alertmanager has accepted alerts, and a page has reached no one"
               description: "2 alerts from tocsin a are overdue. `tocsin history` names them and their receivers."
               runbook: docs/runbooks.md#tocsinalertsoverdue
       - eval_time: 5m
