@@ -5,11 +5,12 @@
 #   yq '. *+ load("kube-prometheus-stack.values.yml")' my-values.yml >values-with-tocsin.yml
 #
 # Prometheus sends to the chart's Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager
-# accepts or delivers a critical alert, tocsin pages for it.
+# delivers a page, tocsin pages the backup.
 #
-# Set the image, and create the Secret first. Its pager needs another key or service than your Alertmanager uses:
+# Set the image and --delivery.pagers, and create the Secret first. It holds the three files of docs/permanent.md, and its
+# backup needs another key or service than your Alertmanager uses:
 #
-#   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=fallback.yml
+#   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=tocsin/
 #
 # Your own values need prometheus.prometheusSpec.storageSpec, or the data volume is an emptyDir.
 #
@@ -51,6 +52,8 @@ prometheus:
               pod: $(POD_NAME)
               # The routes of an AlertmanagerConfig match only alerts of its namespace.
               namespace: '{{ include "kube-prometheus-stack.namespace" . }}'
+              # Otherwise the operator lets only one shard scrape this address.
+              __tmp_disable_sharding: "true"
 
     containers:
       - name: tocsin
@@ -59,10 +62,14 @@ prometheus:
         args:
           - --prometheus.url=http://127.0.0.1:9090{{ .Values.prometheus.prometheusSpec.routePrefix }}
           - --config.file=/etc/tocsin/fallback.yml
-          - --delivery.must-page=severity="critical"
-          # Your Alertmanagers' pagers, as RECEIVER/INTEGRATION.
-          - --delivery.confirm-only=.*/(pagerduty|opsgenie|victorops|pushover|incidentio|webhook)
+          # The integrations through which your Alertmanagers page, separated by commas.
+          - --delivery.pagers=pagerduty
+          # Optional: also page for these alerts if Alertmanager routes them to no pager.
+          # - --delivery.must-page=severity=critical
+          - --config.file=/etc/tocsin/tocsin.yml
+          - --heartbeat.url-file=/etc/tocsin/heartbeat.url
           - --storage.path=/data
+          # Keeps a restart of the pod from resolving its alerts.
           - --alerts.timeout-grace=15m
           # The same as the operator gives your Alertmanagers.
           - --cluster.label={{ .Values.alertmanager.alertmanagerSpec.clusterLabel | default (printf "%s/%s" (include "kube-prometheus-stack-alertmanager.namespace" .) (include "kube-prometheus-stack.alertmanager.crname" .)) }}

@@ -1,6 +1,6 @@
 # Prometheus with tocsin as its sidecar. Prometheus sends to 127.0.0.1:9095 and to the Alertmanagers. tocsin forwards to
-# the same Alertmanagers, which deduplicate the two copies. If none accepts or delivers a critical alert, tocsin pages for
-# it. Network policies must let this pod reach their port 9094.
+# the same Alertmanagers, which deduplicate the two copies. If none delivers a page, tocsin pages the backup.
+# Network policies must let this pod reach their port 9094.
 #
 # First create the ConfigMap with tocsin's alert rules:
 #
@@ -45,20 +45,21 @@ kind: Secret
 metadata:
   name: tocsin
 stringData:
-  # Who is paged when no Alertmanager is reachable, or none delivers. Use another key or service than your Alertmanager does.
-  # Add its inhibit_rules, or inhibited alerts page while it is down.
+  # The backup that tocsin pages when Alertmanager does not. Use another key or service than Alertmanager does.
   fallback.yml: |
     route:
-      receiver: ignore
+      receiver: backup
       group_by: [alertname, namespace]
-      routes:
-        - matchers: [severity="critical"]
-          receiver: on-call
     receivers:
-      - name: ignore
-      - name: on-call
+      - name: backup
         webhook_configs:
-          - url: http://hooks.example.org/on-call
+          - url: http://hooks.example.org/backup
+  # Each replica sends the backup a real test page at its first startup, and then once a week.
+  tocsin.yml: |
+    receiver_tests:
+      - {receiver: backup, every: 1w}
+  # An external dead man's switch, which tocsin calls once a minute while it is PROTECTED. Give it a timeout of 15m.
+  heartbeat.url: http://heartbeat.example.org/ping/TOKEN
 ---
 apiVersion: v1
 kind: Service
@@ -128,10 +129,14 @@ spec:
           args:
             - --prometheus.url=http://127.0.0.1:9090
             - --config.file=/etc/tocsin/fallback.yml
-            - --delivery.must-page=severity="critical"
-            # Your Alertmanagers' pagers, as RECEIVER/INTEGRATION.
-            - --delivery.confirm-only=.*/(pagerduty|opsgenie|victorops|pushover|incidentio|webhook)
+            # The integrations through which your Alertmanagers page, separated by commas.
+            - --delivery.pagers=pagerduty
+            # Optional: also page for these alerts if Alertmanager routes them to no pager.
+            # - --delivery.must-page=severity=critical
+            - --config.file=/etc/tocsin/tocsin.yml
+            - --heartbeat.url-file=/etc/tocsin/heartbeat.url
             - --storage.path=/var/lib/tocsin
+            # Keeps a restart of the pod from resolving its alerts.
             - --alerts.timeout-grace=15m
             # The same as your Alertmanagers' flag. Remove it if they have none.
             - --cluster.label=monitoring/main

@@ -2,8 +2,8 @@
 # `containers` and `volumes` to your own resource, and keep its `alerting` and `storage`. If it already sets one of the first
 # two, append to the Secret that it names instead.
 #
-# Prometheus sends to the Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager accepts
-# or delivers a critical alert, tocsin pages for it. A single Alertmanager needs `forceEnableClusterMode: true`, which
+# Prometheus sends to the Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager delivers
+# a page, tocsin pages the backup. A single Alertmanager needs `forceEnableClusterMode: true`, which
 # restarts it: export its silences first, as docs/kubernetes.md shows. Network policies must let Prometheus reach its port 9094.
 #
 # Also install the alert rules and the dashboard, with a label that your `ruleSelector` matches:
@@ -30,19 +30,23 @@ stringData:
             pod: $(POD_NAME)
             # The routes of an AlertmanagerConfig match only alerts of its namespace.
             namespace: monitoring
-  # Who is paged when no Alertmanager is reachable, or none delivers. Use another key or service than your Alertmanager does.
+            # Otherwise the operator lets only one shard scrape this address.
+            __tmp_disable_sharding: "true"
+  # The backup that tocsin pages when Alertmanager does not. Use another key or service than Alertmanager does.
   fallback.yml: |
     route:
-      receiver: ignore
+      receiver: backup
       group_by: [alertname, namespace]
-      routes:
-        - matchers: [severity="critical"]
-          receiver: on-call
     receivers:
-      - name: ignore
-      - name: on-call
+      - name: backup
         webhook_configs:
-          - url: http://hooks.example.org/on-call
+          - url: http://hooks.example.org/backup
+  # Each replica sends the backup a real test page at its first startup, and then once a week.
+  tocsin.yml: |
+    receiver_tests:
+      - {receiver: backup, every: 1w}
+  # An external dead man's switch, which tocsin calls once a minute while it is PROTECTED. Give it a timeout of 15m.
+  heartbeat.url: http://heartbeat.example.org/ping/TOKEN
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: Prometheus
@@ -88,10 +92,14 @@ spec:
       args:
         - --prometheus.url=http://127.0.0.1:9090
         - --config.file=/etc/tocsin/fallback.yml
-        - --delivery.must-page=severity="critical"
-        # Your Alertmanagers' pagers, as RECEIVER/INTEGRATION.
-        - --delivery.confirm-only=.*/(pagerduty|opsgenie|victorops|pushover|incidentio|webhook)
+        # The integrations through which your Alertmanagers page, separated by commas.
+        - --delivery.pagers=pagerduty
+        # Optional: also page for these alerts if Alertmanager routes them to no pager.
+        # - --delivery.must-page=severity=critical
+        - --config.file=/etc/tocsin/tocsin.yml
+        - --heartbeat.url-file=/etc/tocsin/heartbeat.url
         - --storage.path=/data
+        # Keeps a restart of the pod from resolving its alerts.
         - --alerts.timeout-grace=15m
         # The same as your Alertmanagers' flag. The operator sets it to NAMESPACE/NAME of the Alertmanager resource.
         - --cluster.label=monitoring/main

@@ -2,7 +2,7 @@
 # The `runbook` annotations point into tocsin's manual.
 #
 # TocsinDown, TocsinAlertmanagersUnreachable, TocsinAlertsOverdue and TocsinRuleEngineSilent report on the path that would
-# deliver them. Evaluate them in a second Prometheus that has its own path to a receiver.
+# deliver them. Set --heartbeat.url, or evaluate them in a second Prometheus that has its own path to a receiver.
 
 groups:
   - name: tocsin

@@ -158,6 +158,13 @@ installed() {
   tocsin silence query "$url" | grep Kept
   stop
 
+  # The recipe that the environment file offers.
+  cp examples/compose/tocsin/fallback.yml /etc/tocsin
+  sed -i '/^ARGS=/d; s/^#ARGS=/ARGS=/' /etc/default/tocsin
+  start
+  { tocsin check --wait=2s --tocsin.url="http://$listen" || true; } | grep '^NOT PROTECTED  Prometheus'
+  stop
+
   case $1 in
     deb) dpkg -r tocsin ;;
     rpm) rpm --force-debian -e tocsin ;;

@@ -5,9 +5,9 @@ use std::ffi::OsString;
 pub(super) const SHORT: &str = "\
 tocsin runs next to Prometheus, and pages you when Alertmanager does not.
 
-Protect a Prometheus. fallback.yml names a pager, in Alertmanager's format:
+Protect a Prometheus. fallback.yml names a backup, in Alertmanager's format:
   tocsin --prometheus.url=http://localhost:9090 --config.file=fallback.yml \\
-    --delivery.must-page='severity=\"critical\"'
+    --delivery.pagers=pagerduty
   tocsin check --drill
 
 Commands:

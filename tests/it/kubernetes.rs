@@ -283,19 +283,37 @@ fn example(file: &str) -> Vec<Value> {
     documents
 }
 
-/// Points the fallback's receiver at a new sink, and removes the wait before its first page.
+/// Points the fallback's receiver and the heartbeat at a new sink, and removes the wait before the
+/// first page.
 async fn start_pager(root: &str) -> Sink {
-    let (pager, path) = (Sink::start().await, format!("{root}/etc/tocsin/fallback.yml"));
-    let text = std::fs::read_to_string(&path).expect("the fallback's file");
-    let text = text.replace("hooks.example.org", &pager.address().to_string());
-    std::fs::write(path, text.replace("route:\n", "route:\n  group_wait: 0s\n")).expect("a file");
+    let pager = Sink::start().await;
+    for (file, host) in
+        [("fallback.yml", "hooks.example.org"), ("heartbeat.url", "heartbeat.example.org")]
+    {
+        let path = format!("{root}/etc/tocsin/{file}");
+        let text = std::fs::read_to_string(&path).expect("a file of the Secret");
+        let text = text.replace(host, &pager.address().to_string());
+        std::fs::write(path, text.replace("route:\n", "route:\n  group_wait: 0s\n"))
+            .expect("a file");
+    }
     pager
 }
 
-async fn assert_fallback_pages(tocsin: &Api, pager: &Sink) {
-    let alerts = json!([{ "labels": { "alertname": "DiskFull", "severity": "critical" } }]);
-    assert_eq!(tocsin.push(&alerts).await, Ok(200));
-    pager.wait_for_body(|body| body["fallback"] == true && body["status"] == "firing").await;
+async fn wait_for_notification(pager: &Sink, name: &str) {
+    pager
+        .wait_for_body(|body| {
+            body["status"] == "firing" && body["commonLabels"]["alertname"] == name
+        })
+        .await;
+}
+
+/// The sink has no configuration for tocsin to read, so every alert pages in an outage.
+async fn assert_fallback_pages(tocsin: &Api, alertmanager: &Sink, pager: &Sink) {
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    alertmanager.wait_for(1).await;
+    alertmanager.set_reply(Reply::Status(503));
+    assert_eq!(tocsin.push(&json!([{ "labels": { "alertname": "DiskFull" } }])).await, Ok(200));
+    wait_for_notification(pager, "DiskFull").await;
 }
 
 async fn assert_probe_succeeds(container: &Value, tocsin: &Api) {
@@ -311,8 +329,9 @@ async fn assert_probe_succeeds(container: &Value, tocsin: &Api) {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// Runs the tocsin container of an example with its arguments and files. It must forward to the
-/// Alertmanager that Prometheus lists, page when that fails, and pass its liveness probe.
+/// Runs the tocsin container of an example with its arguments and files. It must test its backup,
+/// forward to the Alertmanager that Prometheus lists, page when that fails, and pass its liveness
+/// probe.
 async fn example_runs(file: &str) {
     let mut documents = example(file);
     // The Secret that a user of the chart creates.
@@ -362,8 +381,8 @@ async fn example_runs(file: &str) {
     let tocsin = Api::new(port);
     eventually(file, || async { tocsin.get("/-/ready").await }).await;
     wait_for_active(&tocsin, &[sink.address().to_string()]).await;
-    sink.set_reply(Reply::Status(503));
-    assert_fallback_pages(&tocsin, &pager).await;
+    wait_for_notification(&pager, "TocsinTestNotification").await;
+    assert_fallback_pages(&tocsin, &sink, &pager).await;
     assert_probe_succeeds(container, &tocsin).await;
 }
 
@@ -372,4 +391,16 @@ async fn the_example_manifests_run_unchanged() {
     example_runs("kube-prometheus-stack.values.yml").await;
     example_runs("prometheus-operator.yml").await;
     example_runs("kubernetes-sidecar.yml").await;
+}
+
+/// The operator gives each address to one shard, and every sidecar has the same address.
+#[test]
+fn every_shard_scrapes_its_sidecar() {
+    let values = example("kube-prometheus-stack.values.yml").remove(0);
+    let secret = example("prometheus-operator.yml").remove(0);
+    let in_secret: Value =
+        reinterpret(secret["stringData"]["scrape.yml"].as_str().expect("a file").to_owned());
+    for jobs in [&values["prometheus"]["prometheusSpec"]["additionalScrapeConfigs"], &in_secret] {
+        assert_eq!(jobs[0]["static_configs"][0]["labels"]["__tmp_disable_sharding"], "true");
+    }
 }
