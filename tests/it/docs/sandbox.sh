@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # The machine on which walkthroughs.rs follows the guides. It is sourced as the first process of new mount, network and
-# PID namespaces, so nothing that it writes or starts outlives the test. TOCSIN, ALERTMANAGER and PROMETHEUS name the binaries.
+# PID namespaces, so nothing that it writes or starts outlives the test. TOCSIN, ALERTMANAGER and PROMETHEUS name the binaries,
+# and ROOT the repository.
 
 [ $$ = 1 ] || { echo "sandbox.sh needs its own namespaces" >&2; exit 1; }
 
@@ -30,6 +31,8 @@ install_binary "$TOCSIN" /usr/local/bin/tocsin
 install_binary "$ALERTMANAGER" /usr/bin/$unit
 mkdir -p /usr/share/prometheus
 cp -r "$package/usr/share/prometheus/." /usr/share/prometheus
+COMPOSE=$(command -v docker-compose || true)
+export COMPOSE SHORT_TIMERS='--delivery.confirm-interval=1s --delivery.fallback-after=5s --prometheus.poll-interval=2s'
 export HOME=$work PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
 
@@ -38,7 +41,8 @@ ip link set lo up
 ip address add 10.0.0.1/24 dev lo
 ip route add default dev lo src 10.0.0.1
 rm -f /etc/hosts
-printf '%s\n' '127.0.0.1 localhost' '10.0.1.10 alertmanager-0' '10.0.1.11 alertmanager-1' '10.0.0.20 hooks.example.org' >/etc/hosts
+printf '%s\n' "127.0.0.1 localhost $HOSTNAME" '10.0.1.10 alertmanager-0' '10.0.1.11 alertmanager-1' \
+  '10.0.0.20 hooks.example.org heartbeat.example.org' >/etc/hosts
 
 # Repeats a command until it succeeds, for up to a minute.
 retry() {
@@ -55,6 +59,11 @@ retry() {
 shows() { [[ $(curl -sf "$1") == *"$2"* ]]; }
 
 save() {
+  # An excerpt of a file in the repository must match it.
+  if [[ $1 == examples/* ]]; then
+    if tail -n +2 <<<"$2" | grep . | grep -vxFf "$ROOT/$1" >&2; then return 1; fi
+    return
+  fi
   mkdir -p "$(dirname "$1")"
   printf %s "$2" >"$1"
   # The guides show only the part of a running Prometheus's file that changes.
@@ -73,7 +82,7 @@ stop() {
 # wait for the next read of the notification logs.
 tocsin() {
   [[ $1 == --* ]] || { command tocsin "$@"; return; }
-  [[ $* != *--delivery.confirm* ]] || set -- "$@" --delivery.confirm-interval=1s
+  [[ $* != *--delivery.@(confirm|pagers)* ]] || set -- "$@" --delivery.confirm-interval=1s
   [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
   : >"$work/tocsin.log"
   /usr/local/bin/tocsin "$@" 2>>"$work/tocsin.log" &
@@ -81,9 +90,30 @@ tocsin() {
   retry grep -q 'Server is ready' "$work/tocsin.log"
 }
 
-# Stands in for systemd: runs the last ExecStart of Debian's unit and its drop-ins as an unprivileged user.
+# Runs the packaged unit's command as its user and on its TCP socket. systemd's own parser reads /etc/default/tocsin.
+start_tocsin_service() {
+  local arguments start address
+  install -D /etc/default/tocsin "$work/.config/environment.d/tocsin.conf"
+  arguments=$(XDG_CONFIG_HOME=$work/.config /usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator |
+    sed -n 's/^ARGS="\(.*\)"$/\1/p')
+  read -ra start < <(sed -n "s|^ExecStart=||; s|\$ARGS|$arguments $SHORT_TIMERS|p" "$ROOT/packaging/tocsin.service")
+  address=$(sed -n 's/^ListenStream=\([0-9]\)/\1/p' "$ROOT/packaging/tocsin.socket")
+  setpriv --reuid=tocsin --regid=tocsin --init-groups systemd-socket-activate --listen="$address" "${start[@]}" 2>>"$work/service.log" &
+  service_pid=$!
+  retry shows "$address/-/ready" OK
+}
+
+# Stands in for the Docker engine, with a copy of the Compose example.
+docker() {
+  [ "$1" != build ] || return 0 # packaging/check.sh tests the image
+  [ "$1" = compose ]
+  (cd "$work/compose" && python3 "$ROOT/tests/it/docs/compose.py" "${@:2}")
+}
+
+# Stands in for systemd. For Alertmanager, it runs the last ExecStart of Debian's unit and its drop-ins as an unprivileged user.
 systemctl() {
-  [ "$1" != daemon-reload ] || return 0
+  [[ $1 != @(daemon-reload|enable) ]] || return 0
+  [ "$*" != "restart tocsin" ] || { start_tocsin_service; return; }
   [ "$*" = "restart $unit" ]
   [ -z "$service_pid" ] || stop "$service_pid"
   local start
@@ -103,18 +133,29 @@ prometheus_finds() {
 
 notifications_of() { grep -c "\"alertname\":\"$1\"" "$work/webhook.log"; }
 
-# The webhook receiver logs one line per request.
+# Succeeds if the backup was sent a fallback page for the alert $1, whose reason contains $2.
+paged() { grep '"fallback":true' "$work/webhook.log" | grep "\"alertname\":\"$1\"" | grep "\"fallback_reason\":\"[^\"]*$2" >/dev/null; }
+
+# The webhook receiver logs one line per notification, and the address of each heartbeat. It rejects PagerDuty's requests.
 python3 -u -c '
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 class Handler(BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
+    def respond(self, status):
+        self.send_response(status)
         self.end_headers()
 
+    def do_GET(self):
+        if self.path == "/ping/TOKEN":
+            print(f"heartbeat from {self.client_address[0]}\n", end="")
+        self.respond(200)
+
     def do_POST(self):
-        print(self.rfile.read(int(self.headers["Content-Length"])).decode().strip())
-        self.do_GET()
+        body = self.rfile.read(int(self.headers["Content-Length"])).decode().strip()
+        if self.path == "/revoked":
+            return self.respond(403)
+        print(body + "\n", end="")
+        self.respond(200)
 
 ThreadingHTTPServer(("hooks.example.org", 80), Handler).serve_forever()
 ' >"$work/webhook.log" 2>/dev/null &
@@ -129,7 +170,11 @@ before_getting_started() {
   ip link set local up
   ip -n alertmanagers link set remote up
   ip -n alertmanagers link set lo up
-  save paging.yml $'route: {receiver: on-call}\nreceivers: [{name: on-call, pagerduty_configs: [{routing_key: key, url: "http://10.0.1.1:1"}]}]\n'
+  ip -n alertmanagers route add default dev remote
+  save paging.yml '
+route: {receiver: nobody, group_by: [alertname], group_wait: 0s, group_interval: 1s, routes: [{matchers: [severity=critical], receiver: on-call}]}
+receivers: [{name: nobody}, {name: on-call, pagerduty_configs: [{routing_key: key, url: "http://hooks.example.org/revoked"}]}]
+'
   for index in 0 1; do
     ip -n alertmanagers address add 10.0.1.1$index/24 dev remote
     ip netns exec alertmanagers $unit --config.file=paging.yml --storage.path="$work/alertmanager-$index" \
@@ -137,7 +182,7 @@ before_getting_started() {
       2>"$work/alertmanager-$index.log" &
     retry shows alertmanager-$index:9093/-/ready OK
   done
-  save /etc/prometheus/rules.yml 'groups: [{name: all, rules: [{alert: Watchdog, expr: vector(1)},
+  save /etc/prometheus/rules.yml 'groups: [{name: all, rules: [{alert: LowDisk, expr: vector(1), labels: {severity: warning}},
     {alert: DiskFull, expr: vector(0) > 1, labels: {severity: critical}}]}]'
   save /etc/prometheus/prometheus.yml ''
   "$PROMETHEUS" --config.file=/etc/prometheus/prometheus.yml --storage.tsdb.path="$work/tsdb" --rules.alert.resend-delay=5s \
@@ -150,10 +195,48 @@ after_getting_started() {
   [ "$(notifications_of TocsinTestNotification)" = 2 ]
 }
 
+before_readme() { before_getting_started; }
+
+after_readme() {
+  after_getting_started
+  retry shows alertmanager-1:9093/api/v2/alerts BackupFailed
+}
+
+# A host with the package and the Prometheus of the first guide, and the Compose example with short timers.
+before_permanent() {
+  before_getting_started
+  save /etc/prometheus/prometheus.yml \
+    $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "alertmanager-1:9093", "127.0.0.1:9095"]}]}]}\n'
+  install_binary "$TOCSIN" /usr/bin/tocsin
+  install -D -m 644 "$ROOT/packaging/prometheus.yml" /etc/tocsin/prometheus.yml
+  sh "$ROOT/packaging/deb/postinst" configure
+
+  cp -r "$ROOT/examples/compose" compose
+  chmod -R a+rX compose
+  sed -i 's/15s/1s/; s/for: 1m/for: 1s/' compose/prometheus/*.yml
+  sed -i 's|^route:|global: {pagerduty_url: "http://hooks.example.org/revoked"}\n&\n  group_wait: 0s\n  group_interval: 1s|' \
+    compose/alertmanager/alertmanager.yml
+  sed -i 's/^route: {/&group_wait: 0s, /' compose/tocsin/fallback.yml
+}
+
+# Alertmanager's key is revoked in both setups, and then the one in Compose stops.
+after_permanent() {
+  sed -i 's/^route: {/&group_wait: 0s, /' /etc/tocsin/fallback.yml
+  sed -i 's/vector(0) > 1/vector(1)/' /etc/prometheus/rules.yml
+  kill -HUP "$service_pid" "$prometheus_pid"
+  docker compose exec tocsin /usr/bin/tocsin alert add Revoked severity=critical --alertmanager.url=http://localhost:9095
+  retry paged DiskFull 'on-call (pagerduty)'
+  retry paged Revoked 'oncall (pagerduty)'
+  retry grep -q 'heartbeat from 10.0.0' "$work/webhook.log"
+  retry grep -q 'heartbeat from 10.0.2' "$work/webhook.log"
+  docker compose stop alertmanager
+  retry paged TargetDown ''
+}
+
 before_deployment() { before_getting_started; }
 
 after_deployment() {
-  shows alertmanager-1:9093/api/v2/alerts Watchdog
+  shows alertmanager-1:9093/api/v2/alerts LowDisk
   [ "$(notifications_of TocsinTestNotification)" = 4 ]
   shows localhost:9093/api/v2/receivers on-call
 }

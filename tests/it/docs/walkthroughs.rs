@@ -47,10 +47,12 @@ fn script(page: &Page) -> String {
     steps.collect()
 }
 
-/// Runs `docs/NAME.md` between the sandbox's functions `before_NAME` and `after_NAME`.
-async fn follow(name: &str) {
-    let page = Page::read(format!("docs/{name}.md"));
-    let name = name.replace('-', "_");
+/// Runs the page `NAME.md` between the sandbox's functions `before_NAME` and `after_NAME`.
+async fn follow(path: &str) {
+    let page = Page::read(path);
+    let name = path.trim_start_matches("docs/").trim_end_matches(".md");
+    let name = name.replace('-', "_").to_lowercase();
+    let binary = std::env::var_os("TOCSIN_BINARY");
     let script = format!(
         ". {}\nbefore_{name}\nset -x\n{}after_{name}\n",
         quote(&root().join("tests/it/docs/sandbox.sh").to_string_lossy()),
@@ -60,7 +62,8 @@ async fn follow(name: &str) {
     let output = Command::new("unshare")
         .args(["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"])
         .args(["bash", "-euo", "pipefail", "-c", &script])
-        .env("TOCSIN", env!("CARGO_BIN_EXE_tocsin"))
+        .env("ROOT", root())
+        .env("TOCSIN", binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_tocsin").into()))
         .env("ALERTMANAGER", Release::Newest.server())
         .env("PROMETHEUS", program("prometheus", "3.", "prometheus"))
         .current_dir(&directory)
@@ -75,25 +78,32 @@ async fn follow(name: &str) {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn getting_started_works() {
-    follow("getting-started").await;
+    follow("docs/getting-started.md").await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn every_deployment_works() {
-    follow("deployment").await;
+    follow("docs/deployment.md").await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_migration_and_its_rollback_work() {
-    follow("migration").await;
+    follow("docs/migration.md").await;
 }
 
-/// `.ci/run` runs the README's demo and test commands, and `getting_started_works` its recipe.
-#[test]
-fn the_readme_has_the_recipe_of_getting_started() {
-    assert_eq!(script(&Page::read("README.md")), script(&Page::read("docs/getting-started.md")));
+/// `.ci/run` runs the README's demo and test commands.
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_readme_works() {
+    follow("README.md").await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers, systemd and docker-compose"]
+async fn the_systemd_and_compose_recipes_work() {
+    follow("docs/permanent.md").await;
 }
 
 #[tokio::test]

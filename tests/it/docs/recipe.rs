@@ -1,0 +1,83 @@
+//! The recipe is the same wherever it appears, and survives being pasted into systemd.
+
+use std::process::Command;
+
+use super::markdown::{Page, read};
+
+/// The flags of the first server command in `text`, as they are written.
+fn flags_in(text: &str) -> String {
+    let text = text.replace("\\\n", " ");
+    let command = text.lines().find_map(|line| line.trim().strip_prefix("tocsin --"));
+    let words: Vec<_> = command.expect("a server command").split_whitespace().collect();
+    format!("--{}", words.join(" "))
+}
+
+#[test]
+fn the_short_help_and_getting_started_have_the_flags_of_the_readme() {
+    let recipe = flags_in(&read("README.md"));
+    assert_eq!(flags_in(&read("docs/getting-started.md")), recipe);
+    assert_eq!(flags_in(&read("src/cli/help.rs").replace(r"\\", r"\")), recipe);
+    let installed = recipe.replace("=fallback.yml", "=/etc/tocsin/fallback.yml");
+    assert!(read("packaging/default").contains(&format!("ARGS=\"{installed}\"")));
+}
+
+#[test]
+fn every_example_has_the_flags_of_the_permanent_recipe() {
+    let page = Page::read("docs/permanent.md");
+    let default = page.blocks.iter().find(|block| block.text.starts_with("# /etc/default/tocsin"));
+    let words = default.expect("the systemd recipe").text.split(['"', ' ', '\n']);
+    // Each platform has its own address for Prometheus.
+    let flags: Vec<_> =
+        words.filter(|word| word.starts_with("--") && !word.starts_with("--prometheus.")).collect();
+    assert!(flags.contains(&"--delivery.pagers=pagerduty"), "{flags:?}");
+    for file in [
+        "compose/compose.yml",
+        "kube-prometheus-stack.values.yml",
+        "kubernetes-sidecar.yml",
+        "prometheus-operator.yml",
+    ] {
+        let example = read(format!("examples/{file}"));
+        for flag in &flags {
+            let has_flag = example.lines().any(|line| line.trim() == format!("- {flag}"));
+            assert!(has_flag, "{file} lacks {flag}");
+        }
+    }
+}
+
+/// The value of `ARGS="flags"` in an environment file. systemd's generator for `environment.d` has
+/// the parser of `EnvironmentFile=`, and needs no running service manager.
+fn parsed_by_systemd(flags: &str) -> String {
+    let home = tempfile::tempdir().expect("a directory");
+    let directory = home.path().join("environment.d");
+    std::fs::create_dir(&directory).expect("a directory");
+    std::fs::write(directory.join("tocsin.conf"), format!("ARGS=\"{flags}\"\n")).expect("a file");
+    let output = Command::new(
+        "/usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator",
+    )
+    .env("XDG_CONFIG_HOME", home.path())
+    .output()
+    .expect("systemd's generator");
+    let stdout = String::from_utf8(output.stdout).expect("UTF-8");
+    stdout.lines().find_map(|line| line.strip_prefix("ARGS=")).expect("ARGS").to_owned()
+}
+
+#[test]
+#[ignore = "needs systemd"]
+fn the_flags_of_the_guides_work_in_the_environment_file() {
+    // systemd keeps the second of these quotes, which is why no recipe has any.
+    let quoted = r#"--config.file=a --delivery.must-page='severity="critical"'"#;
+    assert_ne!(parsed_by_systemd(quoted), format!("\"{quoted}\""));
+
+    for page in ["README.md", "docs/getting-started.md", "docs/high-availability.md"] {
+        let blocks = Page::read(page).blocks;
+        let commands: Vec<_> =
+            blocks.iter().filter(|block| block.text.starts_with("tocsin --")).collect();
+        assert!(!commands.is_empty(), "{page} has no server command");
+        for command in commands {
+            let flags = flags_in(&command.text);
+            // Without quotes and backslashes, ExecStart splits $ARGS at spaces, as a shell does.
+            assert!(!flags.contains(['\'', '"', '\\']), "{page}: {flags}");
+            assert_eq!(parsed_by_systemd(&flags), format!("\"{flags}\""), "{page}");
+        }
+    }
+}
