@@ -65,12 +65,13 @@ impl Outline {
             let receivers =
                 receivers.iter().filter_map(|it| decode_receiver(it, &mut sends_resolved));
             let integrations = receivers.collect();
+            // The routes come first, because an invalid regex in a mute uses up the budget.
+            let route = route.fields(decode_route)?;
             let inhibit_rules = readable_items(root, "inhibit_rules", |item| {
                 InhibitRuleConfig::decode(item, MatcherMode::default())
             });
             let mut time_intervals = readable_items(root, "mute_time_intervals", decode_interval);
             time_intervals.extend(readable_items(root, "time_intervals", decode_interval));
-            let route = route.fields(decode_route)?;
             Some(Self { route, integrations, sends_resolved, inhibit_rules, time_intervals })
         });
         read.map(|(outline, _)| outline)
