@@ -52,7 +52,7 @@ impl Engine {
         if let Some(Followed { paging, mutes: Some(mutes) }) = &mut self.followed
             && let Some(stored) = self.alerts.at(slot)
         {
-            mutes.update(paging, stored.id, &stored.alert);
+            mutes.update(paging, stored);
         }
     }
 

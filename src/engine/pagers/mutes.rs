@@ -2,13 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::paging::{Paging, PagingEntry};
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::routing::plan::Plan;
-use crate::engine::store::alerts::Alerts;
+use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Alert, AlertId, LabelSet, Timestamp};
+
+/// The longest that a source inhibits after its timeout: a default `group_interval`.
+const MAX_LINGERING: Duration = Duration::from_mins(5);
 
 /// What would mute an alert at the Alertmanagers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,20 +39,21 @@ impl CopiedMutes {
         });
         let mut mutes = Self { inhibitors: inhibitors.collect(), grace };
         for stored in alerts.iter() {
-            mutes.update(paging, stored.id, &stored.alert);
+            mutes.update(paging, stored);
         }
         mutes
     }
 
     /// Stores the latest state of an alert wherever it is a source.
-    pub(in crate::engine) fn update(&mut self, paging: &Paging, id: AlertId, alert: &Arc<Alert>) {
+    pub(in crate::engine) fn update(&mut self, paging: &Paging, stored: &StoredAlert) {
+        let (id, alert) = (stored.id, &stored.alert);
+        // When Prometheus dies, a source can time out one resend before its targets. Those must not
+        // page in between. A resolve has no validity, so it applies at once.
+        let validity = stored.valid_until().since(alert.updated_at);
+        let ends_at = alert.ends_at + (validity / 2).min(MAX_LINGERING);
         for entry in paging.entries() {
             let Some(labels) = entry.receives(&alert.labels) else { continue };
-            let received = if labels == alert.labels {
-                Arc::clone(alert)
-            } else {
-                Arc::new(Alert { labels, ..Alert::clone(alert) })
-            };
+            let received = Arc::new(Alert { labels, ends_at, ..Alert::clone(alert) });
             let inhibitors = self.inhibitors.get_mut(&entry.rules.set).into_iter().flatten();
             for (inhibitor, plan) in inhibitors.zip(entry.plans()) {
                 inhibitor.update(plan, id, &received);

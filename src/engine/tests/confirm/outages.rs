@@ -144,6 +144,20 @@ fn a_source_need_not_page_and_may_arrive_during_group_wait() {
 }
 
 #[test]
+fn a_source_that_times_out_just_before_its_target_causes_no_page() {
+    let mut world = protected(&usual());
+    kill_alertmanagers(&mut world);
+    fire_all(&mut world, &["source", "page-target"]);
+    world.run(2);
+    // Prometheus dies between the two resends, and the target's group flushes at 6:30.
+    world.firing.remove("source");
+    world.run(3);
+    world.firing.clear();
+    world.run(30);
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
 fn an_alert_that_is_pushed_once_pages_when_its_source_ends() {
     let mut world = protected(&usual());
     kill_alertmanagers(&mut world);
