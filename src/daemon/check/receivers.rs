@@ -2,17 +2,20 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::verdict::{Finding, LinkStatus, ago, integration_name, list};
 use crate::daemon::reload::delivery::PreparedDelivery;
-use crate::engine::IntegrationCounts;
-use crate::model::{IntegrationId, Timestamp};
+use crate::engine::{IntegrationCounts, LastFailure};
+use crate::model::{FailureReason, IntegrationId, Timestamp};
 use crate::notify::Integration;
 
 const DRILL: &str = "Run `tocsin check --drill`.";
 const REPAIR: &str = "Repair it, and run `tocsin check --drill`.";
+/// For how long a failure that may pass by itself fails the check.
+const FAILURE_PERIOD: Duration = Duration::from_hours(1);
 
 /// An integration of a receiver that a route names.
 #[derive(Debug)]
@@ -115,6 +118,12 @@ impl Receivers<'_> {
             let idle = || Finding::ok(format!("{name} has not failed"));
             return counts.succeeded_at.map_or_else(idle, delivered);
         };
+        let failure = counts.last_failure.as_ref().map(|failure| self.failure(&name, failure));
+        if let Some(finding) = &failure
+            && finding.status == LinkStatus::Failed
+        {
+            return finding.clone();
+        }
         let Some(at) = counts.succeeded_at else {
             return Finding::unknown(format!("{name} has never delivered"), DRILL);
         };
@@ -122,6 +131,23 @@ impl Receivers<'_> {
             let message = format!("{name} has not delivered with its present settings");
             return Finding::unknown(message, DRILL).keeping_heartbeat();
         }
-        delivered(at)
+        failure.unwrap_or_else(|| delivered(at))
+    }
+
+    /// Nothing may be sent for weeks, so the last result counts until the next one.
+    fn failure(&self, name: &str, failure: &LastFailure) -> Finding {
+        let (when, error) = (ago(self.now, failure.at), &failure.error);
+        if failure.is_permanent || failure.reason == FailureReason::AuthError {
+            return Finding::failed(
+                format!("{name} rejected its last request {when}: {error}"),
+                REPAIR,
+            );
+        }
+        let message = format!("{name} failed its last request {when}: {error}");
+        if self.now.since(failure.at) < FAILURE_PERIOD {
+            Finding::failed(message, REPAIR)
+        } else {
+            Finding::warning(message, DRILL)
+        }
     }
 }

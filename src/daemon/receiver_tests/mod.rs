@@ -21,7 +21,7 @@ use self::state_file::{Results, State, StateFile};
 use super::actor::mailbox::EngineHandle;
 use super::clock;
 use super::reload::delivery::PreparedDelivery;
-use crate::engine::FailureStreak;
+use crate::engine::{FailureStreak, LastFailure};
 use crate::model::{DeliveryOutcome, IntegrationId, Notification, Receipt, Timestamp};
 use crate::notify::{Integration, Metrics, Sample, SeriesLabels};
 
@@ -32,10 +32,18 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 /// What the engine's task is told about receivers.
 #[derive(Debug)]
 pub(crate) enum ReceiverUpdate {
-    /// The last success and the failed test of each integration, from before a restart.
-    Restored(Vec<(IntegrationId, Option<Timestamp>, Option<FailureStreak>)>),
+    Restored(Vec<RestoredResults>),
     Tested(Box<TestResult>),
     ExpireFailures,
+}
+
+/// An integration's results from before a restart.
+#[derive(Debug)]
+pub(crate) struct RestoredResults {
+    pub(crate) integration: IntegrationId,
+    pub(crate) succeeded_at: Option<Timestamp>,
+    pub(crate) failed_test: Option<FailureStreak>,
+    pub(crate) last_failure: Option<LastFailure>,
 }
 
 /// A finished request of a test.
@@ -97,8 +105,12 @@ struct Tester {
 impl Tester {
     async fn restore(&self) {
         let restored = self.state.results.iter().filter_map(|(name, results)| {
-            let id = self.integrations.get(name)?.id().clone();
-            Some((id, results.succeeded_at(), results.failure_streak()))
+            Some(RestoredResults {
+                integration: self.integrations.get(name)?.id().clone(),
+                succeeded_at: results.succeeded_at(),
+                failed_test: results.failure_streak(),
+                last_failure: results.last_failure(),
+            })
         });
         self.engine.update_receivers(ReceiverUpdate::Restored(restored.collect())).await;
     }

@@ -10,8 +10,8 @@ use tokio::task::JoinHandle;
 
 use super::schedule::Schedule;
 use crate::daemon::storage::json_file::{DISK_TIMEOUT, JsonFile};
-use crate::engine::{FailureStreak, IntegrationCounts};
-use crate::model::Timestamp;
+use crate::engine::{FailureStreak, IntegrationCounts, LastFailure};
+use crate::model::{FailureReason, Timestamp};
 
 const FILE_NAME: &str = "receivers.json";
 
@@ -27,8 +27,20 @@ pub(super) struct State {
 #[serde(rename_all = "camelCase")]
 pub(super) struct Results {
     delivered_at: Option<i64>,
-    /// Other failures need no record: their notifications are retried after a restart.
+    /// Other streaks need no record: their notifications are retried after a restart.
     failed_test: Option<FailedTest>,
+    /// 0.4.0 did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last_failure: Option<StoredFailure>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct StoredFailure {
+    at: i64,
+    reason: FailureReason,
+    is_permanent: bool,
+    error: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,8 +63,25 @@ impl Results {
             error: streak.error.clone(),
         });
         let delivered_at = counts.succeeded_at.map(Timestamp::unix_millis);
-        (delivered_at.is_some() || failed_test.is_some())
-            .then_some(Self { delivered_at, failed_test })
+        let last_failure = counts.last_failure.as_ref().map(|failure| StoredFailure {
+            at: failure.at.unix_millis(),
+            reason: failure.reason,
+            is_permanent: failure.is_permanent,
+            error: failure.error.clone(),
+        });
+        if delivered_at.is_none() && failed_test.is_none() && last_failure.is_none() {
+            return None;
+        }
+        Some(Self { delivered_at, failed_test, last_failure })
+    }
+
+    pub(super) fn last_failure(&self) -> Option<LastFailure> {
+        self.last_failure.as_ref().map(|stored| LastFailure {
+            at: Timestamp::from_unix_millis(stored.at),
+            reason: stored.reason,
+            is_permanent: stored.is_permanent,
+            error: stored.error.clone(),
+        })
     }
 
     pub(super) fn succeeded_at(&self) -> Option<Timestamp> {
@@ -136,5 +165,16 @@ mod tests {
             ..IntegrationCounts::default()
         };
         assert_eq!(Results::of(&counts).as_ref(), Some(results));
+    }
+
+    #[test]
+    fn a_last_failure_is_stored_without_any_other_result() {
+        let stored = concat!(
+            r#"{"deliveredAt":null,"failedTest":null,"#,
+            r#""lastFailure":{"at":5,"reason":"AuthError","isPermanent":true,"error":"401"}}"#
+        );
+        let last_failure = serde_json::from_str::<Results>(stored).unwrap().last_failure();
+        let counts = IntegrationCounts { last_failure, ..IntegrationCounts::default() };
+        assert_eq!(serde_json::to_string(&Results::of(&counts)).unwrap(), stored);
     }
 }

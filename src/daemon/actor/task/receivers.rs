@@ -2,7 +2,7 @@
 
 use super::EngineTask;
 use super::actions::request_of;
-use crate::daemon::receiver_tests::{ReceiverUpdate, TestResult};
+use crate::daemon::receiver_tests::{ReceiverUpdate, RestoredResults, TestResult};
 use crate::engine::{Report, RequestStatus};
 use crate::history::HistoryEvent;
 use crate::model::{DeliveryOutcome, Timestamp};
@@ -11,8 +11,13 @@ impl EngineTask {
     pub(super) fn update_receivers(&mut self, now: Timestamp, update: ReceiverUpdate) {
         match update {
             ReceiverUpdate::Restored(all) => {
-                for (integration, succeeded_at, streak) in all {
-                    self.deps.engine.restore_results(integration, succeeded_at, streak);
+                let engine = &mut self.deps.engine;
+                for RestoredResults { integration, succeeded_at, failed_test, last_failure } in all
+                {
+                    engine.restore_results(integration.clone(), succeeded_at, failed_test);
+                    if let Some(failure) = last_failure {
+                        engine.restore_failure(integration, failure);
+                    }
                 }
             }
             ReceiverUpdate::Tested(result) => self.record_test(now, *result),
