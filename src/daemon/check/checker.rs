@@ -1,50 +1,56 @@
 //! Computes the verdict. Pure: all that it knows comes in as [`Facts`] and [`Evidence`].
 
-use std::time::Duration;
+use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
-use super::coverage::{Coverage, Examples};
-use super::facts::Facts;
+use super::coverage::Coverage;
+use super::facts::{Facts, Rules};
+use super::pagers::PagerRecords;
 use super::receivers::{Receivers, Versions};
-use super::verdict::{Finding, Link, Verdict};
+use super::verdict::{Finding, LastPage, Link, Sender, Verdict, integration_name};
 use super::{lapse, setup};
 use crate::daemon::Options;
-
-/// Added to two confirmation intervals: the time until a restarted Alertmanager is probed.
-const READ_GRACE: Duration = Duration::from_secs(10);
 
 /// `check.json` in the data directory: what outlives a restart. This is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Evidence {
     pub(super) has_pushed: bool,
-    examples: Examples,
     integrations: Versions,
+    pagers: PagerRecords,
 }
 
 pub(super) struct Checker {
     pub(super) options: Options,
     pub(super) evidence: Evidence,
     confirmation: Confirmation,
+    /// `None` unless tocsin is a fallback.
+    coverage: Option<Coverage>,
 }
 
 impl Checker {
     pub(super) fn new(options: Options, evidence: Evidence) -> Self {
-        Self { options, evidence, confirmation: Confirmation::default() }
+        Self { options, evidence, confirmation: Confirmation::default(), coverage: None }
     }
 
     pub(super) fn verdict(&mut self, facts: &Facts) -> Verdict {
+        if let Some(summary) = &facts.confirmation {
+            self.evidence.pagers.update(summary, &facts.paging, facts.now);
+        }
+        // Confirmation needs the audit.
+        let coverage = self.coverage(facts);
         let observed = &facts.observed;
-        let engine = if facts.rules.is_some() { "Prometheus" } else { "Rule engine" };
+        let engine =
+            if matches!(facts.rules, Rules::NotPolled) { "Rule engine" } else { "Prometheus" };
         let links = [
             ("mode", "Mode", setup::mode(&facts.prepared)),
             ("configuration", "Configuration", observed.configuration.clone()),
             ("ruleEngine", engine, observed.rule_engine.clone()),
             ("alertmanagers", "Alertmanagers", observed.alertmanagers.clone()),
             ("confirmation", "Confirmation", self.confirmation(facts)),
-            ("coverage", "Coverage", self.coverage(facts)),
+            ("coverage", "Coverage", coverage),
             ("receivers", "Receivers", self.receivers(facts)),
             ("peers", "Peers", observed.peers.clone()),
             ("storage", "Storage", observed.storage.clone()),
@@ -60,7 +66,8 @@ impl Checker {
             None => "tocsin receives alerts and can notify its receivers.",
         };
         let verdict = Verdict::new(links.collect(), promise, facts.now);
-        Verdict { lapse, ..verdict }
+        let pagers = self.evidence.pagers.view(&facts.paging);
+        Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict }
     }
 
     fn confirmation(&mut self, facts: &Facts) -> Vec<Finding> {
@@ -69,23 +76,29 @@ impl Checker {
         if facts.fallback().is_none() && !only_confirms {
             return Vec::new();
         }
-        let grace = self.options.confirm_interval * 2 + READ_GRACE;
-        self.confirmation.findings(summary, &facts.up, grace, facts.now)
+        let none = HashSet::new();
+        let required = self.coverage.as_ref().map_or(&none, |it| &it.audit.required_routes);
+        let mut findings = self.confirmation.findings(facts, &self.options, required);
+        findings.extend(self.evidence.pagers.findings(&facts.paging, facts.now));
+        findings
     }
 
     fn coverage(&mut self, facts: &Facts) -> Vec<Finding> {
+        let old = self.coverage.take();
         let Some(fallback) = facts.fallback() else { return Vec::new() };
-        let coverage = Coverage {
-            fallback,
-            config: &facts.prepared.config,
-            must_page: &self.options.must_page,
-            confirm_only: self.options.confirm_only.as_ref(),
-            confirmation: facts.confirmation.as_deref(),
-            rules: facts.rules.as_ref(),
-            relabels: self.options.alerts_relabel,
-            silent: facts.silent.clone(),
-        };
-        coverage.findings(&facts.firing, &mut self.evidence.examples)
+        let coverage = Coverage::update(old, facts, fallback, self.options.alerts_relabel);
+        self.coverage.insert(coverage).findings(facts)
+    }
+
+    fn last_page(&self, facts: &Facts) -> Option<LastPage> {
+        let upstream = self.evidence.pagers.last_page(&facts.paging);
+        let mut pages = Vec::from_iter(upstream.map(|(at, id)| (at, id, Sender::Alertmanager)));
+        for integration in &facts.integrations {
+            let at = facts.counts.get(&integration.id).and_then(|counts| counts.succeeded_at);
+            pages.extend(at.map(|at| (at, &integration.id, Sender::Tocsin)));
+        }
+        let (at, id, by) = pages.into_iter().max()?;
+        Some(LastPage { at: at.to_rfc3339_millis(), name: integration_name(id), by })
     }
 
     fn receivers(&mut self, facts: &Facts) -> Vec<Finding> {

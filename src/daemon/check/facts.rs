@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use super::links::{self, Forwarding};
 use super::receivers::{RoutedIntegration, routed};
@@ -13,11 +13,14 @@ use crate::daemon::confirm::Summary;
 use crate::daemon::prometheus::{Observation, Rule, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
-use crate::engine::{DeliveryRole, IntegrationCounts, Plan, StatusView};
+use crate::engine::{DeliveryRole, IntegrationCounts, Paging, Plan, StatusView};
 use crate::model::{IntegrationId, LabelSet, Timestamp};
 
 /// How many firing alerts Coverage examines.
 const MAX_ALERTS: usize = 10_000;
+
+/// What is known without `--delivery.confirm`. Coverage compares it by address.
+static NOTHING_READ: LazyLock<Arc<Paging>> = LazyLock::new(Arc::default);
 
 /// The server's state at one time.
 #[derive(Debug, Default)]
@@ -30,8 +33,8 @@ pub(super) struct Facts {
     pub(super) up: Vec<String>,
     /// `None` without `--delivery.confirm`.
     pub(super) confirmation: Option<Arc<Summary>>,
-    /// `None` without `--prometheus.url`.
-    pub(super) rules: Option<Result<Arc<[Rule]>, String>>,
+    pub(super) paging: Arc<Paging>,
+    pub(super) rules: Rules,
     /// The labels of the firing alerts, if tocsin is a fallback.
     pub(super) firing: Vec<LabelSet>,
     /// The labels that `RuleEngineSilent` would have.
@@ -39,6 +42,37 @@ pub(super) struct Facts {
     /// Only while alerts are overdue or stranded, because the copy is large.
     pub(super) live: Option<Arc<StatusView>>,
     pub(super) observed: Observed,
+}
+
+/// Prometheus's alerting rules.
+#[derive(Debug, Default)]
+pub(super) enum Rules {
+    /// `--prometheus.url` is not set.
+    #[default]
+    NotPolled,
+    Unreadable(String),
+    Known {
+        /// Changes with their names, labels and health.
+        version: u64,
+        rules: Arc<[Rule]>,
+    },
+}
+
+impl Rules {
+    fn of(polled: Option<&Observation>) -> Self {
+        let Some(observed) = polled else { return Self::NotPolled };
+        match &observed.rules {
+            Ok(rules) => Self::Known { version: observed.rules_version, rules: Arc::clone(rules) },
+            Err(error) => Self::Unreadable(error.clone()),
+        }
+    }
+
+    pub(super) fn known(&self) -> Option<(u64, &[Rule])> {
+        match self {
+            Self::Known { version, rules } => Some((*version, rules)),
+            Self::NotPolled | Self::Unreadable(_) => None,
+        }
+    }
 }
 
 /// The findings of the links that only report the present state of a component.
@@ -103,8 +137,9 @@ impl Facts {
             integrations: Vec::new(),
             counts,
             up,
+            paging: Arc::clone(confirmation.as_ref().map_or(&*NOTHING_READ, |it| &it.paging)),
             confirmation,
-            rules: prometheus.map(|observed| observed.rules),
+            rules: Rules::of(polled),
             firing,
             silent,
             live,

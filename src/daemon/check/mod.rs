@@ -4,15 +4,18 @@
 //! readiness, the gauge and the heartbeat all show it. `facts` reads the server's state, and
 //! `checker` decides without I/O.
 
+mod audit;
 mod checker;
 mod confirmation;
 mod coverage;
 mod drill;
 mod facts;
+mod fate;
 mod flags;
 mod heartbeat;
 mod lapse;
 mod links;
+mod pagers;
 mod receivers;
 mod routes;
 mod rule_engine;

@@ -23,7 +23,11 @@ pub(super) struct Reach {
     pub(super) miss: Option<usize>,
 }
 
-impl Class<'_> {
+impl<'a> Class<'a> {
+    pub(super) const fn of(known: &'a LabelSet) -> Self {
+        Self { known, assumed: &[] }
+    }
+
     /// `None` if it depends on an unknown label.
     pub(super) fn matches(self, matchers: &Matchers) -> Option<bool> {
         let mut result = Some(true);
@@ -51,29 +55,46 @@ impl Class<'_> {
         is_wanted: &dyn Fn(usize) -> bool,
         routes: &mut BTreeSet<usize>,
     ) -> Option<usize> {
-        // The misses of the alerts that have stopped at a child, and of those that continue.
-        let (mut stopped, mut continuing) = (None, None);
+        // Among the alerts that an earlier child has taken and no wanted route has served: a miss of
+        // those that stopped there, and of those that continue to the next child.
+        let mut stopped = None;
+        let mut continuing = None;
         let mut may_match_none = true;
         for &at in &plan.routes.get(index)?.children {
             let Some(child) = plan.routes.get(at) else { continue };
-            let matches = self.matches(&child.matchers);
-            if matches == Some(false) {
-                continue;
+            let is_certain = match self.matches(&child.matchers) {
+                Some(false) => continue,
+                Some(true) => true,
+                None => false,
+            };
+            let mut miss = self.search(plan, at, is_wanted, routes);
+            if !may_match_none && continuing.is_none() {
+                // Every alert that gets here has been served already.
+                miss = None;
             }
-            let may_be_unserved = may_match_none || continuing.is_some();
-            let miss = self.search(plan, at, is_wanted, routes).filter(|_| may_be_unserved);
-            let is_certain = matches == Some(true);
             may_match_none &= !is_certain;
-            if child.continues {
-                continuing = if is_certain { miss } else { continuing.or(miss) };
-            } else if is_certain {
-                return stopped.or(miss);
-            } else {
-                stopped = stopped.or(miss);
+            match (child.continues, is_certain) {
+                (true, true) => continuing = miss,
+                (true, false) => continuing = continuing.or(miss),
+                (false, true) => return stopped.or(miss),
+                (false, false) => stopped = stopped.or(miss),
             }
         }
-        routes.extend(may_match_none.then_some(index));
-        (may_match_none && !is_wanted(index)).then_some(index).or(stopped).or(continuing)
+        if may_match_none {
+            routes.insert(index);
+            if !is_wanted(index) {
+                return Some(index);
+            }
+        }
+        stopped.or(continuing)
+    }
+}
+
+/// Such as `root route` or `route {team="db"}`.
+pub(super) fn describe(plan: &Plan, index: usize) -> String {
+    match plan.routes.get(index) {
+        Some(route) if index > 0 => format!("route {}", route.matchers),
+        _ => "root route".to_owned(),
     }
 }
 
@@ -121,7 +142,7 @@ mod tests {
         let selector = MatcherMode::default().parse_list(selector).unwrap().value;
         cases(&selector).iter().all(|known| {
             let class = Class { known, assumed: selector.as_slice() };
-            class.reach(&plan, &|route| plan.has_pager(route, None)).miss.is_none()
+            class.reach(&plan, &|route| plan.integrations_of(route).next().is_some()).miss.is_none()
         })
     }
 

@@ -74,11 +74,13 @@ impl CheckTask {
         }
         let gauges = Instruments(registry).gauges(
             "tocsin_protected",
-            "1 if `tocsin check` passes. It is expected to with --prometheus.url or \
-             --delivery.must-page.",
+            "1 if `tocsin check` passes. It is expected to with --prometheus.url, \
+             --delivery.pagers or --delivery.must-page.",
             &["expected"],
         )?;
-        let is_expected = options.prometheus_url.is_some() || !options.must_page.is_empty();
+        let is_expected = options.prometheus_url.is_some()
+            || options.pagers.is_some()
+            || !options.must_page.is_empty();
         let (sender, requests) = mpsc::channel(MAX_WAITING);
         let handle = CheckHandle {
             requests: sender,

@@ -94,6 +94,39 @@ pub struct Verdict {
     /// While alerts are overdue, misrouted or stranded: the cause, and what the fallback has sent.
     #[serde(default)]
     pub lapse: Option<String>,
+    /// The Alertmanagers' integrations that wake a person.
+    #[serde(default)]
+    pub pagers: Vec<Pager>,
+    #[serde(default)]
+    pub last_page: Option<LastPage>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Pager {
+    /// Such as `oncall (pagerduty)`.
+    pub name: String,
+    pub receiver: String,
+    /// Such as `pagerduty[0]`.
+    pub integration: String,
+    pub last_page_at: Option<String>,
+    /// Set from a missed page until the next delivery.
+    pub missed_at: Option<String>,
+}
+
+/// The latest delivery by a pager of the Alertmanagers or by tocsin. A drill counts.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct LastPage {
+    pub at: String,
+    pub name: String,
+    pub by: Sender,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Sender {
+    Alertmanager,
+    Tocsin,
 }
 
 impl Verdict {
@@ -109,6 +142,8 @@ impl Verdict {
             checked_at: now.to_rfc3339_millis(),
             links,
             lapse: None,
+            pagers: Vec::new(),
+            last_page: None,
         }
     }
 

@@ -85,6 +85,9 @@ async fn an_address_that_balances_over_alertmanagers_is_reported() {
             .then_some(())
     })
     .await;
+    let printed = tocsin.printed(&["check"]).await;
+    let is_warning = |line: &str| line.starts_with("! Alertmanagers") && line.contains("balances");
+    assert!(printed.lines().any(is_warning), "{printed}");
 }
 
 #[tokio::test]

@@ -21,7 +21,7 @@ async fn each_broken_link_is_named() {
         ("--cluster.label=other", "✗ Confirmation", "--cluster.label"),
         ("--delivery.confirm=false", "✗ Confirmation", "Set --delivery.confirm"),
         ("--delivery.confirm-only=.*/pagerdty", "✗ Confirmation", "one of these: pager/webhook"),
-        ("--delivery.must-page=severity=critcal", "✗ Coverage", "no rule or received alert"),
+        ("--delivery.must-page=severity=critcal", "✗ Coverage", "no rule has labels that match"),
         ("--delivery.local=shadow", "NOT PROTECTED  Mode", "a shadow sends no notifications"),
     ] {
         tocsin.stop().await;
@@ -89,7 +89,9 @@ async fn a_listed_address_that_does_not_reach_tocsin_is_named() {
 async fn the_audit_finds_a_rule_that_alertmanager_routes_to_no_pager() {
     let site = Site::start("3.", "").await;
     let config = paging(&site.sink, "/alertmanager");
-    site.alertmanager.set_config(&config.replace("severity=\"critical\"", "site=\"us\""));
+    site.alertmanager.set_config(&config.replace("severity=\"critical\"", "alertname=\"Routed\""));
+    let routed = "rules: [{alert: Routed, expr: 'vector(0) > 0', labels: {severity: critical}}, ";
+    site.prometheus.set_rules(&rules(false).replace("rules: [", routed)).await;
     let api = crate::harness::Api::new(site.alertmanager.port());
     assert_eq!(api.reload().await.0, 200);
     let tocsin = site.listed_tocsin(&[]).await;

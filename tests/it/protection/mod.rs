@@ -6,6 +6,7 @@ mod mistakes;
 mod modes;
 mod recipe;
 mod setup;
+mod verdicts;
 
 use std::time::Duration;
 
@@ -77,6 +78,28 @@ impl Site {
         write_list(&directory, &[alertmanager.address()]);
         let prometheus = start_prometheus(version, &directory, entry).await;
         Self { sink, alertmanager, prometheus, directory }
+    }
+
+    /// With this `alertmanager.yml` and these rules.
+    async fn start_with(sink: Sink, release: Release, config: &str, rules: &str) -> Self {
+        let listen = format!("--cluster.listen-address={}", free_addr());
+        let flags = [listen, "--cluster.settle-timeout=0s".to_owned()];
+        let alertmanager = Alertmanager::start_with(release, config, &flags).await;
+        let directory = tempfile::tempdir().expect("a directory");
+        write_list(&directory, &[alertmanager.address()]);
+        let prometheus = start_prometheus("3.", &directory, "").await;
+        prometheus.set_rules(rules).await;
+        Self { sink, alertmanager, prometheus, directory }
+    }
+
+    /// Starts a listed tocsin with this `fallback`. Only `changed` says what pages.
+    async fn listed_with(&self, fallback: &str, changed: &[&str]) -> Tocsin {
+        let mut flags = flags(&self.prometheus.api().address(), changed);
+        flags.retain(|flag| flag != MUST_PAGE);
+        let builder = flags.into_iter().fold(TocsinBuilder::new(fallback), TocsinBuilder::flag);
+        let tocsin = builder.start().await;
+        self.list(&[self.alertmanager.address(), tocsin.address()]);
+        tocsin
     }
 
     fn list(&self, addresses: &[String]) {

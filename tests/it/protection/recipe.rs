@@ -16,7 +16,7 @@ async fn follow_the_recipe(version: &str) {
 
     site.list(&[site.alertmanager.address(), tocsin.address()]);
     let unproven = "? Receivers      pager (webhook) has never delivered";
-    wait_for_check(&tocsin, 1, &["✓ Prometheus", "1 of 2 rules must page", unproven]).await;
+    wait_for_check(&tocsin, 1, &["✓ Prometheus", "1 of 2 rules page", unproven]).await;
     prove(&tocsin).await;
     let drill = ["+TocsinTestNotification", "-TocsinTestNotification"];
     assert_eq!(notified(&site.sink, "/fallback"), drill);
@@ -31,7 +31,12 @@ async fn follow_the_recipe(version: &str) {
     site.sink.set_reply_at("/alertmanager", Reply::Status(403));
     site.prometheus.set_rules(&rules(true)).await;
     wait_for_pages(&site.sink, "/fallback", &["+DiskFull"]).await;
-    wait_for_check(&tocsin, 0, &["PROTECTED  Alertmanager has not notified"]).await;
+    wait_for_check(
+        &tocsin,
+        0,
+        &["PROTECTED  Alertmanager has not notified pager (webhook); tocsin paged pager instead."],
+    )
+    .await;
     let names = site.alertmanager.alerts().await;
     assert!(names.iter().all(|alert| alert["labels"]["alertname"] != "TocsinTestNotification"));
 }

@@ -1,0 +1,209 @@
+//! Setups in which every link works, and a page would still be lost or late.
+
+use std::time::Duration;
+
+use super::heartbeat::Switch;
+use super::{Site, paging, prove, wait_for_check, wait_for_pages};
+use crate::harness::{Release, Reply, Sink, Tocsin, eventually};
+
+const PAGERS: &str = "--delivery.pagers=webhook";
+const MUST_PAGE: &str = "--delivery.must-page=severity=critical";
+const CONFIRM_ONLY: &str = "--delivery.confirm-only=pager/webhook";
+/// Four of the tests' poll intervals.
+const HEARTBEAT_PERIOD: Duration = Duration::from_secs(2);
+
+/// The README's fallback.
+fn backup(sink: &Sink) -> String {
+    format!(
+        "route: {{receiver: backup, group_by: [alertname], group_wait: 0s, group_interval: 1s}}
+receivers: [{{name: backup, webhook_configs: [{{url: 'http://{}/fallback'}}]}}]
+",
+        sink.address()
+    )
+}
+
+/// `Always` fires and does not page. The other rules are `(name, severity, is_firing)`.
+fn rules(rules: &[(&str, &str, bool)]) -> String {
+    let rules =
+        [("Always", "info", true)].iter().chain(rules).map(|(name, severity, is_firing)| {
+            let value = u8::from(*is_firing);
+            format!(
+                "{{alert: {name}, expr: 'vector({value}) > 0', labels: {{severity: '{severity}'}}}}"
+            )
+        });
+    format!("groups: [{{name: all, rules: [{}]}}]", rules.collect::<Vec<_>>().join(", "))
+}
+
+fn disk_full(is_firing: bool) -> String {
+    rules(&[("DiskFull", "critical", is_firing)])
+}
+
+/// Alertmanager pages for critical alerts, after this `edit` of its configuration.
+async fn start(release: Release, edit: impl Fn(String) -> String, rules: &str) -> Site {
+    let sink = Sink::start().await;
+    let config = edit(paging(&sink, "/alertmanager"));
+    Site::start_with(sink, release, &config, rules).await
+}
+
+/// The README's recipe, after its drill.
+async fn recipe(flags: &[&str]) -> (Site, Tocsin) {
+    let site = start(Release::Newest, |config| config, &disk_full(false)).await;
+    let tocsin = site.listed_with(&backup(&site.sink), &[&[PAGERS], flags].concat()).await;
+    prove(&tocsin).await;
+    (site, tocsin)
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
+    let (site, mut tocsin) = recipe(&[]).await;
+    site.prometheus.set_rules(&disk_full(true)).await;
+    wait_for_pages(&site.sink, "/alertmanager", &["+DiskFull"]).await;
+    let pager = async |tocsin: &Tocsin| tocsin.json("/api/v1/check").await["pagers"][0].clone();
+    eventually("the page", || async { pager(&tocsin).await["lastPageAt"].as_str().map(drop) })
+        .await;
+    let printed = wait_for_check(&tocsin, 0, &["✓ Coverage       1 of 2 rules page\n"]).await;
+    let links: Vec<&str> = printed.lines().skip(2).collect();
+    assert!(links.len() == 6 && links.iter().all(|line| line.starts_with('✓')), "{printed}");
+    let verdict = tocsin.json("/api/v1/check").await;
+    assert_eq!(verdict["lastPage"]["name"], "pager (webhook)");
+    assert_eq!(verdict["lastPage"]["by"], "alertmanager");
+    assert_eq!(tocsin.metric("tocsin_protected", &["expected=\"true\""]).await, Some(1.0));
+
+    site.sink.set_reply_at("/alertmanager", Reply::Status(403));
+    site.prometheus.set_rules(&rules(&[("Missed", "critical", true)])).await;
+    wait_for_check(&tocsin, 0, &["not notified pager (webhook); tocsin paged backup instead."])
+        .await;
+    site.prometheus.set_rules(&rules(&[("Missed", "critical", false)])).await;
+    let missed = "! Confirmation   pager (webhook) missed a page";
+    let lines = ["PROTECTED  If Alertmanager does not page", missed];
+    wait_for_check(&tocsin, 0, &lines).await;
+    tocsin.stop().await;
+    tocsin.start().await;
+    wait_for_check(&tocsin, 0, &lines).await;
+    assert!(pager(&tocsin).await["missedAt"].is_string());
+
+    site.sink.set_reply_at("/alertmanager", Reply::Ok);
+    site.prometheus.set_rules(&rules(&[("Repaired", "critical", true)])).await;
+    wait_for_check(&tocsin, 0, &["✓ Confirmation"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_rule_that_pages_and_that_the_fallback_ignores_is_named() {
+    let edit = |config: String| config.replace("=\"critical\"", "=~\"critical|page\"");
+    let all = [("DiskFull", "critical", false), ("Load", "page", false), ("Memory", "page", false)];
+    let site = start(Release::Newest, edit, &rules(&all)).await;
+    let fallback = paging(&site.sink, "/fallback");
+    let tocsin = site.listed_with(&fallback, &[MUST_PAGE, CONFIRM_ONLY]).await;
+    let cause = "✗ Coverage       Alertmanager pages for Load, Memory, but the fallback would";
+    wait_for_check(&tocsin, 1, &[cause, "--delivery.pagers"]).await;
+
+    let opt_out = "receiver: pager}, {matchers: [severity=page], receiver: none}";
+    tocsin.set_config(&fallback.replace("receiver: pager}", opt_out));
+    assert_eq!(tocsin.reload().await.0, 200);
+    prove(&tocsin).await;
+    wait_for_check(&tocsin, 0, &["✓ Coverage       1 of 4 rules page\n"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn must_page_rules_that_alertmanager_discards_fail_the_check() {
+    // Only tocsin's own rules reach a pager, and they are no evidence.
+    let discard = "[{matchers: [alertname=TocsinDown], receiver: pager}, \
+                   {matchers: [severity=critical], receiver: none}, ";
+    let edit = |config: String| config.replace("routes: [", &format!("routes: {discard}"));
+    let all = [("KubeAPIDown", "critical", false), ("TocsinDown", "critical", false)];
+    let site = start(Release::Newest, edit, &rules(&all)).await;
+    let tocsin = site.listed_with(&backup(&site.sink), &[PAGERS, MUST_PAGE]).await;
+    let cause = "✗ Coverage       no must-page rule reaches a pager: Alertmanager sends KubeAPIDown \
+                 only to none (no integrations)";
+    wait_for_check(&tocsin, 1, &[cause]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backup_delivers() {
+    let switch = Switch::start().await;
+    let (site, mut tocsin) = recipe(&[&format!("--heartbeat.url={}", switch.url("a"))]).await;
+    switch.wait_for_beat().await;
+    site.sink.set_reply(Reply::Status(401));
+    site.prometheus.set_rules(&disk_full(true)).await;
+    wait_for_check(&tocsin, 1, &["✗ Receivers", "tocsin cannot page backup either."]).await;
+    site.prometheus.set_rules(&disk_full(false)).await;
+    eventually("its resolve", || async {
+        (!tocsin.firing("alertname").await.contains(&"DiskFull".to_owned())).then_some(())
+    })
+    .await;
+    tocsin.stop().await;
+    tocsin.start().await;
+    let cause = "✗ Receivers      backup (webhook) rejected its last request";
+    wait_for_check(&tocsin, 1, &[cause, "401", "✓ Prometheus", "logs are readable"]).await;
+    switch.assert_stopped(HEARTBEAT_PERIOD).await;
+
+    site.sink.set_reply(Reply::Ok);
+    prove(&tocsin).await;
+    switch.wait_for_beat().await;
+    tocsin.kill().await;
+    switch.assert_stopped(HEARTBEAT_PERIOD).await;
+    tocsin.start().await;
+    switch.wait_for_beat().await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_time_interval_on_a_pager_s_route_needs_alertmanager_0_28() {
+    let edit = |config: String| {
+        config.replace("receiver: pager}", "receiver: pager, mute_time_intervals: [past]}")
+            + "time_intervals: [{name: past, time_intervals: [{years: ['2001']}]}]\n"
+    };
+    let site = start(Release::Oldest, edit, &disk_full(false)).await;
+    let tocsin = site.listed_with(&backup(&site.sink), &[PAGERS]).await;
+    let lines = ["✗ Confirmation", "route {severity=\"critical\"}", "Upgrade Alertmanager to 0.28"];
+    wait_for_check(&tocsin, 1, &lines).await;
+
+    let site = start(Release::Newest, edit, &disk_full(false)).await;
+    let tocsin = site.listed_with(&backup(&site.sink), &[PAGERS]).await;
+    wait_for_check(&tocsin, 1, &["✓ Confirmation"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_long_deadline_and_a_templated_severity_are_warnings() {
+    let edit = |config: String| {
+        config.replace("receiver: pager}", "receiver: pager, group_interval: 24h}")
+    };
+    let severity = "{{ if gt $value 90.0 }}critical{{ else }}warning{{ end }}";
+    let site = start(Release::Newest, edit, &rules(&[("DiskFull", severity, false)])).await;
+    let tocsin =
+        site.listed_with(&paging(&site.sink, "/fallback"), &[MUST_PAGE, CONFIRM_ONLY]).await;
+    prove(&tocsin).await;
+    let lines = [
+        "! Confirmation   the fallback would wait 1d8s for Alertmanager's route {severity=\"critical\"}",
+        "! Coverage       no rule is known to page; undetermined: DiskFull (its severity is a template)",
+        "0 of 2 rules page, 1 undetermined",
+    ];
+    let printed = wait_for_check(&tocsin, 0, &lines).await;
+    assert!(!printed.contains("--delivery.must-page"), "{printed}");
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_rule_that_pages_and_cannot_be_evaluated_is_named() {
+    let (site, tocsin) = recipe(&[]).await;
+    // The rule's own label makes the two series equal.
+    let twice = r#"label_replace(vector(1), "severity", "a", "", "") or label_replace(vector(1), "severity", "b", "", "")"#;
+    let broken = |others: &[_]| {
+        rules(&[&[("Broken", "critical", false)], others].concat()).replacen(
+            "vector(0) > 0",
+            twice,
+            1,
+        )
+    };
+    let error = "Broken cannot be evaluated: vector contains metrics with the same labelset";
+    site.prometheus.set_rules(&broken(&[("DiskFull", "critical", false)])).await;
+    wait_for_check(&tocsin, 0, &["! Coverage", error]).await;
+    site.prometheus.set_rules(&broken(&[])).await;
+    wait_for_check(&tocsin, 1, &["✗ Coverage       Prometheus cannot evaluate any rule", error])
+        .await;
+}
