@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::confirmation::Confirmation;
 use super::coverage::Coverage;
 use super::facts::{Facts, Rules};
+use super::lost::Loss;
 use super::pagers::PagerRecords;
 use super::receivers::{Receivers, Versions};
 use super::verdict::{Finding, LastPage, Link, Sender, Verdict, integration_name};
@@ -20,6 +21,7 @@ pub(super) struct Evidence {
     pub(super) has_pushed: bool,
     integrations: Versions,
     pagers: PagerRecords,
+    pub(super) loss: Loss,
 }
 
 pub(super) struct Checker {

@@ -15,6 +15,7 @@ mod flags;
 mod heartbeat;
 mod lapse;
 mod links;
+mod lost;
 mod pagers;
 mod receivers;
 mod routes;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use prometheus::{IntGauge, Registry};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::checker::{Checker, Evidence};
 use super::facts::Facts;
@@ -104,6 +104,7 @@ impl CheckTask {
         let interval = interval.clamp(MIN_INTERVAL, MAX_INTERVAL);
         let mut waiting = Vec::new();
         let mut was_protected = false;
+        let mut checked_at = Instant::now();
         loop {
             let Some((verdict, returned)) = self.compute(&daemon, checker).await else {
                 return daemon.check.gauge.set(0);
@@ -117,6 +118,10 @@ impl CheckTask {
                 Some(heartbeat) => heartbeat.stop(),
                 None => {}
             }
+            // A suspended process was not running.
+            let elapsed = checked_at.elapsed().min(interval * 2);
+            checked_at = Instant::now();
+            checker.evidence.loss.update(&daemon, &self.options, &verdict, elapsed).await;
             if *stored.borrow() != checker.evidence {
                 stored.send_replace(checker.evidence.clone());
             }

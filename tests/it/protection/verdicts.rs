@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::heartbeat::Switch;
-use super::{Site, paging, prove, wait_for_check, wait_for_pages};
+use super::{Site, pages, paging, prove, wait_for_check, wait_for_pages};
 use crate::harness::{Release, Reply, Sink, Tocsin, eventually};
 
 const PAGERS: &str = "--delivery.pagers=webhook";
@@ -148,6 +148,36 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
     switch.assert_stopped(HEARTBEAT_PERIOD).await;
     tocsin.start().await;
     switch.wait_for_beat().await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn leaving_prometheus_s_list_raises_protection_lost_and_pages_no_one() {
+    let switch = Switch::start().await;
+    let heartbeat = format!("--heartbeat.url={}", switch.url("a"));
+    let (site, mut tocsin) = recipe(&[&heartbeat, "--prometheus.poll-interval=200ms"]).await;
+    site.list(&[site.alertmanager.address()]);
+    wait_for_check(&tocsin, 1, &["is not among its Alertmanagers"]).await;
+    switch.assert_stopped(HEARTBEAT_PERIOD / 2).await;
+    let lost = async || {
+        let mut alerts = site.alertmanager.alerts().await.into_iter();
+        alerts.find(|alert| alert["labels"]["alertname"] == "ProtectionLost")
+    };
+    let alert = eventually("ProtectionLost", &lost).await;
+    let labels = &alert["labels"];
+    assert_eq!(
+        (labels["severity"].as_str(), labels["site"].as_str()),
+        (Some("warning"), Some("eu"))
+    );
+    let summary = alert["annotations"]["summary"].as_str().expect("a summary");
+    assert!(summary.starts_with("NOT PROTECTED  Prometheus: "), "{summary}");
+
+    tocsin.stop().await;
+    tocsin.start().await;
+    site.list(&[site.alertmanager.address(), tocsin.address()]);
+    switch.wait_for_beat().await;
+    eventually("its resolve", || async { lost().await.is_none().then_some(()) }).await;
+    assert_eq!([pages(&site.sink, "/fallback"), pages(&site.sink, "/alertmanager")], [[""; 0]; 2]);
 }
 
 #[tokio::test]
