@@ -23,6 +23,8 @@ mod rule_engine;
 mod settings;
 mod setup;
 mod task;
+#[cfg(test)]
+mod tests;
 mod verdict;
 
 pub use self::drill::{DrillError, DrillResult};

@@ -6,6 +6,7 @@ mod mistakes;
 mod modes;
 mod recipe;
 mod setup;
+mod truth;
 mod verdicts;
 
 use std::time::Duration;

@@ -1,0 +1,146 @@
+//! What the verdict remembers over hours, days and restarts.
+
+use super::model::{Labels, Route, Rule, Setup};
+use super::world::{MINUTE, World, rejected};
+use crate::model::{DeliveryOutcome, FailureReason};
+
+/// A drilled setup in which Alertmanager pages `oncall` for the one rule, `A`.
+fn protected() -> World {
+    let routes = [Route::to("oncall"), Route::to("backup")];
+    let labels = Labels { name: "A", severity: "critical", team: "db" };
+    let rule = Rule { labels, has_templated_severity: false, has_static_team: true };
+    let mut world = World::new(&Setup {
+        rules: vec![rule],
+        earlier: routes,
+        is_old: false,
+        naming: Some("pagers"),
+        is_misnamed: false,
+        must_page: None,
+        ..Setup::generate(0)
+    });
+    world.run(1);
+    world.drill();
+    assert_eq!(world.verdict().lines(), ["PROTECTED  If Alertmanager does not page, tocsin does."]);
+    world
+}
+
+#[track_caller]
+fn assert_shows(world: &mut World, is_protected: bool, part: &str) {
+    let verdict = world.verdict();
+    let lines = verdict.lines().join("\n");
+    assert!(verdict.protected == is_protected && lines.contains(part), "{lines}");
+}
+
+#[test]
+fn a_rejected_page_fails_the_check_until_the_backup_delivers() {
+    let mut world = protected();
+    world.backup_failure = Some(rejected());
+    world.fire_every_rule();
+    world.run(10);
+    let lapse = "Alertmanager has not notified oncall (webhook); tocsin cannot page backup either.";
+    assert_eq!(world.verdict().lapse.as_deref(), Some(lapse));
+    world.resolve_every_rule();
+    world.run(120);
+    assert_shows(&mut world, false, "backup (webhook) rejected its last request");
+    world.restart(MINUTE);
+    world.run(1);
+    assert_shows(&mut world, false, "401 Unauthorized");
+    assert!(!world.verdict().keeps_heartbeat());
+    world.backup_failure = None;
+    world.drill();
+    assert_shows(&mut world, true, "");
+}
+
+#[test]
+fn a_retryable_failure_fails_the_check_for_an_hour() {
+    let mut world = protected();
+    world.run(1);
+    let (error, reason) = ("502 Bad Gateway".to_owned(), FailureReason::ServerError);
+    world.backup_failure =
+        Some(DeliveryOutcome::Retry { error, reason, unconfirmed: false, after: None });
+    world.drill();
+    world.restart(MINUTE * 57);
+    world.run(2);
+    assert_shows(&mut world, false, "502 Bad Gateway");
+    world.run(1);
+    assert_shows(&mut world, true, "backup (webhook) failed its last request 1h ago: 502");
+}
+
+#[test]
+fn new_settings_need_a_drill_but_keep_the_heartbeat_even_if_the_clock_is_set_back() {
+    let mut world = protected();
+    world.now = world.now - MINUTE * 60;
+    world.drill();
+    assert_shows(&mut world, true, "");
+    world.now = world.now - MINUTE * 60;
+    world.key = "second";
+    assert_shows(&mut world, false, "has not delivered with its present settings");
+    assert!(world.verdict().keeps_heartbeat());
+    world.drill();
+    assert_shows(&mut world, true, "");
+}
+
+#[test]
+fn the_first_line_follows_what_the_fallback_sends() {
+    let mut world = protected();
+    world.fire_every_rule();
+    let mut seen = Vec::new();
+    for _ in 0..12 {
+        world.run(1);
+        let summary = world.verdict().summary;
+        assert_eq!(summary.ends_with("tocsin paged backup instead."), !world.paged.is_empty());
+        seen.push(summary);
+    }
+    assert!(seen[11].starts_with("Alertmanager has not notified oncall (webhook); "), "{seen:?}");
+
+    let mut world = protected();
+    world.reload_fallback(&Route::to("none"));
+    world.fire_every_rule();
+    world.run(12);
+    assert!(world.verdict().lapse.unwrap().ends_with("; tocsin has paged no one instead."));
+}
+
+#[test]
+fn a_missed_page_is_a_warning_until_the_pager_leaves_the_configuration() {
+    let mut world = protected();
+    world.fire_every_rule();
+    world.run(10);
+    world.verdict();
+    world.resolve_every_rule();
+    world.restart(MINUTE * 120);
+    world.verdict();
+    world.run(1);
+    assert_shows(&mut world, true, "oncall (webhook) missed a page 2h ago");
+    world.rename_alertmanager_receiver("oncall", "sre");
+    world.run(1);
+    assert!(world.verdict().pagers.iter().all(|pager| pager.missed_at.is_none()));
+    world.reload_alertmanager(&Route::to("oncall"));
+    world.run(1);
+    assert_eq!(world.verdict().lines().len(), 1);
+}
+
+#[test]
+fn a_page_that_is_silenced_for_over_a_day_is_a_warning() {
+    let mut world = protected();
+    world.alertmanager.silences_all = true;
+    world.fire_every_rule();
+    world.run(10);
+    world.verdict();
+    world.run(23 * 60);
+    assert_eq!(world.verdict().lines().len(), 1);
+    world.run(61);
+    assert_shows(&mut world, true, "for over a day, so no one is paged: A");
+}
+
+#[test]
+fn a_lone_alertmanager_that_keeps_restarting_is_a_warning_for_an_hour() {
+    let mut world = protected();
+    for _ in 0..2 {
+        assert_eq!(world.verdict().lines().len(), 1);
+        world.alertmanager.started_at = world.now;
+        world.run(5);
+    }
+    assert_shows(&mut world, true, "has started 3 times within an hour");
+    world.run(60);
+    assert_eq!(world.verdict().lines().len(), 1);
+}

@@ -1,0 +1,96 @@
+//! Checks the verdict against the truth: takes the verdict of a seeded setup, then breaks the pager,
+//! fires every rule, and sees what reaches the backup.
+
+use std::ops::Range;
+
+use super::model::{Backup, Setup, doubts};
+use super::world::{MINUTE, World, rejected};
+
+/// The deadline is 7m30s. A read and the fallback's `group_wait` follow it.
+const MINUTES_TO_PAGE: u32 = 11;
+
+#[derive(Debug, Default)]
+struct Tally {
+    protected: usize,
+    /// The pages that the protected runs had to deliver.
+    pages: usize,
+    unprotected: usize,
+    /// The seeds that are NOT PROTECTED although nothing is wrong with them.
+    without_cause: Vec<u64>,
+}
+
+/// Runs the setup's history up to the verdict.
+fn drift(setup: &Setup) -> World {
+    let mut world = World::new(setup);
+    world.run(1);
+    if setup.backup != Backup::Untried {
+        world.drill();
+    }
+    world.run(1);
+    if setup.backup != Backup::Drilled {
+        world.backup_failure = Some(rejected());
+    }
+    match setup.backup {
+        Backup::Revoked => world.drill(),
+        Backup::Rekeyed => world.key = "second",
+        Backup::Drilled | Backup::Untried => {}
+    }
+    world.reload_alertmanager(&setup.alertmanager);
+    world.reload_fallback(&setup.fallback);
+    if setup.restarts {
+        world.restart(MINUTE * 120);
+    }
+    world.run(1);
+    world
+}
+
+fn run(seed: u64, tally: &mut Tally) {
+    let setup = Setup::generate(seed);
+    let mut world = drift(&setup);
+    let verdict = world.verdict();
+    if !verdict.protected {
+        tally.unprotected += 1;
+        if setup.flaw().is_none() {
+            tally.without_cause.push(seed);
+        }
+        return;
+    }
+    let lines = verdict.lines().join("\n");
+    let promised = setup.promised(|name| doubts(&lines, name));
+    world.alertmanager.is_up = !setup.has_outage;
+    world.fire_every_rule();
+    world.run(MINUTES_TO_PAGE);
+    let lost = Vec::from_iter(promised.iter().filter(|name| !world.paged.contains(**name)));
+    assert!(
+        lost.is_empty(),
+        "seed {seed} lost {lost:?}\n{lines}\n{:?}\n{:?}\nAlertmanager:\n{}Fallback:\n{}",
+        setup.flags(),
+        setup.rules,
+        setup.alertmanager.yaml("", ""),
+        setup.fallback.yaml("", ""),
+    );
+    tally.protected += 1;
+    tally.pages += promised.len();
+}
+
+fn check(seeds: Range<u64>) {
+    let mut tally = Tally::default();
+    for seed in seeds {
+        run(seed, &mut tally);
+    }
+    println!("{tally:?}");
+    assert!(tally.protected * 2 >= tally.unprotected, "under a third is protected: {tally:?}");
+    assert!(tally.pages >= tally.protected, "too few pages were at stake: {tally:?}");
+    assert!(tally.without_cause.len() * 20 < tally.unprotected, "{tally:?}");
+}
+
+#[test]
+fn a_protected_setup_loses_no_page() {
+    check(0..300);
+}
+
+#[test]
+#[ignore = "long"]
+fn long_a_protected_setup_loses_no_page() {
+    check(0..10_000);
+}

@@ -1,0 +1,124 @@
+//! Checks the verdict against the truth, with real programs. The unit tests of the check run the same
+//! setups in virtual time.
+
+#[path = "../../../src/daemon/check/tests/model.rs"]
+mod model;
+
+use std::time::Duration;
+
+use self::model::{Backup, Route, Setup};
+use super::{Site, pages};
+use crate::harness::{Api, Release, Reply, Sink, Tocsin, eventually, eventually_within};
+
+fn config(routes: &Route, sink: &Sink) -> String {
+    routes.yaml(&format!("http://{}", sink.address()), "group_wait: 0s, group_interval: 1s,")
+}
+
+fn rules(setup: &Setup, is_firing: bool) -> String {
+    let mut rules = vec!["{alert: Watchdog, expr: vector(1)}".to_owned()];
+    for rule in &setup.rules {
+        let labels = rule.written().into_iter().map(|(name, value)| format!("{name}: '{value}'"));
+        rules.push(format!(
+            r#"{{alert: {}, expr: 'label_replace(vector({}) > 0, "team", "{}", "", "")', labels: {{{}}}}}"#,
+            rule.labels.name,
+            u8::from(is_firing),
+            rule.labels.team,
+            labels.collect::<Vec<_>>().join(", "),
+        ));
+    }
+    format!("groups: [{{name: all, rules: [{}]}}]", rules.join(", "))
+}
+
+/// Runs the setup's history up to the verdict.
+async fn drift(setup: &Setup) -> (Site, Tocsin) {
+    let sink = Sink::start().await;
+    let [alertmanager, fallback] = setup.earlier.each_ref().map(|routes| config(routes, &sink));
+    let release = if setup.is_old { Release::Oldest } else { Release::Newest };
+    let site = Site::start_with(sink, release, &alertmanager, &rules(setup, false)).await;
+    let flags = setup.flags();
+    let mut tocsin =
+        site.listed_with(&fallback, &Vec::from_iter(flags.iter().map(String::as_str))).await;
+    let drill = ["check", "--drill", "--receiver=backup"];
+    if setup.backup != Backup::Untried {
+        tocsin.command(&drill).await;
+    }
+    if setup.backup != Backup::Drilled {
+        site.sink.set_reply_at("/backup", Reply::Status(401));
+    }
+    if setup.backup == Backup::Revoked {
+        tocsin.command(&drill).await;
+    }
+    let mut fallback = config(&setup.fallback, &site.sink);
+    if setup.backup == Backup::Rekeyed {
+        fallback = fallback.replace("/backup'", "/backup?key=second'");
+    }
+    tocsin.set_config(&fallback);
+    assert_eq!(tocsin.reload().await.0, 200);
+    site.alertmanager.set_config(&config(&setup.alertmanager, &site.sink));
+    assert_eq!(Api::new(site.alertmanager.port()).reload().await.0, 200);
+    if setup.restarts {
+        tocsin.stop().await;
+        tocsin.start().await;
+    }
+    (site, tocsin)
+}
+
+/// The output of `tocsin check`, once tocsin has read everything since the drift.
+async fn settled_check(tocsin: &Tocsin) -> String {
+    let read_at =
+        async || tocsin.json("/api/v1/queues").await["data"]["confirmation"]["readAt"].clone();
+    for _ in 0..2 {
+        let before = read_at().await;
+        eventually("a round", || async { (read_at().await != before).then_some(()) }).await;
+    }
+    eventually("the links that need no drill", || async {
+        let printed = tocsin.printed(&["check"]).await;
+        let parts = ["✓ Prometheus", "1 of 1 accept alerts", "logs are readable"];
+        parts.iter().all(|part| printed.contains(part)).then_some(printed)
+    })
+    .await
+}
+
+/// Returns true if the setup is PROTECTED. Panics if it then loses a page.
+async fn is_protected(seed: u64, setup: &Setup) -> bool {
+    let (mut site, tocsin) = drift(setup).await;
+    let printed = settled_check(&tocsin).await;
+    println!("seed {seed}: {}", printed.lines().next().unwrap_or_default());
+    if !printed.starts_with("PROTECTED") {
+        return false;
+    }
+    let promised = setup.promised(|name| model::doubts(&printed, name));
+    for pager in ["/oncall", "/dba", "/chat"] {
+        site.sink.set_reply_at(pager, Reply::Status(403));
+    }
+    if setup.has_outage {
+        site.alertmanager.kill().await;
+    }
+    site.prometheus.set_rules(&rules(setup, true)).await;
+    let what = format!("seed {seed}: pages for {promised:?}, after\n{printed}");
+    eventually_within(Duration::from_mins(2), &what, || async {
+        let paged = pages(&site.sink, "/backup");
+        promised.iter().all(|name| paged.contains(&format!("+{name}"))).then_some(())
+    })
+    .await;
+    true
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_a_protected_setup_loses_no_page() {
+    let (mut protected, mut unprotected, mut without_cause) = (0, 0, Vec::new());
+    for seed in 0..50 {
+        let setup = Setup::generate(seed);
+        if is_protected(seed, &setup).await {
+            protected += 1;
+        } else {
+            unprotected += 1;
+            if setup.flaw().is_none() {
+                without_cause.push(seed);
+            }
+        }
+    }
+    println!("{protected} protected, {unprotected} not, without a cause: {without_cause:?}");
+    assert!(protected * 2 >= unprotected && without_cause.len() * 20 < unprotected);
+}
