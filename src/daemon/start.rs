@@ -135,7 +135,8 @@ impl Daemon {
         let manager = handle.manager.clone();
         let forwarding = tokio::spawn(async move { manager.run(parts.targets).await });
         let (engine, prepared) = (handle.engine.clone(), handle.prepared.clone());
-        let tests = ReceiverTests::start(&options.storage_path, engine, prepared).await?;
+        let drilled = Arc::clone(&handle.check.drilled);
+        let tests = ReceiverTests::start(&options.storage_path, engine, prepared, drilled).await?;
         background.push(spawn(parts.check.run(Arc::clone(&handle))));
         Ok(Self {
             handle,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use super::receivers::routed;
@@ -79,6 +80,7 @@ impl Handle {
                 labels: test.map(|test| test.labels.clone()).unwrap_or_default(),
                 engine: self.engine.clone(),
                 metrics: Arc::clone(&metrics),
+                drilled: Arc::clone(&self.check.drilled),
             };
             tests.spawn(test.run(RESOLVE_DELAY.min(self.check.poll_interval)));
         }
@@ -96,6 +98,7 @@ struct Test {
     labels: LabelSet,
     engine: EngineHandle,
     metrics: Arc<Metrics>,
+    drilled: Arc<Notify>,
 }
 
 impl Test {
@@ -132,6 +135,7 @@ impl Test {
         if counts {
             let tested = Box::new(TestResult { notification, outcome, receipt });
             self.engine.update_receivers(ReceiverUpdate::Tested(tested)).await;
+            self.drilled.notify_one();
         }
         (result, may_have_arrived)
     }

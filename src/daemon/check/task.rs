@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus::{IntGauge, Registry};
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{Notify, Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
@@ -31,6 +31,8 @@ pub(crate) struct CheckHandle {
     gauge: IntGauge,
     /// Held by the drill that is running.
     pub(super) drill: Arc<Semaphore>,
+    /// Notified when the engine has a result of a drill, so that it is stored.
+    pub(crate) drilled: Arc<Notify>,
     /// `--prometheus.poll-interval`
     pub(super) poll_interval: Duration,
 }
@@ -86,6 +88,7 @@ impl CheckTask {
             requests: sender,
             gauge: gauges.with_label_values(&[is_expected.to_string()]),
             drill: Arc::new(Semaphore::new(1)),
+            drilled: Arc::default(),
             poll_interval: options.prometheus_interval,
         };
         let heartbeat = Heartbeat::new(options)?;

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
@@ -61,11 +61,13 @@ pub(super) struct ReceiverTests {
 }
 
 impl ReceiverTests {
-    /// Restores the stored results and starts the task.
+    /// Restores the stored results and starts the task. It saves them at once when `drilled` is
+    /// notified.
     pub(super) async fn start(
         storage: &Path,
         engine: EngineHandle,
         mut prepared: watch::Receiver<Arc<PreparedDelivery>>,
+        drilled: Arc<Notify>,
     ) -> anyhow::Result<Self> {
         let (file, state) = StateFile::open(storage).await;
         let config = Arc::clone(&prepared.borrow_and_update());
@@ -81,7 +83,7 @@ impl ReceiverTests {
         };
         tester.restore().await;
         let stopping = CancellationToken::new();
-        let task = tokio::spawn(tester.run(prepared, stopping.clone()));
+        let task = tokio::spawn(tester.run(prepared, drilled, stopping.clone()));
         Ok(Self { stopping, task })
     }
 
@@ -118,6 +120,7 @@ impl Tester {
     async fn run(
         mut self,
         mut prepared: watch::Receiver<Arc<PreparedDelivery>>,
+        drilled: Arc<Notify>,
         stopping: CancellationToken,
     ) {
         let [mut polls, mut reviews] = [POLL_INTERVAL, REVIEW_INTERVAL].map(|period| {
@@ -135,6 +138,7 @@ impl Tester {
                     self.state.tests.reloaded(|name| self.integrations.contains_key(name));
                 }
                 _ = polls.tick() => self.send_due().await,
+                () = drilled.notified() => self.review().await,
                 _ = reviews.tick() => self.review().await,
             }
         }
