@@ -230,11 +230,6 @@ impl Observation {
     pub(crate) fn relabels_per_entry(&self) -> bool {
         self.settings.relabels_per_entry()
     }
-
-    /// Returns true while its `RuleEngineSilent` fires.
-    pub(crate) fn is_silent(&self) -> bool {
-        self.state.raised.is_some()
-    }
 }
 
 #[cfg(test)]
