@@ -81,4 +81,5 @@ receivers.stop();
 
 console.log('Passed:', passed);
 if (failed.length) console.log(`${failed.length} failed`);
-process.exitCode = failed.length || !Object.keys(passed).length ? 1 : 0;
+// A failed test may leave its tocsin running, which would keep this process alive.
+process.exit(failed.length || !Object.keys(passed).length ? 1 : 0);
