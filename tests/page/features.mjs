@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import { newPage } from './browser.mjs';
 import { axeFaults, layoutFaults } from './pictures.mjs';
 import { reportTests } from './report.mjs';
+import { stripTests } from './strips.mjs';
 import { startTocsin } from './tocsin.mjs';
 
 const WIDTHS = {
@@ -568,7 +569,7 @@ async function run(test, browser, width, folder) {
 }
 
 export async function testFeatures(browser, folder, report) {
-  for (const [name, test] of Object.entries({ ...tests, ...reportTests }))
+  for (const [name, test] of Object.entries({ ...tests, ...reportTests, ...stripTests }))
     for (const width of Object.keys(WIDTHS))
       await report(`feature: ${name} (${width})`, () => run(test, browser, width, folder));
 }

@@ -9,6 +9,7 @@ import { linkify } from './links.js';
 import { matchersFor, printMatchers } from './matchers.js';
 import { distance, labelList, nameList, plural, safeLink, waitingFor } from './parts.js';
 import { canAcknowledge, canSilence, forwardsOnly } from './settings.js';
+import { panelStrip } from './strip.js';
 import { clock, duration, now, toMs, zone } from './time.js';
 import { routeList, verdictBox } from './verdict.js';
 
@@ -74,6 +75,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
       ${links.map(([name, value]) => safeLink(value, linkName(name)))}${safeLink(generatorURL, 'Graph')}
     </div>
     ${description && html`<p class="description" dir="auto">${linkify(description)}</p>`}
+    ${panelStrip(alert.fingerprint)}
 
     <h3>Timeline${firings[0] && html`<small> · ${firingLength(firings[0], time)}</small>`}</h3>
     ${notes.map(note => html`<p class="faint">${note}</p>`)}

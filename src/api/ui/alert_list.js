@@ -10,7 +10,8 @@ import { parseMatchers } from './matchers.js';
 import { age, labelList, notificationList, number, plural } from './parts.js';
 import { differingFirst, differingLabel, ownLabels } from './row_labels.js';
 import { attempt, draw } from './screen.js';
-import { canAcknowledge, canSilence } from './settings.js';
+import { canAcknowledge, canSilence, hasHistory } from './settings.js';
+import { rowStrip } from './strip.js';
 
 export const DEFAULT_STATES = 'firing,acknowledged';
 
@@ -33,7 +34,8 @@ export function alertList(groups, isWaiting, address, feed) {
   return html`
     ${added > 0 && html`<button class="added" @click=${unfreeze}>Show ${plural(added, 'new group')}</button>`}
     <div class="group head" aria-hidden="true">
-      <span class="what">Alert</span><span class="age">Firing for</span><span class="notifications">Notified</span>
+      <span class="what">Alert</span>${hasHistory && html`<span class="day">Last 24 hours</span>`}
+      <span class="age">Firing for</span><span class="notifications">Notified</span>
     </div>
     <ol class="list groups" @pointermove=${freeze} @pointerleave=${unfreeze}>
       ${rows.map(group => keyed(group.key, groupRow(group, address, feed, sorted)))}
@@ -93,6 +95,7 @@ function groupRow(group, { view, params }, feed, sorted) {
         </p>
         ${canSilence && quickButtons(group, name, feed)}
       </div>
+      ${hasHistory && html`<span class="day">${rowStrip(group.key)}</span>`}
       <span class="age">${age(group.since)}</span>
       ${group.isGone && html`<span class="notifications">Resolved or filtered out</span>`}
       ${!group.isGone && notificationList(group.notifications)}
@@ -127,7 +130,7 @@ function quickButtons(group, name, feed) {
 }
 
 function memberList(group, address) {
-  const sorted = differingFirst(group.alerts.map(alert => alert.labels));
+  const sorted = differingFirst(group.alerts.map(alert => alert.labels), group.labels);
   return html`
     <ul class="members">
       ${group.alerts.map(alert => keyed(alert.fingerprint, memberRow(alert, address, sorted)))}

@@ -15,13 +15,14 @@ import { onDemand } from './on_demand.js';
 import { currentRow, followPanel } from './panel_focus.js';
 import { message } from './parts.js';
 import { attempt, draw, setPage, showToast, toast } from './screen.js';
-import { canAcknowledge, canSilence, forwardsOnly, hasHistory } from './settings.js';
+import { canAcknowledge, canSilence, confirms, forwardsOnly, hasHistory } from './settings.js';
 import { silenceForm } from './silence_form.js';
 import { silences } from './silences.js';
+import { followStrips } from './strip.js';
 import { clock, duration, now, zone } from './time.js';
 
 const ICON = new URL('icon.svg', import.meta.url).href;
-/** Where alerts are only forwarded, there are no routes. */
+/** Where alerts are only forwarded, there are no routes, unless the Alertmanagers' are read. */
 const VIEWS = {
   alerts,
   ack,
@@ -29,7 +30,7 @@ const VIEWS = {
   ...(hasHistory && { history: onDemand(async () => (await import('./history.js')).history) }),
   ...(hasHistory && { report: onDemand(async () => (await import('./report.js')).report) }),
   delivery: onDemand(async () => (await import('./delivery.js')).delivery),
-  ...(!forwardsOnly && { routes: onDemand(async () => (await import('./routes.js')).routes) }),
+  ...((!forwardsOnly || confirms) && { routes: onDemand(async () => (await import('./routes.js')).routes) }),
   ...(canSilence && { 'silences/new': silenceForm }),
   ...(canSilence && !forwardsOnly && { 'silences/edit': silenceForm }),
 };
@@ -68,6 +69,7 @@ let isAfterG = false;
 function page() {
   const view = currentView();
   const isAlertOpen = WITH_ALERT.includes(address.view) && address.params.has('alert');
+  followStrips(feed, address);
   document.title = `${view.title(feed)} · tocsin`;
   return html`
     <a class="skip" href="#main" @click=${skipToContent}>Skip to content</a>

@@ -16,6 +16,9 @@ import { message, waitingFor } from './parts.js';
  * @property {number} [interval] How often to poll, in milliseconds.
  */
 
+/** @type {Promise<unknown> | undefined} */
+let sharedStyles;
+
 /**
  * Returns a placeholder that turns into the view once it has loaded.
  * @param {() => Promise<View>} load
@@ -29,11 +32,21 @@ export function onDemand(load) {
     show: () => waitingFor({ error: undefined, isOffline: false }),
     enter: async () => {
       delete view.enter;
-      Object.assign(view, await load().catch(() => ({ title: () => 'Not loaded', show: loadError })));
+      sharedStyles ??= loadStyles('views.css');
+      const loaded = Promise.all([load(), sharedStyles]).then(([module]) => module);
+      Object.assign(view, await loaded.catch(() => ({ title: () => 'Not loaded', show: loadError })));
       askAgain();
     },
   };
   return view;
+}
+
+/** @param {string} name A style sheet in this folder. */
+export function loadStyles(name) {
+  const href = new URL(name, import.meta.url).href;
+  return new Promise((onload, onerror) => {
+    document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href, onload, onerror }));
+  });
 }
 
 /** Browsers never retry a failed import, so only a reload helps. */

@@ -13,6 +13,8 @@ const IDENTIFYING = [
   ...['persistentvolumeclaim', 'deployment', 'statefulset', 'daemonset', 'job_name', 'pod', 'container'],
   ...['node', 'hostname', 'host', 'instance', 'mountpoint', 'device', 'service'],
 ];
+/** If an exporter runs as a pod, these name the exporter and not what it reports on. */
+const OF_THE_TARGET = ['pod', 'container', 'service'];
 /** A row shows these in another way. */
 const SHOWN_ELSEWHERE = ['alertname', 'severity'];
 const MAX_VALUES = 3;
@@ -20,11 +22,13 @@ const MAX_NAMES = 10;
 
 /**
  * Returns a function that sorts the labels of a listed alert. `alertname` comes first, then the labels with the most
- * different values among the alerts of that name, then those that usually name an object, then the rarest.
+ * different values among the alerts of that name, then those that usually name an object, then the rarest. An exporter's own
+ * come last.
  * @param {Labels[]} listed
+ * @param {Labels} [common] The labels that they share, if `listed` omits them.
  * @returns {(labels: Labels) => [string, string][]}
  */
-export function differingFirst(listed) {
+export function differingFirst(listed, common = {}) {
   /** @type {Map<string, Set<string>>} */
   const values = new Map();
   /** @type {Map<string, number>} */
@@ -41,14 +45,18 @@ export function differingFirst(listed) {
   const frequency = pair => uses.get(pair) ?? 0;
   /** @param {string} name */
   const rank = name => IDENTIFYING.indexOf(name) + 1 || IDENTIFYING.length + 1;
-  return labels =>
-    Object.entries(labels).sort(
+  return labels => {
+    const { job = '', pod = '' } = { ...common, ...labels };
+    const ignored = job.endsWith('exporter') && pod.includes(job) ? OF_THE_TARGET : [];
+    return Object.entries(labels).sort(
       ([left], [right]) =>
         Number(right === 'alertname') - Number(left === 'alertname') ||
+        Number(ignored.includes(left)) - Number(ignored.includes(right)) ||
         variety(`${labels.alertname}\0${right}`) - variety(`${labels.alertname}\0${left}`) ||
         rank(left) - rank(right) ||
         frequency(`${left}\0${labels[left]}`) - frequency(`${right}\0${labels[right]}`),
     );
+  };
 }
 
 /**
@@ -61,11 +69,11 @@ export function ownLabels(labels) {
 
 /**
  * Summarizes the label in which a group's alerts differ most, as in `pod=a, b, c, …`.
- * @param {{ count: number, alerts: { labels: Labels }[] }} group Its alerts have only the labels that differ.
+ * @param {{ count: number, labels: Labels, alerts: { labels: Labels }[] }} group Its alerts have only the labels that differ.
  */
-export function differingLabel({ count, alerts }) {
+export function differingLabel({ count, labels: common, alerts }) {
   const listed = alerts.map(({ labels }) => Object.fromEntries(ownLabels(Object.entries(labels))));
-  const [name] = differingFirst(listed)(Object.assign({}, ...listed))[0] ?? [];
+  const [name] = differingFirst(listed, common)(Object.assign({}, ...listed))[0] ?? [];
   if (!name) return null;
   const values = [...new Set(alerts.map(alert => alert.labels[name]).filter(Boolean))];
   values.sort((left, right) => left.localeCompare(right, 'en', { numeric: true }));

@@ -5,6 +5,9 @@ const settings = document.documentElement.dataset.settings.split(' ');
 /** There is no `alertmanager.yml`: alerts are only forwarded, and silences have no effect here. */
 export const forwardsOnly = settings.includes('forwards-only');
 
+/** Whether the server reads the Alertmanagers' routes and notification logs. */
+export const confirms = settings.includes('confirms');
+
 /** Whether the server keeps a history (`--history.enabled`). */
 export const hasHistory = settings.includes('history');
 
