@@ -20,7 +20,7 @@ export const routes = {
   show: (feed, { params }) => {
     const answer = feed.get('routes');
     if (!answer.data) return waitingFor(answer);
-    const { tree, matched } = answer.data;
+    const { tree, matched, notifies, alertmanagers = [] } = answer.data;
     const type = event => replaceLink(linkTo('routes', params, { filter: event.target.value }));
     return html`
       <div class="title"><h1>Routes</h1></div>
@@ -29,16 +29,34 @@ export const routes = {
         <input type="search" class="mono" spellcheck="false" placeholder='severity="critical" team="payments"'
           .value=${params.get('filter') ?? ''} @input=${type} />
       </label>
-      <table class="tree">
-        <thead>
-          <tr><th>Matchers</th><th>Receiver</th><th>Group by</th><th>Group wait</th><th>Group interval</th><th>Repeat interval</th></tr>
-        </thead>
-        <tbody>${routeRows(tree, matched, 0)}</tbody>
-      </table>
-      ${!isReadOnly && trialSection()}
+      ${alertmanagers.map((one, index) => routeTable(alertmanagerTitle(index, alertmanagers.length), one))}
+      ${tree && routeTable(ownTitle(notifies, alertmanagers), { tree, matched })}
+      ${notifies === 'fallback' && !alertmanagers.length && html`<p class="faint">tocsin has not read Alertmanager's routes.</p>`}
+      ${tree && !isReadOnly && trialSection()}
     `;
   },
 };
+
+function alertmanagerTitle(index, count) {
+  return count > 1 ? `Alertmanager (configuration ${index + 1} of ${count})` : 'Alertmanager';
+}
+
+function ownTitle(notifies, alertmanagers) {
+  if (notifies === 'fallback') return "tocsin's fallback, used only when Alertmanager fails";
+  return alertmanagers.length > 0 && 'tocsin';
+}
+
+function routeTable(title, { tree, matched }) {
+  return html`
+    ${title && html`<h2 class="section">${title}</h2>`}
+    <table class="tree">
+      <thead>
+        <tr><th>Matchers</th><th>Receiver</th><th>Group by</th><th>Group wait</th><th>Group interval</th><th>Repeat interval</th></tr>
+      </thead>
+      <tbody>${routeRows(tree, matched, 0)}</tbody>
+    </table>
+  `;
+}
 
 function routeRows(route, matched, depth) {
   const isMatched = matched.includes(route.id);
@@ -52,6 +70,7 @@ function routeRows(route, matched, depth) {
       </td>
       <td>
         ${isMatched && icon('notified', 'Matched')}<b>${route.receiver}</b>
+        ${route.pager && html`<small>${icon('alerts')}pager</small>`}
         ${route.muteTimeIntervals.map(muted)}${route.activeTimeIntervals.map(active)}
       </td>
       <td>${route.groupBy.join(', ')}</td>

@@ -5,7 +5,7 @@ import { icon } from './icons.js';
 import { printMatchers } from './matchers.js';
 import { message, nameList, number, plural, waitingFor } from './parts.js';
 import { alertNames, differingFirst, leadingSummary, ownLabels, plainLabels } from './row_labels.js';
-import { forwardsOnly, hasHistory } from './settings.js';
+import { confirms, forwardsOnly, hasHistory } from './settings.js';
 import { clock, now } from './time.js';
 
 const HOUR = 3_600_000;
@@ -17,7 +17,7 @@ export function previewRequests(matchers) {
   const filter = encodeURIComponent(printMatchers(matchers));
   return {
     preview: `api/v1/preview/silence?filter=${filter}`,
-    ...(hasHistory && !forwardsOnly && matchers.length > 0 && { lastWeek: `api/v1/history?${notificationsOf(matchers)}` }),
+    ...(hasHistory && (confirms || !forwardsOnly) && matchers.length > 0 && { lastWeek: `api/v1/history?${notificationsOf(matchers)}` }),
   };
 }
 
@@ -58,14 +58,16 @@ function alertRow({ summary, severity, labels }, sorted) {
 function notificationsOf(matchers) {
   // To the hour: the question stays the same while somebody types.
   const since = new Date(Math.floor((now() - WEEK) / HOUR) * HOUR).toISOString();
-  return new URLSearchParams({ filter: printMatchers(matchers), outcome: 'notified', since });
+  return new URLSearchParams({ filter: printMatchers(matchers), outcome: 'notified,alertmanager_notified', since });
 }
 
 /** Whoever silences too much sees here what they would have missed. */
 function lastWeek({ data }, matchers) {
   if (!data) return null;
-  const { notified = 0 } = data.counts;
-  if (!notified) return html`<p class="faint">No notifications for matching alerts in the last 7 days.</p>`;
+  const notified = (data.counts.notified ?? 0) + (data.counts.alertmanager_notified ?? 0);
+  // Without confirmation, what the Alertmanagers sent is unknown.
+  const none = confirms ? 'No notifications' : 'tocsin sent no notifications';
+  if (!notified) return html`<p class="faint">${none} for matching alerts in the last 7 days.</p>`;
   const shown = data.events.slice(0, NOTIFICATIONS_SHOWN);
   const link = html`<a href="#/history?${notificationsOf(matchers)}">Show all notifications</a>`;
   return html`

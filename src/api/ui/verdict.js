@@ -65,7 +65,7 @@ export function verdictBox({ kind, label, summary, details, fallback, until, sil
  */
 export function routeList(routes, filter, upstream = []) {
   const link = `#/routes?filter=${filter}`;
-  const first = upstream.map(({ path, receiver }) => html`<li>${steps(path)} → ${receiver} <span class="faint">in Alertmanager</span></li>`);
+  const first = upstream.map(({ path, receiver }) => html`<li><a href=${link}>${steps(path)}</a> → ${receiver} <span class="faint">in Alertmanager</span></li>`);
   const items = routes.slice(0, MAX_ROUTES).map(({ path, receiver, fallback, file, line }) => {
     const note = fallback && html` <span class="faint">in the fallback</span>`;
     return html`<li title=${line ? `${file}:${line}` : null}><a href=${link}>${steps(path)}</a> → ${receiver}${note}</li>`;
