@@ -45,6 +45,7 @@ function busyWeek(real) {
       { ...problem, kind: 'undelivered', at: at(2), alertname: 'PostgresDown', alerts: 2, delaySeconds: null, error: '400 Bad Request' },
       { ...problem, kind: 'late', at: at(4.3), alertname: 'DiskFull', delaySeconds: 312, error: '503 Service Unavailable' },
     ],
+    outages: [{ alertmanager: 'http://am-0:9093', since: at(3), until: at(2.875), ongoing: false, error: 'connection refused' }],
     more: { ...real.more, alerts: 4 },
   };
 }
@@ -67,6 +68,16 @@ export const reportTests = {
     await card(page, 'Late or not delivered').getByText('payments/webhook[1]').waitFor();
     await page.getByRole('img', { name: /The busiest hour starts at/ }).waitFor();
     await picture('report', { fullPage: true });
+    assert.equal(await page.locator('.report > section').first().getAttribute('aria-label'), 'Late or not delivered');
+
+    await page.getByLabel('Labels').fill('team=payments');
+    await page.keyboard.press('Enter');
+    await tile(page, 'Pages').getByText('1', { exact: true }).waitFor();
+    await page.getByRole('link', { name: 'Clear filters' }).click();
+    await page.getByLabel('Receiver', { exact: true }).fill('oncall');
+    await page.keyboard.press('Enter');
+    await tile(page, 'Pages').getByText('2', { exact: true }).waitFor();
+    await page.getByRole('link', { name: 'Clear filters' }).click();
 
     await page.getByRole('button', { name: '30d' }).click();
     await page.getByText('Previous 30d').waitFor();
@@ -85,6 +96,7 @@ export const reportTests = {
     await page.goto(`${tocsin.url}#/report`);
     assert.equal(await words(tile(page, 'Pages')), 'Pages 88 Up from 60');
     assert.equal(await words(tile(page, 'Acknowledged')), 'Acknowledged 9 Previously unknown');
+    await card(page, 'Alertmanager outages').getByText(/Down for 3h/).waitFor();
     await page.getByRole('img', { name: 'The busiest hour starts at 10:00, with 12 pages.' }).waitFor();
     const sizes = (bars, side) => bars.evaluateAll((all, side) => all.map(bar => bar.getBBox()[side]), side);
     const [oncall, before] = await sizes(card(page, 'Pages by receiver').locator('rect'), 'width');

@@ -3,7 +3,8 @@
 import { html } from './html.js';
 import { linkTo, openLink, replaceLink } from './address.js';
 import { icon } from './icons.js';
-import { matchersFor, printMatchers } from './matchers.js';
+import { asMeant, matchersFor, parseMatchers, printMatchers } from './matchers.js';
+import { loadStyles } from './on_demand.js';
 import { number, plural, waitingFor } from './parts.js';
 import { barTable, figure, hourChart } from './report_charts.js';
 import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
@@ -26,10 +27,14 @@ import { timeField } from './time_field.js';
  * @property {string | null} error
  * @property {boolean} mayHaveArrived
  * @property {string[]} pagedInstead
+ * @property {boolean} [pager] False if pagers are named and this integration is not one.
  *
  * @typedef {{ kind: string, alertname: string, firings: number, lastAt: string }} Unnotified
+ * @typedef {{ alertmanager: string, since: string, until: string | null, ongoing: boolean, error: string }} Outage
  *
  * @typedef {object} Report
+ * @property {Pick<Report, 'totals' | 'hours' | 'receivers' | 'alerts' | 'more'>} [paging] Only the pagers and the fallback.
+ * @property {Outage[]} [outages]
  * @property {string} since
  * @property {string} until
  * @property {string} timeZone
@@ -50,12 +55,14 @@ const DAY = 24 * HOUR;
 const WEEK_DAYS = 7;
 const PERIODS = [1, WEEK_DAYS, 14, 30];
 const UNNAMED = 'Unnamed alert';
+const FILTERS = ['filter', 'receiver'];
 
 /** @param {number} value */
 const seconds = value => duration(value * 1000);
 /** @type {{ field: string, name: string, hint?: string, tone?: string, format?: (value: number) => string }[]} */
 const TOTALS = [
   { field: 'pages', name: 'Pages', hint: 'Delivered notifications of firing alerts, including repeats' },
+  { field: 'notifications', name: 'All notifications', hint: 'Pages, and notifications to receivers that are not pagers' },
   { field: 'undelivered', name: 'Not delivered', tone: 'bad' },
   { field: 'late', name: 'Late', hint: 'First pages that were over 1m late', tone: 'late' },
   { field: 'escalations', name: 'Escalations' },
@@ -67,10 +74,13 @@ const TOTALS = [
 ];
 
 // The view counts as loaded only with its style sheet.
-await new Promise((onload, onerror) => {
-  const href = new URL('report.css', import.meta.url).href;
-  document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href, onload, onerror }));
-});
+await loadStyles('report.css');
+
+/**
+ * What has been typed into the filters and not yet applied.
+ * @type {Record<string, string>}
+ */
+let typed = {};
 
 /** @type {import('./on_demand.js').View} */
 export const report = {
@@ -80,17 +90,22 @@ export const report = {
 
   requests: ({ params }) => {
     const { days, until } = periodOf(params);
-    const query = new URLSearchParams({ tz: zone.name });
+    const query = new URLSearchParams({ tz: zone.name, ...filtersOf(params) });
     if (until) query.set('until', iso(until));
     if (days !== WEEK_DAYS) query.set('since', iso((until ?? now()) - days * DAY));
     return { report: `api/v1/report?${query}` };
+  },
+
+  enter: () => {
+    typed = {};
   },
 
   show: (feed, { params }) => {
     const response = feed.get('report');
     return html`
       <div class="title"><h1>Report</h1>${periodFields(params)}</div>
-      ${response.data ? content(response.data, response.isWaiting) : waitingFor(response)}
+      ${filterFields(params)}
+      ${response.data ? content(response.data, response.isWaiting, params) : waitingFor(response)}
     `;
   },
 };
@@ -99,6 +114,38 @@ export const report = {
 function periodOf(params) {
   const days = PERIODS.find(days => String(days) === params.get('days')) ?? WEEK_DAYS;
   return { days, until: toMs(params.get('until')) || undefined };
+}
+
+/** @param {URLSearchParams} params */
+function filtersOf(params) {
+  return Object.fromEntries([...params].filter(([name]) => FILTERS.includes(name)));
+}
+
+/** @param {URLSearchParams} params */
+function filterFields(params) {
+  /** @param {string} name */
+  const value = name => typed[name] ?? params.get(name) ?? '';
+  /** @param {Event & { target: HTMLInputElement }} event */
+  const type = ({ target }) => {
+    typed[target.name] = target.value;
+  };
+  /** @param {Event} event */
+  const apply = event => {
+    event.preventDefault();
+    // The server explains what is wrong with text that has no matcher.
+    const filter = printMatchers(parseMatchers(asMeant(value('filter')))) || value('filter').trim();
+    openLink(linkTo('report', params, { filter, receiver: value('receiver').trim() }));
+  };
+  const isFiltered = FILTERS.some(name => params.has(name));
+  return html`
+    <form class="report-filters" role="search" @submit=${apply}>
+      <input type="search" name="filter" class="mono" aria-label="Labels" placeholder='team="payments"' spellcheck="false"
+        .value=${value('filter')} @input=${type} />
+      <input name="receiver" aria-label="Receiver" placeholder="Receiver" spellcheck="false" .value=${value('receiver')} @input=${type} />
+      <button>Filter</button>
+      ${isFiltered && html`<a href=${linkTo('report', params, { filter: null, receiver: null })}>Clear filters</a>`}
+    </form>
+  `;
 }
 
 /** @param {number} time */
@@ -137,16 +184,20 @@ function periodFields(params) {
 /**
  * @param {Report} data
  * @param {boolean} isWaiting
+ * @param {URLSearchParams} params
  */
-function content(data, isWaiting) {
-  const { since, until, totals, more } = data;
+function content(data, isWaiting, params) {
+  const { since, until, paging } = data;
+  const { hours, ...paged } = paging ?? data;
+  const totals = paging ? { ...data.totals, pages: paging.totals.pages, notifications: data.totals.pages } : data.totals;
+  const more = { ...data.more, ...paged.more };
   /** @param {Record<string, string>} filters */
-  const history = filters => linkTo('history', new URLSearchParams({ since, at: until, ...filters }));
-  const receivers = data.receivers.map(({ name, pages }) => ({
+  const history = filters => linkTo('history', new URLSearchParams({ since, at: until, ...filtersOf(params), ...filters }));
+  const receivers = paged.receivers.map(({ name, pages }) => ({
     name: html`<a href=${history({ receiver: name })}>${name}</a>`,
     pair: pages,
   }));
-  const alerts = data.alerts.map(({ name, pages }) => ({
+  const alerts = paged.alerts.map(({ name, pages }) => ({
     name: html`<a href=${history(filterFor({ alertname: name }))}>${name || UNNAMED}</a>`,
     pair: pages,
   }));
@@ -162,8 +213,7 @@ function content(data, isWaiting) {
     name: html`${from} → ${to} <small>${when}</small>`,
     pair: count,
   }));
-  const hasHours = data.hours.some(({ current, previous }) => current || previous);
-  const problems = data.problems.length > 0 && html`<ol>${data.problems.map(problemRow)}</ol>`;
+  const hasHours = hours.some(({ current, previous }) => current || previous);
   return html`
     <div class="report" aria-busy=${isWaiting}>
       <p class="legend">
@@ -171,17 +221,42 @@ function content(data, isWaiting) {
         <span class="previous">Previous ${duration(toMs(until) - toMs(since), 1)}</span>
       </p>
       ${data.notes.map(note => html`<p class="caution">${icon('info')}${note}</p>`)}
+      ${failures(data)}
       <dl class="totals">${TOTALS.map(total => tile(total, totals))}</dl>
-      ${card(`Pages by hour of day (${data.timeZone})`, hasHours && hourChart(data.hours), totals.pages)}
+      ${card(`Pages by hour of day (${data.timeZone})`, hasHours && hourChart(hours), totals.pages)}
       <div class="pair">
         ${card('Alerts that paged most', alerts.length > 0 && barTable('Alert', 'Pages', alerts), totals.pages, more.alerts)}
         ${card('Flapping alerts', flapping.length > 0 && barTable('Alert', 'Flaps', flapping), totals.flaps, more.flapping)}
         ${card('Pages by receiver', receivers.length > 0 && barTable('Receiver', 'Pages', receivers), totals.pages, more.receivers)}
         ${card('Escalations', escalations.length > 0 && barTable('Rule', 'Count', escalations), totals.escalations, more.escalations)}
       </div>
-      ${card('Late or not delivered', problems, totals.undelivered, more.problems)}
-      ${data.unnotified.length > 0 && card('No page seen', html`<ol>${data.unnotified.map(unnotifiedRow)}</ol>`, totals.pages, more.unnotified)}
     </div>
+  `;
+}
+
+/**
+ * What was not delivered, which a review starts with.
+ * @param {Report} data
+ */
+function failures({ problems, unnotified, outages = [], totals, more }) {
+  const problemList = problems.length > 0 && html`<ol>${problems.map(problemRow)}</ol>`;
+  return html`
+    ${card('Late or not delivered', problemList, totals.undelivered, more.problems)}
+    ${unnotified.length > 0 && card('No page seen', html`<ol>${unnotified.map(unnotifiedRow)}</ol>`, totals.pages, more.unnotified)}
+    ${outages.length > 0 && card('Alertmanager outages', html`<ol>${outages.map(outageRow)}</ol>`, totals.pages, more.outages)}
+  `;
+}
+
+/** @param {Outage} outage */
+function outageRow({ alertmanager, since, until, ongoing, error }) {
+  const open = ongoing ? 'Still down' : 'Down until it left discovery';
+  return html`
+    <li>
+      ${icon('outage')}
+      <p>${alertmanager.replace(/^https?:\/\//, '')}</p>
+      <p class="outcome">${until ? `Down for ${duration(toMs(until) - toMs(since))}` : open}<small>${error}</small></p>
+      <time class="faint" datetime=${since}>${dayAndTime(since)}</time>
+    </li>
   `;
 }
 
@@ -212,6 +287,7 @@ function filterFor(labels) {
  * @param {Report['totals']} totals
  */
 function tile({ field, name, hint, tone, format = number }, totals) {
+  if (!(field in totals)) return null;
   const { current } = totals[field];
   if (field === 'notForwarded' && current === null) return null;
   const p90 = field === 'medianSecondsToAcknowledge' && current !== null && totals.p90SecondsToAcknowledge;
@@ -254,7 +330,7 @@ function unnotifiedRow({ kind, alertname, firings, lastAt }) {
 }
 
 /** @param {Problem} problem */
-function problemRow({ kind, at, sender, receiver, integration, alertname, alerts, delaySeconds, error, mayHaveArrived, pagedInstead }) {
+function problemRow({ kind, at, sender, receiver, integration, alertname, alerts, delaySeconds, error, mayHaveArrived, pagedInstead, pager }) {
   const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
   const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname }) }));
   const failure = mayHaveArrived ? 'May not have been delivered' : 'Not delivered';
@@ -264,7 +340,7 @@ function problemRow({ kind, at, sender, receiver, integration, alertname, alerts
       ${icon(kind === 'late' ? 'warning' : 'failed')}
       <p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, 'alert')}</small>`}</p>
       <p class="outcome">
-        ${outcome}: <b>${[receiver, integration].filter(Boolean).join('/') || 'no receiver'}</b>${sender === 'alertmanager' && ', by Alertmanager'}
+        ${outcome}: <b>${[receiver, integration].filter(Boolean).join('/') || 'no receiver'}</b>${sender === 'alertmanager' && ', by Alertmanager'}${pager === false && ' (not a pager)'}
         <small>${error}${pagedInstead.length > 0 && `; ${pagedInstead.join(', ')} paged instead`}</small>
       </p>
       <time class="faint" datetime=${at}>${dayAndTime(at)}</time>
