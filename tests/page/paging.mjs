@@ -23,7 +23,7 @@ function startSidecar(alertmanager, address) {
     'prometheus.yml': `alerting: {alertmanagers: [{static_configs: [{targets: ['${new URL(alertmanager.url).host}']}]}]}`,
     'fallback.yml': `{route: {receiver: backup, ${TIMERS}}, receivers: [{name: backup, webhook_configs: [{url: '${address}/200/backup', send_resolved: false}]}]}`,
   };
-  const flags = ['confirm', 'confirm-interval=500ms', 'fallback-after=5s', 'confirm-only=(db|oncall)/.*', 'must-page=severity="critical"'];
+  const flags = ['pagers=(db|oncall)/.*', 'confirm-interval=500ms', 'fallback-after=5s', 'must-page=severity="critical"'];
   return startTocsin({ files, flags: flags.map(flag => `--delivery.${flag}`) });
 }
 
@@ -57,25 +57,47 @@ export async function testPaging(browser, { address }, folder, report) {
 
     assert.ok((await fetch(`${tocsin.url}api/v1/check/drill`, { method: 'POST' })).ok);
     await page.locator('.problems').waitFor({ state: 'detached' });
+    await page.locator('.protected', { hasText: /Protected.*The last page reached .* ago/s }).waitFor();
     await look('healthy');
 
     const misrouted = critical('QueueFull', 'mial', '12,000 emails are waiting');
     await tocsin.push([misrouted]);
-    await banner.getByText(/no route to a pager .*; backup was paged instead/).waitFor();
+    await banner.getByText(/pager.*; tocsin paged backup instead/).waitFor();
     await hasLine('QueueFull', 'No route to a pager');
     await look('misrouted');
 
-    await tocsin.push([{ ...misrouted, endsAt: new Date() }, critical('ShopDown', 'shop', 'The shop does not respond')]);
-    await banner.getByText(/has not notified oncall \(webhook\) since .*; backup was paged instead/).waitFor();
+    const down = critical('ShopDown', 'shop', 'The shop does not respond');
+    await tocsin.push([{ ...misrouted, endsAt: new Date() }, down]);
+    await banner.getByText(/has not notified oncall \(webhook\).*; tocsin paged backup instead/).waitFor();
     await hasLine('ShopDown', 'oncall overdue');
     assert.equal(await row('ShopDown').getByLabel('Acknowledge').count(), 1);
+    await row('ShopDown').getByRole('img', { name: /1 page, .* 1 missed page/ }).waitFor();
     await look('overdue');
 
     await banner.click();
     await page.getByRole('region', { name: 'Check' }).getByText('backup (webhook) delivered').waitFor();
     await banner.getByText('has not notified oncall').waitFor();
     assert.equal(await page.locator('.outcomes').isVisible(), false);
+    const pager = name => page.getByRole('row', { name: `${name} (webhook)` });
+    await pager('oncall').getByText('Missed a page').waitFor();
+    await pager('db').getByText('Delivering').waitFor();
     await look('delivery');
+
+    await page.goto(`${tocsin.url}#/routes?filter=team=db`);
+    await page.locator('.tree').first().locator('.matched', { hasText: /db\s+pager/ }).waitFor();
+    assert.match((await page.locator('h2.section').allInnerTexts()).join('|'), /^Alertmanager\|tocsin's fallback/);
+    await look('routes');
+    await page.goto(`${tocsin.url}#/silences/new?filter=alertname=ReplicationLag`);
+    await page.getByRole('heading', { name: '1 notification for matching alerts' }).waitFor();
+    await page.goto(`${tocsin.url}#/report`);
+    await page.getByText('All notifications').waitFor();
+    await look('report');
+
+    await tocsin.push([{ ...down, endsAt: new Date() }]);
+    await page.goto(`${tocsin.url}#/alerts?receiver=db`);
+    await page.locator('.problems', { hasText: /missed a page to oncall/ }).waitFor();
+    await row('ReplicationLag').waitFor();
+    await look('resolved');
     assert.deepEqual(errors, []);
     await context.close();
     await Promise.all([tocsin.remove(), alertmanager.remove()]);

@@ -544,13 +544,13 @@ const settings = {
     const tocsin = await startTocsin({ files, flags: ['--delivery.fallback-on=AlertmanagerFailing'] });
     await tocsin.push([firing({ alertname: 'NodeDown' })]);
     const { page, context, errors } = await newPage(browser);
-    const banner = page.getByRole('link', { name: 'Fallback is active' });
+    const banner = page.getByRole('link', { name: 'AlertmanagerFailing is firing and matches --delivery.fallback-on' });
     await page.goto(tocsin.url);
     await row(page, 'NodeDown').waitFor();
     assert.equal(await banner.count(), 0);
     const trigger = firing({ alertname: 'AlertmanagerFailing' });
     await tocsin.push([trigger]);
-    await banner.getByText('2 alerts stranded').waitFor();
+    await banner.getByText(/tocsin (will page|paged) ops instead/).waitFor();
     if (folder) await page.screenshot({ path: `${folder}/story-fallback.png` });
     await tocsin.push([{ ...trigger, endsAt: new Date() }]);
     await banner.waitFor({ state: 'detached' });

@@ -2,46 +2,55 @@
 
 import { html } from './html.js';
 import { icon } from './icons.js';
-import { nameList, plural } from './parts.js';
-import { clock, toMs } from './time.js';
+import { distance, nameList, plural } from './parts.js';
 
 export const CHECK_URL = 'api/v1/check';
 
 const NAMES_SHOWN = 2;
 const ICONS = { ok: 'notified', warning: 'warning', unknown: 'info', failed: 'failed' };
-/** What the fallback did in place of the Alertmanagers, worst first. */
-const FALLBACK = {
-  failed: 'cannot be paged either',
-  pending: 'will be paged instead',
-  notified: 'was paged instead',
-};
 
 /**
  * @typedef {keyof typeof ICONS} Status
- * @typedef {{ name: string, status: Status, findings: { message: string, fix: string }[] }} Link
- * @typedef {{ protected: boolean, summary: string, links: Link[] }} Check
- * @typedef {{ state: string, receiver: string, upstream?: boolean, integration?: string, since?: string, count?: number }} Line
+ * @typedef {{ id: string, name: string, status: Status, findings: { message: string, fix: string }[] }} Link
+ * @typedef {{ name: string, receiver: string, lastPageAt: string | null, missedAt: string | null }} Pager
+ *
+ * @typedef {object} Check
+ * @property {boolean} protected
+ * @property {string} summary
+ * @property {Link[]} links
+ * @property {string | null} lapse What the Alertmanagers have not delivered, and what the fallback did about it.
+ * @property {Pager[]} pagers The Alertmanagers'.
+ * @property {{ at: string, name: string } | null} lastPage
  *
  * @typedef {object} Groups
  * @property {string} notifies
- * @property {number} [stranded]
- * @property {Line[]} [undelivered]
  * @property {{ name: string, pending: number }[]} problems
  * @property {boolean} durable
  */
 
 /**
- * One sentence, however much is wrong, and nothing if all is well.
+ * One sentence, however much is wrong, and a quiet line if all is well.
  * @param {Groups} groups
  * @param {Check} [check]
  */
 export function pagingBanner(groups, check) {
   // A shadow is meant to page no one.
-  const isUnprotected = check?.protected === false && groups.notifies !== 'shadow';
-  const lapse = lapseSentence(groups);
-  const sentence = lapse || failingSentence(groups) || (isUnprotected && html`<b>Not protected.</b> ${check.summary}`);
-  if (!sentence) return null;
-  const isRed = Boolean(lapse) || isUnprotected;
+  const isShadow = groups.notifies === 'shadow';
+  const isUnprotected = check?.protected === false && !isShadow;
+  const failing = failingSentence(groups);
+  if (check?.lapse) return banner(html`<b>${check.lapse}</b>`, true);
+  if (failing) return banner(failing, isUnprotected);
+  if (isUnprotected) return banner(html`<b>Not protected.</b> ${check.summary}`, true);
+  if (!check || isShadow) return null;
+  const warning = warningSentence(check);
+  return warning ? banner(warning, false) : protectedLine(check);
+}
+
+/**
+ * @param {unknown} sentence
+ * @param {boolean} isRed
+ */
+function banner(sentence, isRed) {
   return html`
     <a class="problems ${isRed ? 'danger' : ''}" href="#/delivery">
       ${icon(isRed ? 'critical' : 'warning')}<span>${sentence}</span>${icon('open')}
@@ -50,16 +59,37 @@ export function pagingBanner(groups, check) {
 }
 
 /**
+ * The warnings that should not wait for a visit to Delivery: a pager that may still be broken, and the configuration.
  * @param {Check} check
- * @param {Groups} [groups]
  */
-export function checkList(check, groups) {
-  const lapse = groups && lapseSentence(groups);
+function warningSentence({ pagers, links }) {
+  const missed = pagers.filter(pager => pager.missedAt).map(pager => pager.name);
+  if (missed.length) return html`Alertmanager missed a page to <b>${nameList(missed, NAMES_SHOWN)}</b>, and has delivered none since.`;
+  return links.find(link => link.id === 'configuration' && link.status !== 'ok')?.findings[0]?.message;
+}
+
+/** @param {Check} check */
+function protectedLine({ lastPage, links }) {
+  const warnings = links.filter(link => link.status === 'warning').length;
   return html`
-    ${lapse && html`<p class="problems danger">${icon('critical')}<span>${lapse}</span></p>`}
+    <p class="protected faint">
+      ${icon('notified')}
+      <span>
+        <a href="#/delivery">Protected${warnings > 0 && `, with ${plural(warnings, 'warning')}`}</a>.
+        ${lastPage && html`The last page reached ${lastPage.name} ${distance(lastPage.at, 1)} ago.`}
+      </span>
+    </p>
+  `;
+}
+
+/** @param {Check} check */
+export function checkList(check) {
+  const { lapse, summary, links } = check;
+  return html`
+    ${lapse && html`<p class="problems danger">${icon('critical')}<span><b>${lapse}</b></span></p>`}
     <section class="check" aria-label="Check">
-      <p><b class=${check.protected ? 'good' : 'bad'}>${check.protected ? 'PROTECTED' : 'NOT PROTECTED'}</b> ${check.summary}</p>
-      <dl>${check.links.map(linkItem)}</dl>
+      <p><b class=${check.protected ? 'good' : 'bad'}>${check.protected ? 'PROTECTED' : 'NOT PROTECTED'}</b> ${summary !== lapse && summary}</p>
+      <dl>${links.map(linkItem)}</dl>
     </section>
   `;
 }
@@ -68,40 +98,6 @@ export function checkList(check, groups) {
 function linkItem({ name, status, findings }) {
   const texts = findings.map(({ message, fix }) => html`<p>${message}${fix && html`<small>${fix}</small>`}</p>`);
   return html`<div><dt>${icon(ICONS[status], status)}${name}</dt><dd>${texts}</dd></div>`;
-}
-
-/**
- * What the Alertmanagers have failed to deliver, and who was paged instead.
- * @param {Groups} groups
- */
-function lapseSentence({ undelivered = [], stranded }) {
-  const lapse =
-    overdueClause(undelivered.filter(line => line.state === 'overdue')) ||
-    (undelivered.some(line => line.state === 'misrouted') && 'Alertmanager has no route to a pager for an alert that must page') ||
-    (stranded !== undefined && `Fallback is active: ${plural(stranded, 'alert')} stranded`);
-  return lapse && html`<b>${lapse}</b>${undelivered.length > 0 && `; ${fallbackClause(undelivered)}`}.`;
-}
-
-/** @param {Line[]} lines */
-function overdueClause(lines) {
-  const names = lines.map(({ receiver, integration }) => (integration ? `${receiver} (${integration})` : receiver));
-  const times = lines.flatMap(({ since }) => (since ? [toMs(since)] : []));
-  const since = times.length ? ` since ${clock(Math.min(...times), { seconds: false })}` : '';
-  const scope = lines.length > 1 ? ' of some alerts' : since;
-  return lines.length > 0 && `Alertmanager has not notified ${nameList(names, NAMES_SHOWN)}${scope}`;
-}
-
-/** @param {Line[]} undelivered */
-function fallbackClause(undelivered) {
-  for (const [state, outcome] of Object.entries(FALLBACK)) {
-    const lines = undelivered.filter(line => line.state === state && !line.upstream);
-    if (!lines.length) continue;
-    const [{ count }] = lines;
-    const part = lines.length === 1 && count ? ` for ${plural(count, 'alert')}` : '';
-    const names = nameList(lines.map(line => line.receiver), NAMES_SHOWN);
-    return `${names} ${lines.length > 1 ? outcome.replace(/^was/, 'were') : outcome}${part}`;
-  }
-  return 'tocsin has paged no one instead';
 }
 
 /** @param {Groups} groups */

@@ -21,20 +21,22 @@ const COMPLETE =
 
 export const delivery = {
   title: () => 'Delivery',
-  requests: () => ({ queues: 'api/v1/queues', check: CHECK_URL, groups: 'api/v1/groups?limit=0' }),
+  requests: () => ({ queues: 'api/v1/queues', check: CHECK_URL }),
 
   show: feed => {
     const answer = feed.get('queues');
     if (!answer.data) return waitingFor(answer);
     const check = feed.get('check');
+    const { pagers = [] } = check.data ?? {};
     const { alertmanagers, undiscovered, relabelDrops, receivers } = answer.data.data;
     return html`
       <div class="title"><h1>Delivery</h1></div>
-      ${check.data ? checkList(check.data, feed.get('groups').data) : waitingFor(check)}
+      ${check.data ? checkList(check.data) : waitingFor(check)}
+      ${pagers.length > 0 && pagerTable(pagers)}
       ${(alertmanagers.length > 0 || undiscovered > 0) && forwarding(alertmanagers, undiscovered)}
       ${rejectedList(alertmanagers)}
       ${dropList(relabelDrops)}
-      ${receivers.length > 0 && receiverTable(receivers, answer.data.data.started)}
+      ${receivers.length > 0 && receiverTable(receivers, answer.data.data.started, pagers.length > 0)}
       <h2 class="section">This server</h2>
       ${serverFacts(answer.data.data)}
     `;
@@ -106,9 +108,34 @@ function alertmanagerRow(one) {
   `;
 }
 
-function receiverTable(receivers, started) {
+function pagerTable(pagers) {
   return html`
-    <h2 class="section">Receivers <span class="count">${receivers.length}</span></h2>
+    <h2 class="section">Alertmanager's pagers <span class="count">${pagers.length}</span></h2>
+    <table class="cards">
+      <thead>
+        <tr><th>Name</th><th>State</th><th>Last confirmed page</th></tr>
+      </thead>
+      <tbody>${problemsFirst(pagers, one => one.missedAt).map(pagerRow)}</tbody>
+    </table>
+  `;
+}
+
+function pagerRow({ name, receiver, lastPageAt, missedAt }) {
+  const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}`;
+  const missed = missedAt && html`Missed a page ${distance(missedAt, 1)} ago`;
+  const fine = lastPageAt ? html`Delivering` : 'No page seen yet';
+  return html`
+    <tr>
+      <th scope="row"><a href=${link}>${name}</a></th>
+      <td data-name="State">${state(missed, 'Alertmanager has delivered nothing to it since', fine)}</td>
+      <td data-name="Last confirmed page"><span>${lastPageAt ? html`${distance(lastPageAt, 1)} ago` : 'None'}</span></td>
+    </tr>
+  `;
+}
+
+function receiverTable(receivers, started, isBesidePagers) {
+  return html`
+    <h2 class="section">${isBesidePagers ? "tocsin's receivers" : 'Receivers'} <span class="count">${receivers.length}</span></h2>
     <table class="cards">
       <thead>
         <tr>
