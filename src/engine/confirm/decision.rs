@@ -61,14 +61,6 @@ impl ConfirmationStates {
         self.0.iter().map(|(labels, states)| (labels, &**states))
     }
 
-    /// The integrations at which alerts are overdue.
-    #[must_use]
-    pub fn overdue_at(&self) -> BTreeSet<String> {
-        let all = self.0.values().flat_map(|states| &**states);
-        let overdue = all.filter(|known| matches!(known.state, ConfirmationState::Overdue { .. }));
-        overdue.map(|known| known.subject.to_string()).collect()
-    }
-
     /// The distinct reasons why alerts are unknown.
     #[must_use]
     pub fn unknown_reasons(&self) -> BTreeSet<Arc<str>> {

@@ -5,6 +5,8 @@
 //! - An Alertmanager has counted failed requests of the pager's type since the acceptance.
 //! - The pager is not merely busy: it has delivered nothing since the acceptance.
 //! - Alertmanager is not waiting for `group_interval`: the alert is the first of its group.
+//!
+//! `ForwardedFiring::pace` combines them, and has the rule for a misrouted alert.
 
 use std::collections::HashMap;
 use std::sync::Arc;

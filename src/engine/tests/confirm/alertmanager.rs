@@ -84,7 +84,8 @@ impl Alertmanager {
         sim.answers = std::mem::take(&mut self.sim.answers);
         sim.sent = std::mem::take(&mut self.sim.sent);
         state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));
-        (self.sim, self.started_at) = (sim, Some(now));
+        self.sim = sim;
+        self.started_at = Some(now);
     }
 
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
@@ -122,9 +123,11 @@ impl Alertmanager {
     }
 
     pub(super) fn read(&self) -> Result<Reading, UnknownReason> {
-        let started_at = self.started_at.filter(|_| self.has(Link::ClusterPort));
+        if !self.has(Link::ClusterPort) {
+            return Err("the cluster port is unreachable".into());
+        }
         Ok(Reading {
-            started_at: started_at.ok_or("the cluster port is unreachable")?,
+            started_at: self.started_at.unwrap(),
             plan: Arc::clone(self.sim.engine.delivery().plan().unwrap()),
             reports_time_mutes: self.reports_time_mutes,
             log: self.log(),
@@ -152,7 +155,8 @@ impl Alertmanager {
         let (delivery, now) = (self.sim.engine.delivery(), self.sim.now);
         let (view, mut listed) = (delivery.view().unwrap(), Vec::new());
         for group in delivery.groups() {
-            let by_time = view.muted_by(&group.options, now).filter(|_| self.reports_time_mutes);
+            let by_time =
+                if self.reports_time_mutes { view.muted_by(&group.options, now) } else { None };
             let alerts = group.alerts.iter().map(|member| &member.alert);
             let alerts = alerts.filter(|alert| !alert.is_resolved_at(now) && is_selected(alert));
             let alerts: Vec<_> = alerts.collect();

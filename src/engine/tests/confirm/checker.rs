@@ -73,18 +73,20 @@ impl Watched {
         // The last read may have come a minute before the end.
         let waited = (self.fired_until - secs(MINUTE)).since(self.excused_at.max(disturbed_at));
         let has_credit = pause <= DEADLINE - 2 * MINUTE && waited >= secs(GROUP_INTERVAL);
+        let ended_at = if self.is_resolved { Some(self.fired_until) } else { None };
         Self {
             fired_at: now - secs(STEP),
             excused_at: now,
             elsewhere_at: self.elsewhere_at,
             resolved_at: match self.accepted_at {
-                Some(_) => self.is_resolved.then_some(self.fired_until),
-                None => self.resolved_at.or_else(|| self.is_resolved.then_some(self.fired_until)),
+                Some(_) => ended_at,
+                None => self.resolved_at.or(ended_at),
             },
             renewed_at: self.renewed_at,
-            long_pause: (self.is_resolved && pause + STEP > DEADLINE)
-                .then_some(self.fired_until..now)
-                .or(self.long_pause),
+            long_pause: match ended_at {
+                Some(at) if pause + STEP > DEADLINE => Some(at..now),
+                _ => self.long_pause,
+            },
             series_at: if is_series { self.series_at } else { now - secs(STEP) },
             earlier: if is_series { length } else { Duration::ZERO },
             credit: if has_credit { secs(GROUP_INTERVAL) } else { Duration::ZERO },
@@ -213,7 +215,9 @@ impl Checker {
         let is_overdue = world.is_overdue(name);
         if is_overdue && !watched.was_overdue {
             self.overdue += 1;
-            is_valid.then_some(()).ok_or("overdue in its grace")?;
+            if !is_valid {
+                return Err("overdue in its grace".to_owned());
+            }
             self.check_deadline(world, name, watched)?;
             check_overdue(world, name, watched)?;
         }
@@ -321,10 +325,10 @@ impl Checker {
         watched.was_demanded = true;
         if waited < limit {
             // The page may still wait for the fallback's `group_interval`.
-            return watched
-                .was_overdue
-                .then_some(())
-                .ok_or_else(|| "flapping, and not overdue".to_owned());
+            if watched.was_overdue {
+                return Ok(());
+            }
+            return Err("flapping, and not overdue".to_owned());
         }
         let mut pages = world.sidecar.sent.iter().rev().map(Sent::names);
         match pages.find(|names| names.iter().any(|listed| listed.trim_start_matches('-') == name))

@@ -108,7 +108,9 @@ fn an_alert_is_not_misrouted_while_another_entry_pages_it_or_is_unknown() {
     {
         let mut world = paging(&other("chat"));
         world.add_entry(&other(root));
-        world.alertmanagers[1].broken.extend((!is_readable).then_some(Link::ClusterPort));
+        if !is_readable {
+            world.alertmanagers[1].broken.insert(Link::ClusterPort);
+        }
         world.run(20);
         assert_eq!(world.pages(), pages);
     }

@@ -224,7 +224,8 @@ impl World {
     pub(super) fn silence(&mut self, name: &str, second: u64) -> DeliveryEvent {
         let mut silence = Box::new(silence(&[&format!("name={name}")], second));
         silence.id = format!("{name}-{second}").into();
-        (silence.starts_at, silence.updated_at) = (self.sidecar.now, self.sidecar.now);
+        silence.starts_at = self.sidecar.now;
+        silence.updated_at = self.sidecar.now;
         let event = DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX };
         for alertmanager in &mut self.alertmanagers {
             alertmanager.sim.handle(Event::Delivery(event.clone()));
@@ -295,7 +296,9 @@ impl World {
             if !sender.has(Link::Gossip) {
                 continue;
             }
-            events.extend(is_push_pull.then(|| sender.state()).into_iter().flatten());
+            if is_push_pull {
+                events.extend(sender.state());
+            }
             for (to, peer) in self.alertmanagers.iter_mut().enumerate() {
                 if to != from && peer.has(Link::Gossip) {
                     events
