@@ -107,13 +107,29 @@ fn alerts_that_must_page_come_first_and_every_group_gets_its_turn() {
     for number in 0..30 {
         assert!(asked.contains(&&*format!("small{number}")), "{asked:?}");
     }
-    // Waiting for a turn does not restart a deadline.
-    world.run(10);
-    let pages = world.pages();
-    assert!(pages.contains(&"8:00 a".to_owned()), "{pages:?}");
-    for name in ["large", "small0", "small29"] {
-        assert!(pages.iter().any(|page| page.split(' ').any(|it| it == name)), "{name}: {pages:?}");
+    world.run(8);
+    assert!(world.pages().contains(&"8:00 a".to_owned()));
+}
+
+#[test]
+fn large_groups_do_not_starve_a_small_one() {
+    let mut world = broken_pager();
+    push_storm(&mut world, "Many", "small", 0..1);
+    for group in 0..25 {
+        push_storm(&mut world, "Many", &format!("large{group}"), 0..40);
     }
+    world.run(9);
+    let pages = world.pages();
+    assert!(pages.iter().any(|page| page.ends_with(" small")), "{pages:?}");
+}
+
+#[test]
+fn waiting_for_a_turn_does_not_restart_the_deadline() {
+    let mut world = broken_pager();
+    push_storm(&mut world, "Many", "many", 0..1001);
+    world.run(12);
+    // Each read from 8:00 on finds 20 more.
+    assert_eq!(world.sidecar.engine.delivery().stranded(), 100);
 }
 
 #[test]
