@@ -85,13 +85,19 @@ fn table<const N: usize>(
     headings: [&str; N],
     cells: impl Fn(&Value) -> [String; N],
 ) -> Option<String> {
+    if list(rows).count() == 0 {
+        return None;
+    }
     let mut table = Table::new(&headings);
-    list(rows).for_each(|row| table.row(cells(row).map(|cell| printable_line(&cell))));
-    list(rows).next().map(|_| table.text())
+    for row in list(rows) {
+        table.row(cells(row).map(|cell| printable_line(&cell)));
+    }
+    Some(table.text())
 }
 
 fn differences(response: &Value) -> Option<String> {
-    let (listed, time) = (&response["differences"], format!("Firing since ({})", zone()));
+    let listed = &response["differences"];
+    let time = format!("Firing since ({})", zone());
     let table = table(listed, [&time, "Only", "Receiver", "Alert", "Reason"], |one| {
         [
             format_local(text(&one["startsAt"])),
