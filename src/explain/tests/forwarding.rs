@@ -12,6 +12,7 @@ use crate::daemon::UpstreamStatus;
 use crate::engine::{DeliveryEvent, EntryDefinition, Event, Options};
 use crate::explain::Question;
 use crate::explain::evidence::Mode;
+use crate::history::Search;
 use crate::model::{
     Accepted, Alert, AlertStatus, ForwardOutcome, MatchType, NameValidation, Outcome, Silence,
     SilenceMatcher, Suppression, Timestamp,
@@ -317,6 +318,21 @@ fn a_copied_silence_decides_while_its_alertmanager_is_down() {
     assert_verdict(&tocsin.explain("Early"), "silenced", 1, "silenced by bob");
     assert_verdict(&tocsin.explain("Late"), "unknown", 3, "Prometheus may have");
     assert_verdict(&tocsin.explain("Unowned"), "unknown", 3, "Prometheus may have");
+}
+
+#[test]
+fn the_fallback_records_a_mute_only_for_an_alert_that_it_would_page_for() {
+    let mut tocsin = fallback(&["am"], Vec::new());
+    let mutes = |tocsin: &Instance| {
+        let found = tocsin.sources().history.unwrap().search(&Search::default()).unwrap();
+        found.counts.get("silenced").copied()
+    };
+    copy_silence(&mut tocsin, "id", &[("alertname", MatchType::Equal, "Disk")]);
+    tocsin.fire("Disk");
+    tocsin.run_until(at(100));
+    assert_eq!(mutes(&tocsin), None);
+    tocsin.run_until(at(600));
+    assert_eq!(mutes(&tocsin), Some(1), "no Alertmanager has accepted it");
 }
 
 #[test]
