@@ -13,9 +13,16 @@ impl Handle {
         self.confirmation().map(|summary| summary.unreceived.clone()).unwrap_or_default()
     }
 
-    /// The Alertmanagers' configurations, as last read.
+    /// The Alertmanagers' distinct configurations, as last read.
     pub(crate) fn alertmanager_plans(&self) -> Vec<Arc<Plan>> {
-        self.confirmation().map(|summary| summary.plans.clone()).unwrap_or_default()
+        let Some(paging) = self.paging() else { return Vec::new() };
+        let mut plans = Vec::new();
+        for plan in paging.plans() {
+            if !plans.contains(plan) {
+                plans.push(Arc::clone(plan));
+            }
+        }
+        plans
     }
 
     /// What pages. `None` without `--delivery.confirm`.
