@@ -9,6 +9,8 @@ pub(crate) struct Following {
     pub(crate) is_enabled: bool,
     /// Set if the Alertmanagers would not page for the alert.
     pub(crate) no_page: Option<NoPage>,
+    /// True if it is unknown whether they would, so that the fallback pages in an outage.
+    pub(crate) is_uncertain: bool,
     /// Its receivers there, as in `chat (slack)`.
     pub(crate) receivers: Vec<String>,
 }
@@ -18,10 +20,16 @@ impl Following {
         let Some(paging) = paging.filter(|paging| paging.flags().pagers.are_followed()) else {
             return Self::default();
         };
-        let no_page = match paging.of(labels) {
+        let pages = paging.of(labels);
+        let no_page = match pages {
             Pages::No(why) => Some(why),
             Pages::Routed | Pages::Misrouted | Pages::InOutage => None,
         };
-        Self { is_enabled: true, no_page, receivers: Vec::from_iter(paging.receivers(labels)) }
+        Self {
+            is_enabled: true,
+            no_page,
+            is_uncertain: pages == Pages::InOutage,
+            receivers: Vec::from_iter(paging.receivers(labels)),
+        }
     }
 }

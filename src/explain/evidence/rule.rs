@@ -49,7 +49,9 @@ impl RuleEvidence {
     pub(crate) fn new(polled: &PolledRules, matchers: &Matchers, now: Timestamp) -> Self {
         let status = match &polled.rules {
             Err(error) => RuleStatus::Unreadable(error.clone()),
-            Ok(_) if !polled.is_ready => RuleStatus::Unreadable("it is not ready".to_owned()),
+            Ok(_) if !polled.is_ready => {
+                RuleStatus::Unreadable("it is down or not ready".to_owned())
+            }
             Ok(rules) => {
                 let selected = rules.iter().filter(|rule| may_match(rule, matchers));
                 let any = || rules.iter().map(status).min();

@@ -338,6 +338,18 @@ fn a_page_for_an_alert_that_alertmanager_had_muted_says_why() {
 }
 
 #[test]
+fn following_the_alertmanagers_qualifies_a_promise_and_explains_an_uncertain_page() {
+    let (mut tocsin, _) = fallback();
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.following.is_enabled = true;
+    assert_verdict(&rendered(&evidence), "unknown", 3, "pager, unless Alertmanager's rules mute");
+    tocsin.run_until(at(200));
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.following.is_uncertain = true;
+    assert_verdict(&rendered(&evidence), "notified", 0, "cannot tell whether Alertmanager would");
+}
+
+#[test]
 fn a_shadow_shows_both_sides() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     tocsin.reload_with("route: {receiver: pager}", Options { shadow: true, ..Options::default() });

@@ -65,7 +65,7 @@ fn an_old_copy_an_unreadable_prometheus_and_one_without_tocsin_are_named() {
         (PolledRules { read_at: Some(at(60)), ..base() }, "tocsin last read the rules 4m ago."),
         (PolledRules { lists_tocsin: Some(false), ..base() }, "does not send alerts to tocsin"),
         (PolledRules { rules: Err("refused".into()), ..base() }, "Prometheus's rules: refused."),
-        (PolledRules { is_ready: false, ..base() }, "Prometheus's rules: it is not ready."),
+        (PolledRules { is_ready: false, ..base() }, "Prometheus's rules: it is down or not ready."),
     ] {
         let text = text("Disk", &polled);
         assert!(text.contains(expected), "{text}");

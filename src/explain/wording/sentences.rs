@@ -71,7 +71,7 @@ impl Sentences<'_> {
         }
         if self.verdict.is_notified() {
             parts.extend(self.spared());
-            parts.extend(self.unapplied_mute());
+            parts.extend(self.not_spared());
         }
         if !is_doubt_first {
             parts.extend(doubt);
@@ -239,7 +239,7 @@ impl Sentences<'_> {
                 )
             }
             Cause::NotAccepted { urls, error, fallback } => {
-                not_accepted(urls, "alert", *error) + &if_none_does(fallback)
+                not_accepted(urls, "alert", *error) + &self.if_none_does(fallback)
             }
             Cause::RejectedUpstream { url, error } => {
                 sentence(&format!("{} rejected the alert: {error}", host(url)))
@@ -263,6 +263,16 @@ impl Sentences<'_> {
 
     fn is(&self) -> &'static str {
         if self.verdict.is_firing_now { "is" } else { "was" }
+    }
+
+    fn if_none_does(&self, fallback: &[&str]) -> String {
+        if fallback.is_empty() {
+            return String::new();
+        }
+        // The engine applies the copied mutes only when the alert would be stranded.
+        let is_following = self.evidence.following.is_enabled;
+        let unless = if is_following { ", unless Alertmanager's rules mute the alert" } else { "" };
+        format!(" If no Alertmanager does, the fallback notifies {}{unless}.", list(fallback))
     }
 
     fn not_routed(&self, receiver: &str) -> String {
@@ -503,11 +513,4 @@ pub(super) fn not_accepted(urls: &[&str], what: &str, error: Option<&str>) -> St
     let has = if urls.len() == 1 { "has" } else { "have" };
     let error = error.map(|error| format!(": {error}")).unwrap_or_default();
     sentence(&format!("{} {has} not accepted the {what} from tocsin{error}", hosts(urls)))
-}
-
-fn if_none_does(fallback: &[&str]) -> String {
-    match fallback {
-        [] => String::new(),
-        _ => format!(" If no Alertmanager does, the fallback notifies {}.", list(fallback)),
-    }
 }

@@ -60,10 +60,15 @@ impl Sentences<'_> {
         }
     }
 
-    /// Explains a page in an outage for an alert that the Alertmanagers had inhibited or muted.
-    pub(super) fn unapplied_mute(&self) -> Option<String> {
+    /// Explains a fallback page that the Alertmanagers might not have sent.
+    pub(super) fn not_spared(&self) -> Option<String> {
         let Cause::Delivered(delivery) = &self.verdict.cause else { return None };
         let page = delivery.first.filter(|first| first.fallback)?;
+        if self.evidence.following.is_uncertain {
+            let why = "tocsin cannot tell whether Alertmanager would page for this alert, so the \
+                fallback does. tocsin check says why.";
+            return Some(why.to_owned());
+        }
         if self.evidence.following.is_enabled {
             return None;
         }
