@@ -246,6 +246,23 @@ fn records_notifications_and_suppressions() {
 }
 
 #[test]
+fn an_alert_that_is_first_recorded_with_its_resolve_keeps_how_it_ended() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = start(directory.path());
+    for (delivery, name, ends_at) in [(1, "Expired", later(20)), (2, "Pushed", NOW)] {
+        let mut event = notified(delivery, 30, name, RequestStatus::Accepted);
+        let Report::Notify { request, .. } = &mut event.report else { unreachable!() };
+        request.alerts = vec![alert(name, ends_at)];
+        history.record([event]);
+    }
+    outcomes(&history, &Search::default(), 2);
+    let timed_out = ["Expired", "Pushed"].map(|name| {
+        history.alert_history(&alert(name, NOW).labels, None).unwrap().firings[0].timed_out
+    });
+    assert_eq!(timed_out, [true, false]);
+}
+
+#[test]
 fn an_in_flight_request_is_pending_and_fails_at_restart() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());

@@ -65,7 +65,10 @@ impl<'a> RowWriter<'a> {
         match self.cache.alerts.contains(key) {
             true => Ok(()),
             false if alert.is_resolved_at(at) => {
-                self.record_resolved(key, alert, ChangeKind::Resolved, at, None)
+                // A pushed resolve has ended by the time it arrives.
+                let has_timed_out = alert.ends_at > alert.updated_at;
+                let kind = if has_timed_out { ChangeKind::TimedOut } else { ChangeKind::Resolved };
+                self.record_resolved(key, alert, kind, at, None)
             }
             false => self.record_firing(key, alert, ChangeKind::StillFiring, at, None),
         }
