@@ -132,6 +132,7 @@ impl Dispatcher {
             marker: GroupMarker::default(),
             admitted: limit == 0 || self.len() < limit || route.source.is_some(),
             has_flushed: false,
+            flushed_at: Timestamp::ZERO,
             awaits_change: false,
             next_flush: None,
             flush: None,

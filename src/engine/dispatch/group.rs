@@ -76,6 +76,8 @@ pub struct AggregationGroup {
     pub(crate) admitted: bool,
     /// After the first flush, a new alert waits for the next tick instead of `group_wait`.
     pub(crate) has_flushed: bool,
+    /// When its last flush began.
+    pub(crate) flushed_at: Timestamp,
     /// Its tick passed during downtime with nothing pending, so it flushes when one of its alerts
     /// is next pushed.
     pub(crate) awaits_change: bool,

@@ -93,6 +93,7 @@ impl Dispatcher {
                 member.firing.set_clock_back(now);
             }
             group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
+            group.flushed_at = group.flushed_at.min(now);
             group.tickets.iter_mut().for_each(|(_, ticket)| ticket.set_clock_back(by));
             group.clocks.iter_mut().for_each(|clocks| clocks.set_back(by));
         }

@@ -62,6 +62,7 @@ impl LocalDelivery {
         let with_orphans = self.are_orphans_due(slot, at);
         let (flags, group) = (self.plan.as_ref()?.options(), self.dispatcher.group_mut(slot)?);
         group.has_flushed = true;
+        group.flushed_at = at;
         group.awaits_change = false;
         let resolves_when_muted = group.kind().resolves_when_muted();
         if resolves_when_muted {

@@ -67,6 +67,7 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
             None,
             group.clocks.clone(),
             group.tickets.clone(),
+            group.flushed_at,
         ),
         &group.marker,
     ));
@@ -85,8 +86,8 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
 /// The key, id and options of a route that a reload has removed.
 type RemovedRoute = (Arc<str>, Arc<str>, Arc<RouteOptions>);
 
-/// A group's `failing` and `unconfirmed_at`, a time that is unused since version 5, its `clocks` and
-/// its `tickets`.
+/// A group's `failing` and `unconfirmed_at`, a time that is unused since version 5, its `clocks`,
+/// `tickets` and `flushed_at`.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct FlushResidue(
     IntegrationSet,
@@ -94,6 +95,7 @@ struct FlushResidue(
     #[serde(default)] Option<Timestamp>,
     #[serde(default)] Option<Box<Clocks>>,
     #[serde(default)] Box<[(IntegrationId, Ticket)]>,
+    #[serde(default)] Timestamp,
 );
 
 fn read_group(
@@ -109,7 +111,7 @@ fn read_group(
         admitted,
         flags,
         next_flush,
-        FlushResidue(failing, unconfirmed_at, _, clocks, tickets),
+        FlushResidue(failing, unconfirmed_at, _, clocks, tickets, flushed_at),
         marker,
     ) = reader.value::<(u64, Result<usize, RemovedRoute>, bool, (bool, bool), _, _, _)>("group")?;
     let (has_flushed, awaits_change) = flags;
@@ -148,6 +150,7 @@ fn read_group(
         marker,
         admitted,
         has_flushed,
+        flushed_at,
         awaits_change,
         next_flush,
         flush: flush.map(Box::new),

@@ -50,11 +50,11 @@ impl LocalDelivery {
             .filter(|group| group.has_flushed && group.flush.is_none())?;
         let next_tick = group.next_flush?;
         let interval = group.options.group_interval;
-        let last_tick = (next_tick - interval).min(now);
-        let entries = group.entries(&self.nflog);
-        let limits =
-            entries.map(|entry| entry.timestamp + interval).chain([last_tick + MIN_FLUSH_INTERVAL]);
-        Some(limits.fold(now, Timestamp::max)).filter(|at| *at < next_tick)
+        let mut at = now.max(group.flushed_at + MIN_FLUSH_INTERVAL);
+        for entry in group.entries(&self.nflog) {
+            at = at.max(entry.timestamp + interval);
+        }
+        if at < next_tick { Some(at) } else { None }
     }
 
     /// Flushes the groups that were held back until `held_until` after a startup.

@@ -5,6 +5,7 @@ mod coverage;
 mod escalation;
 mod incidents;
 mod scenarios;
+mod storms;
 mod timeouts;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -197,6 +197,7 @@ fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
         marker,
         admitted: number == 1,
         has_flushed: number == 2,
+        flushed_at: at(66),
         awaits_change: number == 3,
         next_flush: Some(at(32)),
         clocks: (number == 0).then(|| {
