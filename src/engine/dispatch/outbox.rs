@@ -110,6 +110,11 @@ impl Outbox {
         self.in_flight.get(&delivery.0).map(|(slot, run_index, _)| (*slot, *run_index))
     }
 
+    /// The requests in flight, in no particular order.
+    pub(crate) fn in_flight(&self) -> impl Iterator<Item = DeliveryId> {
+        self.in_flight.keys().map(|delivery| DeliveryId(*delivery))
+    }
+
     /// Stops tracking a request.
     pub(crate) fn forget(&mut self, delivery: DeliveryId) -> Option<(GroupSlot, u8)> {
         let (slot, run_index, integration) = self.in_flight.remove(&delivery.0)?;

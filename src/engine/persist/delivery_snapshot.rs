@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 
 use super::codec::{DecodeError, Reader, Writer, read_balance, write_balance};
 use super::group_snapshot::{read_groups, write_group};
-use super::legacy::{v2, v3};
+use super::legacy::{v2, v3, v5};
 use crate::engine::cluster::Cluster;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::mute::inhibit::Inhibitor;
@@ -117,6 +117,8 @@ pub(crate) fn restore(
             GROUPS => read_groups(version, &mut delivery, &mut reader, alerts)?,
             COVERAGE => delivery.coverage = Some(reader.value("coverage")?),
             FIRINGS => (delivery.firings, delivery.filled_at) = reader.value("firings")?,
+            // Version 5 paced by other rules, and a startup clears what the lanes have learned.
+            SCHEDULER if version == v5::VERSION => {}
             SCHEDULER => delivery.dispatcher.scheduler.restore(reader.value("scheduler")?),
             SILENCE_OWNERS => delivery.silences.restore_owners(reader.value("silence owners")?),
             _ => {}

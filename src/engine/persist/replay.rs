@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::alerts_record::AlertEntry;
 use super::codec::DecodeError;
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4};
+use super::legacy::{v2, v3, v4, v5};
 use super::record;
 use super::record::Record;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -108,7 +108,12 @@ impl Engine {
                 self.apply_to_store(now, &event);
                 count(self.delivery.replay(now, DeliveryRecord::Event(event)));
             }
-            Record::Delivery(decoded) => count(self.delivery.replay(now, decoded)),
+            Record::Delivery(mut decoded) => {
+                if record.first().is_some_and(|version| *version <= v5::VERSION) {
+                    v5::match_request(&mut self.delivery, &mut decoded);
+                }
+                count(self.delivery.replay(now, decoded));
+            }
         }
         // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();

@@ -6,8 +6,11 @@ use std::time::Duration;
 
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, sent};
 use super::stages::silence;
+use crate::engine::persist::delivery_record::DeliveryRecord;
+use crate::engine::persist::legacy::v5;
+use crate::engine::persist::record::{self, Record};
 use crate::engine::{Cluster, DeliveryEvent, Event, RouteDefinition};
-use crate::model::Outcome;
+use crate::model::{DeliveryId, Outcome};
 
 /// Allows four concurrent requests. `z` is routed to its own receiver.
 fn storm(names: &[&str]) -> Sim {
@@ -163,6 +166,38 @@ fn a_retry_leaves_out_a_silenced_alert_which_is_sent_when_the_silence_ends() {
         Vec::from_iter(sim.take_sent().into_iter().map(|(at, names)| (at / 60, names.len())));
     assert_eq!(sizes, [(1, 1), (6, 2)]);
     assert!(sim.engine.delivery().balance().is_balanced());
+}
+
+/// Rewrites the journal's successes as version 5, with IDs from another order of requests.
+fn renumber_as_version_5(sim: &mut Sim, renumber: impl Fn(&mut DeliveryRecord)) {
+    for bytes in &mut sim.records {
+        if let Ok((at, Record::Delivery(mut success @ DeliveryRecord::Delivered(..)))) =
+            record::decode(bytes)
+        {
+            renumber(&mut success);
+            *bytes = record::delivery(at, &success);
+            bytes[0] = v5::VERSION;
+        }
+    }
+}
+
+#[test]
+fn a_success_of_version_5_counts_only_for_the_request_with_its_content() {
+    for (lists_another_alert, repeated) in [(false, 0), (true, 2)] {
+        let mut sim = storm(&["a", "b"]);
+        sim.advance(secs(201));
+        assert_eq!(sim.take_sent().len(), 2);
+        renumber_as_version_5(&mut sim, |success| match success {
+            DeliveryRecord::Delivered(.., entry) if lists_another_alert => {
+                entry.firing = [7].into()
+            }
+            DeliveryRecord::Delivered(id, ..) => *id = DeliveryId(id.0 ^ 1),
+            _ => {}
+        });
+        sim.kill();
+        sim.advance(secs(1));
+        assert_eq!(sim.take_sent().len(), repeated);
+    }
 }
 
 #[test]

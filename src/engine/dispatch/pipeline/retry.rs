@@ -42,17 +42,30 @@ pub(super) fn start(
     }
     mark_attempted(run.bit, batch, context);
     if !context.scheduler.is_suspended {
-        let due = run.due(batch, context);
-        run.ticket.begin(due.iter().map(|alert| alert.hash), context.now);
+        begin_ticket(run, batch, context);
     }
-    if context.outbox.has_capacity(&run.integration, context.plan.options().max_requests)
-        && context.scheduler.admits(run)
+    if !run.ticket.is_limited
+        && context.outbox.has_capacity(&run.integration, context.plan.options().max_requests)
     {
         attempt(run, index, batch, context);
     } else {
         queue(run, context);
         context.group.failing.insert(run.bit);
     }
+}
+
+/// Ranks the run as a new page if it carries one that no earlier flush has tried to send.
+fn begin_ticket(run: &mut IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) {
+    let due = run.due(batch, context);
+    if due.iter().any(|alert| run.ticket.lacks(alert.hash)) {
+        // A fallback strands old and new alerts at the same moment.
+        let starts_at = match context.coverage {
+            Some(_) => due.iter().map(|alert| alert.alert.starts_at).max(),
+            None => None,
+        };
+        run.ticket.begin_page(starts_at.unwrap_or_default(), context.now);
+    }
+    run.ticket.begin_flush();
 }
 
 /// Leaves the run's next attempt to the scheduler.
@@ -249,9 +262,10 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
             report(run, status, &flush.batch, context);
         }
         if matches!(run.state, RunState::Queued(_)) {
-            let error = match run.ticket.is_new {
-                true => "too many notifications in flight; raise the open file limit (ulimit -n)",
-                false => "other notifications used up the receiver's rate limit or the open files",
+            let error = if run.ticket.is_limited {
+                "other notifications used up the receiver's rate limit"
+            } else {
+                "too many notifications in flight; raise the open file limit (ulimit -n)"
             };
             let reason = FailureReason::ContextDeadlineExceeded;
             run.last_error.get_or_insert_with(|| (error.to_owned(), reason));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::pace::{INITIAL_GAP, MAX_GAP};
+use super::pace::{INITIAL_GAP, MAX_RETRY_AFTER};
 use crate::engine::dispatch::flush::IntegrationRun;
 use crate::model::{DeliveryId, DeliveryOutcome, FailureReason, Timestamp};
 
@@ -21,7 +21,7 @@ impl IntegrationRun {
         now: Timestamp,
     ) -> Option<Timestamp> {
         let DeliveryOutcome::Retry { reason, after, .. } = outcome else { return None };
-        let earliest = now + after.unwrap_or_default().min(MAX_GAP);
+        let earliest = now + after.unwrap_or_default().min(MAX_RETRY_AFTER);
         if *reason == FailureReason::Unrecognized {
             let count = self.ticket.unrecognized;
             self.ticket.unrecognized = count.saturating_add(1);

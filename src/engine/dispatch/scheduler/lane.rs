@@ -1,4 +1,7 @@
 //! One integration's runs, in the orders in which they may start or be abandoned.
+//!
+//! A queued run waits for one of two things. If its last request was rate-limited, it waits in the
+//! lane's paced queue. Otherwise it is ready, and waits only for an open file.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -8,18 +11,16 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::hangs::Responses;
-use super::pace::{Pace, Pause};
+use super::pace::Pace;
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::GroupSlot;
-use crate::model::Timestamp;
+use crate::model::{DeliveryOutcome, Timestamp};
 
-/// How long a page goes before the lane's other retries. In a cluster, it competes with the peers'
+/// How long a page goes first in the paced queue. In a cluster, it competes with the peers'
 /// backlogs once their pauses have ended, and may need many attempts.
-const FRESH_FOR: Duration = Duration::from_mins(2);
-/// How long a rate-limited page makes lanes with a backlog pause.
+const FIRST_FOR: Duration = Duration::from_mins(2);
+/// How long a page shortens the gap, gives no turn to other requests, and pauses later peers.
 const URGENT_FOR: Duration = Duration::from_secs(15);
-/// More waiting retries than this are a backlog.
-const MAX_WITHOUT_BACKLOG: usize = 10;
 
 /// A run, by its index in its group's flush. Older groups come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,41 +30,42 @@ pub(super) struct RunRef {
     pub(super) index: u8,
 }
 
-/// Orders the runs that may start, also across lanes.
+/// Orders pages newest first: by a time at which they came due, and then by `Ticket::starts_at`.
+type Newest = Reverse<(Timestamp, Timestamp)>;
+
+/// Orders the runs that need an open file, also across lanes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
-    New(Reverse<Timestamp>),
-    Fresh(Reverse<Timestamp>),
-    Turn(Timestamp),
+    /// A page's first request.
+    NewPage(Newest),
+    /// Any other request, by its place.
+    Other(Timestamp),
 }
 
 /// What a lane has learned from responses. Snapshots store this type.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct LaneState {
-    pub(super) pace: Pace,
-    pause: Pause,
+    /// `None` while the paced queue is idle.
+    pace: Option<Pace>,
+    /// Whether the first page was just rejected, so that the longest wait goes next. A destination
+    /// that rejects everything then cannot block the integration's others.
+    skips_first: bool,
     pub(super) responses: Responses,
     /// The newest page that an earlier peer has yet to deliver: its group key, and when it came due.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) awaited: Option<(Arc<str>, Timestamp)>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct IntegrationLane {
     pub(super) state: LaneState,
-    /// The first requests of pages that wait for an open file, newest first.
-    new: BTreeSet<(Reverse<Timestamp>, RunRef)>,
-    /// The other queued runs, by their place.
-    turns: BTreeSet<(Timestamp, RunRef)>,
-    /// The pages among those, newest first and then by their place.
-    pages: BTreeSet<(Reverse<Timestamp>, Timestamp, RunRef)>,
-    /// The unfinished pages that were last rejected by a rate limit, by when they came due.
-    limited: BTreeSet<(Timestamp, RunRef)>,
-    /// Those among them that are waiting out a `Retry-After`.
-    deferred: BTreeSet<(Timestamp, RunRef)>,
+    /// The runs that wait only for an open file.
+    ready: BTreeSet<(Rank, RunRef)>,
+    /// The paced queue, by place.
+    paced: BTreeSet<(Timestamp, RunRef)>,
+    /// The pages in the paced queue, newest first and then by place.
+    paced_pages: BTreeSet<(Newest, Timestamp, RunRef)>,
     /// The requests that may be abandoned, by their start: ordinary ones, and those of slow groups.
     watched: [BTreeSet<(Timestamp, RunRef)>; 2],
-    backing_off: usize,
     unfinished: usize,
 }
 
@@ -73,95 +75,99 @@ impl IntegrationLane {
         fn set<T: Ord>(set: &mut BTreeSet<T>, item: T, is_added: bool) {
             _ = if is_added { set.insert(item) } else { set.remove(&item) };
         }
-        let count = |count: &mut usize| *count = if is_added { *count + 1 } else { *count - 1 };
-        count(&mut self.unfinished);
+        self.unfinished = if is_added { self.unfinished + 1 } else { self.unfinished - 1 };
         let ticket = &run.ticket;
-        if let Some(due_at) = ticket.due_at.filter(|_| ticket.is_limited) {
-            set(&mut self.limited, (due_at, at), is_added);
-            if matches!(run.state, RunState::BackOff(_)) {
-                set(&mut self.deferred, (due_at, at), is_added);
-            }
-        }
         match run.state {
             RunState::Queued(place) if ticket.is_new => {
-                set(&mut self.new, (Reverse(place), at), is_added);
+                let rank = Rank::NewPage(Reverse((place, ticket.starts_at)));
+                set(&mut self.ready, (rank, at), is_added);
             }
-            RunState::Queued(place) => {
-                set(&mut self.turns, (place, at), is_added);
+            RunState::Queued(place) if ticket.is_limited => {
+                set(&mut self.paced, (place, at), is_added);
                 if let Some(due_at) = ticket.due_at {
-                    set(&mut self.pages, (Reverse(due_at), place, at), is_added);
+                    let page = (Reverse((due_at, ticket.starts_at)), place, at);
+                    set(&mut self.paced_pages, page, is_added);
                 }
             }
+            RunState::Queued(place) => set(&mut self.ready, (Rank::Other(place), at), is_added),
             RunState::InFlight if run.is_watched => {
                 if let Some(watched) = self.watched.get_mut(usize::from(ticket.abandoned)) {
                     set(watched, (run.started, at), is_added);
                 }
             }
-            RunState::BackOff(_) => count(&mut self.backing_off),
             _ => {}
         }
     }
 
-    /// Returns true if no run is waiting for its turn, and none would have to.
-    pub(super) fn is_clear(&self) -> bool {
-        self.turns.is_empty() && !self.state.pace.is_limited()
+    pub(super) fn is_limited(&self) -> bool {
+        self.state.pace.is_some()
     }
 
-    pub(super) fn is_idle(&self, now: Timestamp) -> bool {
-        self.unfinished == 0 && self.state.pace.has_expired(now)
+    pub(super) fn expire_pace(&mut self, now: Timestamp) {
+        self.state.pace.take_if(|pace| pace.has_expired(now));
     }
 
-    fn waiting(&self) -> usize {
-        self.turns.len() + self.backing_off
+    pub(super) fn is_idle(&self) -> bool {
+        self.unfinished == 0 && !self.is_limited()
     }
 
-    /// If it is retrying an urgent page: how many retries it has, and until when the page is urgent.
-    pub(super) fn urgency(&self, now: Timestamp) -> Option<(usize, Timestamp)> {
-        let until = self.limited.last()?.0 + URGENT_FOR;
-        (until > now).then_some((self.waiting(), until))
+    /// Notes the start of a request from the paced queue.
+    pub(super) fn paced_started(&mut self, now: Timestamp) {
+        self.state.pace.get_or_insert_with(|| Pace::new(now)).started(now);
+        self.state.skips_first = false;
+    }
+
+    /// Notes the end of a request from the paced queue.
+    pub(super) fn paced_ended(
+        &mut self,
+        run: &IntegrationRun,
+        outcome: &DeliveryOutcome,
+        now: Timestamp,
+    ) {
+        if let Some(pace) = &mut self.state.pace {
+            pace.ended(run.started, outcome, now);
+        }
+        if outcome.rate_limit().is_some()
+            && let Some(due_at) = run.ticket.due_at
+        {
+            let page = Reverse((due_at, run.ticket.starts_at));
+            self.state.skips_first |= self.paced_pages.first().is_none_or(|next| page <= next.0);
+        }
     }
 
     /// Until when an earlier peer may be retrying an urgent page of this lane.
-    pub(super) fn peer_urgency(&self, now: Timestamp) -> Option<Timestamp> {
-        Some(self.state.awaited.as_ref()?.1 + URGENT_FOR).filter(|until| *until > now)
+    pub(super) fn peer_is_urgent_until(&self) -> Option<Timestamp> {
+        let (_, due_at) = self.state.awaited.as_ref()?;
+        Some(*due_at + URGENT_FOR)
     }
 
-    /// Pauses a backlog while a smaller lane or a peer has an urgent page, because they often share a
-    /// rate limit. Returns when the pause ends at the latest.
-    pub(super) fn make_room(
-        &mut self,
-        urgent: &[(usize, Timestamp)],
-        at_peer: Option<Timestamp>,
+    pub(super) fn next_ready(&self) -> Option<(Rank, RunRef)> {
+        self.ready.first().copied()
+    }
+
+    /// The run of the paced queue that starts next, and the earliest time for that. Unless it is an
+    /// urgent page, it leaves the rate limit to an earlier peer until `paused_until`.
+    pub(super) fn next_paced(
+        &self,
+        paused_until: Timestamp,
         now: Timestamp,
-    ) -> Option<Timestamp> {
-        let waiting = self.waiting();
-        // The end of a rate-limited backlog still takes every token.
-        let takes_tokens = self.state.pace.is_limited() && self.urgency(now).is_none();
-        let has_backlog = waiting > MAX_WITHOUT_BACKLOG || takes_tokens;
-        let smaller = urgent.iter().filter(|(other, _)| has_backlog && *other < waiting);
-        let until = smaller.map(|(_, until)| *until).chain(at_peer.filter(|_| takes_tokens)).max();
-        self.state.pause.update(until, now)
-    }
-
-    /// The run that starts next, and the earliest time for that.
-    pub(super) fn next_turn(&self, now: Timestamp) -> Option<(Timestamp, (Rank, RunRef))> {
-        if let Some((place, run)) = self.new.first() {
-            return Some((now, (Rank::New(*place), *run)));
+    ) -> Option<(Timestamp, (Rank, RunRef))> {
+        let mut next = *self.paced.first()?;
+        let mut is_urgent = false;
+        if let Some(&(Reverse((due_at, _)), place, run)) = self.paced_pages.first() {
+            is_urgent = now < due_at + URGENT_FOR;
+            if is_urgent || (now < due_at + FIRST_FOR && !self.state.skips_first) {
+                next = (place, run);
+            }
         }
-        if self.state.pause.is_active() {
-            return None;
-        }
-        let fresh = self.pages.first().filter(|(due_at, ..)| due_at.0 + FRESH_FOR > now);
-        // An older notification would take the token that a page was told to wait for.
-        let deferred = self.deferred.last().map(|(at, _)| *at).filter(|at| *at + FRESH_FOR > now);
-        if deferred > fresh.map(|(due_at, ..)| due_at.0) {
-            return None;
-        }
-        let turn = match fresh {
-            Some((due_at, _, run)) => (Rank::Fresh(*due_at), *run),
-            None => self.turns.first().map(|(place, run)| (Rank::Turn(*place), *run))?,
+        let at = match &self.state.pace {
+            None => now,
+            Some(pace) if is_urgent => pace.next_start(true),
+            // A peer with one new page after another must not stop this queue for good.
+            Some(pace) => pace.next_start(false).max(paused_until.min(pace.last_at() + URGENT_FOR)),
         };
-        Some((self.state.pace.next_start(fresh.is_some()), turn))
+        let (place, run) = next;
+        Some((at, (Rank::Other(place), run)))
     }
 
     /// The request that is abandoned next unless a response arrives, and when.

@@ -2,7 +2,7 @@
 //!
 //! Groups share their integration's rate limit and capacity, so each integration has a [`IntegrationLane`].
 //! A lane indexes the runs of the running flushes, and orders them by their [`Ticket`]s.
-//! `docs/paging.md` has the rules.
+//! `docs/reference/scheduler.md` has the rules.
 
 mod backoff;
 mod hangs;
@@ -59,13 +59,8 @@ impl Scheduler {
         self.lanes.entry(integration.clone()).or_default()
     }
 
-    /// Returns true if a run's first request passes no one by starting now.
-    pub(super) fn admits(&self, run: &IntegrationRun) -> bool {
-        run.ticket.is_new || self.lanes.get(&run.integration).is_none_or(IntegrationLane::is_clear)
-    }
-
     pub(super) fn is_limited(&self) -> bool {
-        self.lanes.values().any(|lane| lane.state.pace.is_limited())
+        self.lanes.values().any(IntegrationLane::is_limited)
     }
 
     /// Makes room for a page that an earlier peer sends, until [`Self::peer_notified`].
@@ -80,8 +75,8 @@ impl Scheduler {
     }
 
     pub(super) fn started(&mut self, run: &IntegrationRun) {
-        if !run.ticket.is_new {
-            self.lane(&run.integration).state.pace.started(run.started);
+        if run.ticket.is_limited {
+            self.lane(&run.integration).paced_started(run.started);
         }
     }
 
@@ -92,43 +87,51 @@ impl Scheduler {
         outcome: &DeliveryOutcome,
         now: Timestamp,
     ) {
-        if !self.is_suspended {
-            let state = &mut self.lane(&run.integration).state;
-            state.pace.ended(run.started, outcome, now);
-            state.responses.ended(run.started, outcome, now);
+        if self.is_suspended {
+            return;
+        }
+        let lane = self.lane(&run.integration);
+        lane.state.responses.ended(run.started, outcome, now);
+        if run.ticket.is_limited {
+            lane.paced_ended(run, outcome, now);
         }
     }
 
     /// When a request in flight is abandoned, unless the lane gets a response first.
     pub(in crate::engine) fn abandons_at(&self, run: &IntegrationRun) -> Timestamp {
-        let lane = self.lanes.get(&run.integration).filter(|_| run.ticket.abandoned == 0);
-        lane.map_or(Timestamp::MAX, |lane| lane.state.responses.hung_at(run.started))
+        match self.lanes.get(&run.integration) {
+            Some(lane) if run.ticket.abandoned == 0 => lane.state.responses.hung_at(run.started),
+            _ => Timestamp::MAX,
+        }
     }
 
     /// The next step that is due at `now`. Otherwise sets `wake_at`.
     pub(super) fn next(&mut self, outbox: &Outbox, limit: usize, now: Timestamp) -> Option<Step> {
-        self.lanes.retain(|_, lane| !lane.is_idle(now));
-        let urgent: Vec<(usize, Timestamp)> =
-            self.lanes.values().filter_map(|lane| lane.urgency(now)).collect();
-        let at_peer = self.lanes.values().filter_map(|lane| lane.peer_urgency(now)).max();
-        let (mut first, mut wake_at) = (None, Timestamp::MAX);
-        for (integration, lane) in &mut self.lanes {
+        self.lanes.values_mut().for_each(|lane| lane.expire_pace(now));
+        self.lanes.retain(|_, lane| !lane.is_idle());
+        // Receivers often share a rate limit, so every lane pauses for an earlier peer.
+        let urgent = self.lanes.values().filter_map(IntegrationLane::peer_is_urgent_until);
+        let paused_until = urgent.max().unwrap_or(Timestamp::ZERO);
+        let mut first = None;
+        self.wake_at = None;
+        for (integration, lane) in &self.lanes {
             match lane.next_hang() {
                 Some((at, run)) if at <= now => return Some(Step::Abandon(run.slot, run.index)),
-                Some((at, _)) => wake_at = wake_at.min(at),
+                Some((at, _)) => keep_least(&mut self.wake_at, at),
                 None => {}
             }
-            let paused_until = lane.make_room(&urgent, at_peer, now);
-            wake_at = wake_at.min(paused_until.unwrap_or(wake_at));
-            match lane.next_turn(now) {
-                Some((at, _)) if at > now => wake_at = wake_at.min(at),
-                Some((_, turn)) if outbox.has_capacity(integration, limit) => {
-                    first = Some(first.map_or(turn, |first| turn.min(first)));
-                }
-                _ => {}
+            let mut turn = lane.next_ready();
+            match lane.next_paced(paused_until, now) {
+                Some((at, _)) if at > now => keep_least(&mut self.wake_at, at),
+                Some((_, paced)) => keep_least(&mut turn, paced),
+                None => {}
+            }
+            if let Some(turn) = turn
+                && outbox.has_capacity(integration, limit)
+            {
+                keep_least(&mut first, turn);
             }
         }
-        self.wake_at = (wake_at < Timestamp::MAX).then_some(wake_at);
         first.map(|(_, run)| Step::Start(run.slot, run.index))
     }
 
@@ -153,5 +156,11 @@ impl Scheduler {
             lane.state = LaneState::default();
             lane.state.responses.add(Timestamp::ZERO, now);
         }
+    }
+}
+
+fn keep_least<T: Ord>(least: &mut Option<T>, value: T) {
+    if least.as_ref().is_none_or(|least| value < *least) {
+        *least = Some(value);
     }
 }

@@ -10,7 +10,7 @@ use crate::model::Timestamp;
 /// Snapshots store this type.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ticket {
-    /// When its newest page came due. `None` for resolves and repeats.
+    /// When its newest page came due. `None` if it ranks as a resolve or a repeat.
     pub(in crate::engine) due_at: Option<Timestamp>,
     /// Its place in the lane: the start of its last request, or when it was first queued.
     pub(in crate::engine) place: Option<Timestamp>,
@@ -18,12 +18,15 @@ pub(crate) struct Ticket {
     pub(in crate::engine) known: Box<[u64]>,
     /// Whether the first request of its newest page is still to start.
     pub(in crate::engine) is_new: bool,
-    /// Whether a rate limit rejected its last request.
+    /// Whether a rate limit rejected its last request, so that it waits in the paced queue.
     pub(in crate::engine) is_limited: bool,
     /// How many of its requests were abandoned. After one, the group is slow.
     pub(in crate::engine) abandoned: u8,
     /// How many of its requests got a 2xx that was not recognized.
     pub(in crate::engine) unrecognized: u8,
+    /// In a fallback, the latest `startsAt` of its page. Pages that come due together go by this.
+    #[serde(default)]
+    pub(in crate::engine) starts_at: Timestamp,
 }
 
 impl Ticket {
@@ -32,12 +35,18 @@ impl Ticket {
         self.known.binary_search(&hash).is_err()
     }
 
-    /// Begins a flush in which these alerts are `due`.
-    pub(in crate::engine) fn begin(&mut self, mut due: impl Iterator<Item = u64>, now: Timestamp) {
-        if due.any(|hash| self.lacks(hash)) {
-            (self.due_at, self.place, self.is_new) = (Some(now), None, true);
-            self.abandoned = self.abandoned.min(1);
-        }
+    /// Gives the ticket the rank of a page that comes due `now`.
+    pub(in crate::engine) fn begin_page(&mut self, starts_at: Timestamp, now: Timestamp) {
+        self.due_at = Some(now);
+        self.starts_at = starts_at;
+        self.place = None;
+        self.is_new = true;
+        self.is_limited = false;
+        self.abandoned = self.abandoned.min(1);
+    }
+
+    /// After an unrecognized response, each later flush makes only one request.
+    pub(in crate::engine) fn begin_flush(&mut self) {
         if self.unrecognized > 0 {
             self.unrecognized = u8::MAX;
         }

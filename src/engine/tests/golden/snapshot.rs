@@ -267,14 +267,16 @@ fn ticket(number: usize) -> Ticket {
         is_limited: number == 1,
         abandoned: 1,
         unrecognized: 2,
+        starts_at: at(67),
     }
 }
 
 /// The fields are private, so they are set by name.
 fn lanes() -> StoredScheduler {
     let lane = json!({
-        "pace": {"gap": secs(4), "retry_after": secs(3), "last_start": at(60), "changed_at": at(65)},
-        "pause": {"period_ends_at": at(61), "used": secs(5), "since": at(62)},
+        "pace": {"gap": secs(4), "retry_after": secs(3), "last_at": at(60), "changed_at": at(65)},
+        "skips_first": true,
+        "awaited": ["{}:{}", at(61)],
         "responses": {"recent": [[6, at(63)]], "succeeded": at(64)},
     });
     serde_json::from_value(json!([at(59), [[values::integration(), lane]]])).unwrap()

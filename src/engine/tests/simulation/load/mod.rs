@@ -9,6 +9,7 @@ use std::time::Duration;
 use self::service::Service;
 use self::world::{GROUP_WAIT, Page, Request, Requests, Scenario};
 use crate::engine::tests::sim::{START, secs};
+use crate::model::Timestamp;
 
 /// When each of a group's firing or resolved notifications was delivered.
 fn deliveries(requests: &Requests, group: &str, is_firing: bool) -> Vec<Duration> {
@@ -27,15 +28,21 @@ fn count(requests: &Requests) -> usize {
 
 /// How long a page may take from coming due, which is as soon as the service has capacity for it.
 fn allowance(scenario: &Scenario, due: u64) -> Duration {
-    match scenario.service {
+    match scenario.page_service.unwrap_or(scenario.service) {
         // Any peer may be the one that gets a token, and each waits 15s longer.
         Service::Bucket { .. } => secs(15) * scenario.peers,
+        // The storm may have used up the minute.
+        Service::Windows { per_minute, .. } if scenario.groups >= per_minute as usize => secs(75),
+        Service::Windows { .. } => secs(15),
+        Service::LimitsUntil { end, .. } | Service::FailsUntil(end) => {
+            end.since(START + secs(due)) + secs(15)
+        }
         Service::Worker(each) => {
             (each * (scenario.groups as u32 + 1) + secs(GROUP_WAIT)).saturating_sub(secs(due))
                 + each
         }
         Service::Slow(each) => each * 2,
-        Service::HangsUntil(_) | Service::FailsUntil(_) | Service::Foreign => secs(1),
+        Service::HangsUntil(_) | Service::Foreign => secs(1),
     }
 }
 
@@ -60,12 +67,16 @@ fn violations(scenario: &Scenario, requests: &Requests) -> Vec<String> {
         if scenario.silenced_at.is_some_and(|at| sent.any(|it| it.started > secs(at) + wait(it))) {
             found.push(format!("{group} was sent under its silence"));
         }
-        let is_owed = !matches!(scenario.service, Service::Bucket { .. });
+        let is_owed = match scenario.service {
+            Service::Bucket { .. } => false,
+            Service::LimitsUntil { end, .. } => end < START + secs(scenario.end),
+            _ => true,
+        };
         if is_owed && deliveries(requests, &group, true).is_empty() {
             found.push(format!("{group} never arrived"));
         }
     }
-    if let Service::Bucket { refill, .. } = scenario.service {
+    if let (Service::Bucket { refill, .. }, None) = (scenario.service, scenario.page_service) {
         // Each peer makes one first request for each group, and then a few for each token.
         let tokens =
             secs(scenario.end).div_duration_f64(refill) as usize + scenario.pages.len() * 2;
@@ -128,8 +139,34 @@ fn random(peers: u32, seed: u64) -> Scenario {
     }
 }
 
+/// A storm against limits per second and minute, or pages whose destination has a limit of its own.
+fn random_limits(peers: u32, seed: u64) -> Scenario {
+    let mut rng = fastrand::Rng::with_seed(seed);
+    let page = |rng: &mut fastrand::Rng, at| Page {
+        at,
+        lasts: if rng.bool() { rng.u64(2..10) } else { 240 },
+        receiver: if rng.bool() { "team" } else { "other" },
+    };
+    let first = rng.u64(2..40);
+    let pages = (0..4).map(|turn| page(&mut rng, first + turn * 25)).collect();
+    let windows = Service::Windows { per_second: rng.u32(5..50), per_minute: rng.u32(120..400) };
+    let never = Service::LimitsUntil { end: Timestamp::MAX, retry_after: None };
+    let brief = START + secs(first + rng.u64(2..6));
+    let (service, page_service) = match rng.u8(..5) {
+        0 | 1 => (windows, None),
+        2 => (never, Some(Service::FailsUntil(brief))),
+        3 => (never, Some(Service::LimitsUntil { end: brief, retry_after: None })),
+        _ => (windows, Some(Service::Bucket { burst: 1, refill: secs(26), has_retry_after: true })),
+    };
+    Scenario { peers, pages, page_service, ..Scenario::storm(rng.usize(20..300), service) }
+}
+
 /// Runs these seeds and returns the number of duplicates. Panics on any violation.
-fn simulate(peers: u32, seeds: impl IntoIterator<Item = u64>) -> usize {
+fn simulate(
+    random: fn(u32, u64) -> Scenario,
+    peers: u32,
+    seeds: impl IntoIterator<Item = u64>,
+) -> usize {
     let (mut copies, mut failed) = (0, Vec::new());
     for seed in seeds {
         let scenario = random(peers, seed);
@@ -146,15 +183,20 @@ fn simulate(peers: u32, seeds: impl IntoIterator<Item = u64>) -> usize {
 
 #[test]
 fn standalone() {
-    // The last seeds need a backlog to pause, and to wait for a page's `Retry-After`.
-    simulate(1, (0..30).chain([82, 101, 121, 444, 478, 5192]));
+    // In the last seeds, a page competes with another receiver's backlog for each token.
+    simulate(random, 1, (0..30).chain([46, 53, 82, 101, 121, 297, 444, 478, 5192]));
+}
+
+#[test]
+fn limits_per_second_and_per_destination() {
+    simulate(random_limits, 1, 0..20);
 }
 
 #[test]
 fn a_cluster_of_three() {
-    assert_eq!(simulate(3, 0..4), 0, "duplicates");
+    assert_eq!(simulate(random, 3, 0..4), 0, "duplicates");
     // A short page competes with the backlogs of two peers.
-    simulate(3, [379, 669, 3402, 4668, 4828]);
+    simulate(random, 3, [379, 669, 3402, 4668, 4828]);
 }
 
 mod long_runs {
@@ -163,13 +205,19 @@ mod long_runs {
 
     #[test]
     #[ignore = "long"]
+    fn limits_per_second_and_per_destination() {
+        simulate(random_limits, 1, long_seeds());
+    }
+
+    #[test]
+    #[ignore = "long"]
     fn standalone() {
-        simulate(1, long_seeds());
+        simulate(random, 1, long_seeds());
     }
 
     #[test]
     #[ignore = "long"]
     fn a_cluster_of_three() {
-        simulate(3, long_seeds());
+        simulate(random, 3, long_seeds());
     }
 }

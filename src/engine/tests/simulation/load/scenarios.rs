@@ -6,10 +6,32 @@ use super::service::Service;
 use super::world::{Page, Requests, Scenario};
 use super::{count, deliveries, duplicates, violations};
 use crate::engine::tests::sim::{START, secs};
+use crate::model::Timestamp;
 
 /// ntfy's default limit.
 const NTFY: Service =
     Service::Bucket { burst: 60, refill: Duration::from_secs(5), has_retry_after: false };
+
+const WINDOWS: Service = Service::Windows { per_second: 20, per_minute: 240 };
+/// Slack's limit for one channel.
+const CHAT: Service =
+    Service::Bucket { burst: 20, refill: Duration::from_secs(1), has_retry_after: true };
+
+/// A destination that rejects everything, without `Retry-After` and with an hour of it.
+const ALWAYS_LIMITED: [Service; 2] = [
+    Service::LimitsUntil { end: Timestamp::MAX, retry_after: None },
+    Service::LimitsUntil { end: Timestamp::MAX, retry_after: Some(Duration::from_hours(1)) },
+];
+
+/// When the last group with this prefix was first delivered, in seconds. Each one must have been.
+fn last_delivery(requests: &Requests, prefix: char, is_firing: bool) -> u64 {
+    let groups = requests.keys().filter(|group| group.starts_with(prefix));
+    let first = |group: &String| {
+        let first = deliveries(requests, group, is_firing).into_iter().min();
+        first.unwrap_or_else(|| panic!("{group} never arrived")).as_secs()
+    };
+    groups.map(first).max().unwrap()
+}
 
 fn page(at: u64, receiver: &'static str) -> Page {
     Page { at, lasts: 240, receiver }
@@ -90,4 +112,77 @@ fn a_group_that_always_fails_delays_no_other() {
 fn an_unrecognized_response_is_retried_three_times_and_then_once_per_flush() {
     let requests = Scenario { end: 700, ..Scenario::storm(1, Service::Foreign) }.run();
     assert_eq!(starts(&requests, "s0"), [1, 6, 41, 161, 301, 601]);
+}
+
+#[test]
+fn a_limit_per_second_is_used_in_full() {
+    let requests = checked(&Scenario::storm(200, WINDOWS));
+    // Alertmanager needs 16s.
+    let last = last_delivery(&requests, 's', true);
+    assert!(last <= 16 + 15, "{last}s");
+}
+
+#[test]
+fn a_storm_of_several_minutes_allowances_arrives_and_resolves() {
+    let requests =
+        checked(&Scenario { storm_ends: 280, end: 600, ..Scenario::storm(600, WINDOWS) });
+    // The resolves are due at 301s, and the limit allows the last ones at 425s.
+    let last = last_delivery(&requests, 's', false);
+    assert!(last <= 425 + 60, "{last}s");
+}
+
+#[test]
+fn a_limited_destination_does_not_delay_the_others_of_its_integration() {
+    for service in ALWAYS_LIMITED {
+        let requests = checked(&Scenario {
+            pages: vec![page(30, "team")],
+            page_service: Some(Service::FailsUntil(START + Duration::from_millis(31_100))),
+            end: 400,
+            ..Scenario::storm(20, service)
+        });
+        assert_eq!(starts(&requests, "p0"), [31, 31, 331]);
+    }
+}
+
+#[test]
+fn a_resolve_that_waits_behind_a_storm_does_not_delay_the_next_page() {
+    let scenario = Scenario {
+        pages: vec![page(0, "team")],
+        storm_starts: 290,
+        fires_again_at: Some(303),
+        end: 590,
+        ..Scenario::storm(150, CHAT)
+    };
+    let requests = scenario.run();
+    let pages = deliveries(&requests, "p0", true);
+    assert!(pages.len() == 2 && pages[1] <= secs(304 + 15), "{pages:?}");
+    assert!(deliveries(&requests, "p0", false).iter().all(|at| *at < pages[1]));
+}
+
+#[test]
+fn a_limited_chat_does_not_pause_a_pager() {
+    let requests = checked(&Scenario {
+        pages: vec![page(30, "other"); 15],
+        page_service: Some(Service::FailsUntil(START + secs(35))),
+        storm_starts: 29,
+        ..Scenario::storm(25, Service::Bucket { burst: 20, refill: secs(3), has_retry_after: true })
+    });
+    assert!(last_delivery(&requests, 'p', true) <= 31 + 15);
+}
+
+#[test]
+fn a_receiver_that_is_always_limited_does_not_slow_another() {
+    for page_service in ALWAYS_LIMITED.map(Some) {
+        let service = Service::LimitsUntil { end: START + secs(4), retry_after: None };
+        let pages = (0..5).map(|turn| page(turn * 8, "other")).collect();
+        let requests = Scenario { pages, page_service, ..Scenario::storm(300, service) }.run();
+        let last = last_delivery(&requests, 's', true);
+        assert!(last <= 4 + 15, "{last}s");
+    }
+}
+
+#[test]
+fn three_peers_leave_room_for_pages() {
+    let pages = (0..8).map(|turn| page(30 + turn * 20, "other")).collect();
+    checked(&Scenario { peers: 3, pages, ..Scenario::storm(300, NTFY) });
 }

@@ -1,4 +1,4 @@
-//! One run: a storm and some pages, sent by one or more peers to a shared service.
+//! One run: a storm and some pages, sent by one or more peers to shared services.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::service::Service;
+use super::service::{Load, Service};
 use crate::engine::tests::sim::{START, labels, matcher, plan, receiver, root, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::{
@@ -21,15 +21,20 @@ use crate::model::{
 pub(super) const GROUP_WAIT: u64 = 1;
 const GOSSIP_DELAY: Duration = Duration::from_millis(200);
 
-/// Times are in seconds since the storm began. Each alert is a group: `s0`, `s1`, … in the storm,
+/// Times are in seconds since the run began. Each alert is a group: `s0`, `s1`, … in the storm,
 /// and `p0`, `p1`, … for the pages.
 #[derive(Debug, Clone)]
 pub(super) struct Scenario {
     pub(super) service: Service,
+    /// The pages' own destination, whichever receiver they have. `None` if they share the storm's.
+    pub(super) page_service: Option<Service>,
     pub(super) peers: u32,
     pub(super) groups: usize,
+    pub(super) storm_starts: u64,
     pub(super) storm_ends: u64,
     pub(super) pages: Vec<Page>,
+    /// When another alert fires in the group `p0`.
+    pub(super) fires_again_at: Option<u64>,
     pub(super) silenced_at: Option<u64>,
     pub(super) reloads: Vec<u64>,
     pub(super) group_interval: u64,
@@ -59,7 +64,8 @@ pub(super) type Requests = BTreeMap<String, Vec<Request>>;
 
 #[derive(Default)]
 struct Shared {
-    busy_until: Timestamp,
+    load: Load,
+    page_load: Load,
     requests: Requests,
 }
 
@@ -68,6 +74,7 @@ struct Peer {
     now: Timestamp,
     scheduled: Scheduled,
     service: Service,
+    page_service: Option<Service>,
     shared: Rc<RefCell<Shared>>,
     /// The group of each request.
     groups: BTreeMap<DeliveryId, String>,
@@ -84,10 +91,15 @@ impl VirtualRun for Peer {
     fn deliver(&mut self, notification: Notification) {
         let shared = &mut *self.shared.borrow_mut();
         let group = notification.group_labels.get("name").unwrap();
-        let response = self.service.serve(group, &mut shared.busy_until, self.now);
+        let response = match self.page_service {
+            Some(service) if group.starts_with('p') => {
+                service.serve(group, &mut shared.page_load, self.now)
+            }
+            _ => self.service.serve(group, &mut shared.load, self.now),
+        };
         let delivered = response.as_ref().filter(|response| response.is_delivered);
         shared.requests.entry(group.to_owned()).or_default().push(Request {
-            is_firing: !notification.is_resolved(&notification.alerts[0]),
+            is_firing: notification.alerts.iter().any(|alert| !notification.is_resolved(alert)),
             is_retry: notification.attempt > 1,
             started: self.now.since(START),
             delivered: delivered.map(|response| response.at.since(START)),
@@ -142,10 +154,13 @@ impl Scenario {
     pub(super) fn storm(groups: usize, service: Service) -> Self {
         Self {
             service,
+            page_service: None,
             peers: 1,
             groups,
+            storm_starts: 0,
             storm_ends: 100_000,
             pages: Vec::new(),
+            fires_again_at: None,
             silenced_at: None,
             reloads: Vec::new(),
             group_interval: 300,
@@ -180,6 +195,7 @@ impl Scenario {
             now: START - secs(120),
             scheduled: Scheduled::default(),
             service: self.service,
+            page_service: self.page_service,
             shared: Rc::clone(shared),
             groups: BTreeMap::new(),
             gossip: Vec::new(),
@@ -214,7 +230,7 @@ impl Scenario {
         let mut fire = |names: Vec<String>, to: &'static str, from: u64, until: u64| {
             for (at, ends) in [(from, 100_000), (until, until)] {
                 let alert = |name: &String| Alert {
-                    labels: labels(&[("name", name), ("to", to)]),
+                    labels: labels(&[("name", name), ("to", to), ("from", &from.to_string())]),
                     annotations: labels(&[]),
                     starts_at: START + secs(from),
                     ends_at: START + secs(ends),
@@ -229,7 +245,15 @@ impl Scenario {
                 ));
             }
         };
-        fire((0..self.groups).map(|n| format!("s{n}")).collect(), "team", 0, self.storm_ends);
+        fire(
+            (0..self.groups).map(|n| format!("s{n}")).collect(),
+            "team",
+            self.storm_starts,
+            self.storm_ends,
+        );
+        if let Some(at) = self.fires_again_at {
+            fire(vec!["p0".to_owned()], "team", at, at + 240);
+        }
         for (number, page) in self.pages.iter().enumerate() {
             fire(vec![format!("p{number}")], page.receiver, page.at, page.at + page.lasts);
         }
