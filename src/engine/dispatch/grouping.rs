@@ -67,6 +67,10 @@ impl LocalDelivery {
         if (previous.is_none() || change == Some(Change::Firing)) && group.kind().is_routed() {
             self.firings.begin(group, (id, previous.as_deref()), change, self.grace, now);
         }
+        let starts_firing = change == Some(Change::Firing)
+            && group.kind().is_routed()
+            && group.member(id).is_some_and(|member| !member.orphaned);
+        let due = now + group.options.group_wait;
         let is_awaited = std::mem::take(&mut group.awaits_change);
         if previous.is_none() {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
@@ -77,6 +81,9 @@ impl LocalDelivery {
         }
         if needs_check {
             self.dispatcher.schedule_escalation(slot, Some(now + RECHECK_DELAY));
+        }
+        if starts_firing {
+            self.hurry_resolve(slot, due, now);
         }
         if is_awaited {
             self.dispatcher.schedule(slot, Some(now));

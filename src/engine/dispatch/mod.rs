@@ -36,3 +36,4 @@ pub(super) mod scheduler;
 pub(super) mod silences;
 pub(super) mod tick;
 pub(super) mod timer;
+mod waiting_resolve;

@@ -53,6 +53,7 @@ impl LocalDelivery {
         let is_flushing = self.dispatcher.group(slot).is_some_and(|group| group.flush.is_some());
         if is_flushing {
             self.dispatcher.schedule(slot, None);
+            self.drop_waiting_resolve(slot, at);
         }
         is_flushing
     }

@@ -151,10 +151,10 @@ fn an_alert_that_changed_during_the_flush_stays() {
     sim.advance(secs(40));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(292));
-    // The alert fires again while its resolve is in flight.
+    // The alert fires again while its resolve is in flight, and is due after `group_wait`.
     sim.fire(&[("name", "a")]);
     sim.advance(secs(600));
-    assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(330, &["-a"]), sent(630, &["a"])]);
+    assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(330, &["-a"]), sent(362, &["a"])]);
 }
 
 #[test]

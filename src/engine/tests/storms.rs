@@ -135,6 +135,52 @@ fn a_rate_limited_resolve_is_dropped_when_its_alert_fires_again() {
     assert_eq!(messages, ["a", "a"]);
 }
 
+/// The group's resolve has been failing since 330s, and it is 400s.
+fn waiting_resolve(answer: Answer) -> Sim {
+    let mut sim = Sim::new(plan(vec![root(&[])]));
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(40));
+    sim.take_sent();
+    sim.answers.insert("team".to_owned(), answer);
+    sim.resolve(&[("name", "a")]);
+    sim.advance(secs(360));
+    sim
+}
+
+#[test]
+fn a_waiting_resolve_is_sent_at_once_when_another_alert_fires() {
+    for answer in [Answer::Retry, Answer::RateLimited] {
+        let mut sim = waiting_resolve(answer);
+        sim.answers.clear();
+        sim.fire(&[("name", "b")]);
+        sim.advance(secs(600));
+        assert_eq!(sim.take_sent(), [sent(400, &["-a"]), sent(430, &["b"])], "{answer:?}");
+    }
+}
+
+#[test]
+fn a_resolve_that_is_unsent_after_group_wait_becomes_part_of_the_page() {
+    for answer in [Answer::Retry, Answer::RateLimited, Answer::Refuse] {
+        let mut sim = waiting_resolve(answer);
+        sim.fire(&[("name", "b")]);
+        sim.advance(secs(30) - Duration::from_nanos(1));
+        sim.answers.clear();
+        sim.advance(secs(600));
+        assert_eq!(sim.take_sent(), [sent(430, &["-a", "b"])], "{answer:?}");
+        assert!(sim.engine.delivery().balance().is_balanced());
+    }
+}
+
+#[test]
+fn a_page_waits_for_a_resolve_that_is_in_flight() {
+    let mut sim = waiting_resolve(Answer::Retry);
+    sim.answers.clear();
+    sim.latency = secs(50);
+    sim.fire(&[("name", "b")]);
+    sim.advance(secs(100));
+    assert_eq!(sim.take_sent(), [sent(400, &["-a"]), sent(450, &["b"])]);
+}
+
 #[test]
 fn a_rate_limited_page_still_goes_first_after_a_restart() {
     let mut sim = storm(&[]);

@@ -29,6 +29,7 @@ impl LocalDelivery {
         let peer_timeout =
             self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
         for slot in slots {
+            self.hurry_resolve(slot, now, now);
             if let Some(at) = self.early_flush(slot, now) {
                 self.dispatcher.schedule(slot, Some(at));
             } else if are_first {
