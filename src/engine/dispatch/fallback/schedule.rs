@@ -28,9 +28,14 @@ impl LocalDelivery {
         let slots: BTreeSet<GroupSlot> = members.iter().map(|(slot, _)| *slot).collect();
         let peer_timeout =
             self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
+        let unseen = self.unseen_groups(&members);
         for slot in slots {
             self.hurry_resolve(slot, now, now);
-            if let Some(at) = self.early_flush(slot, now) {
+            if let Some(mut at) = self.early_flush(slot, now) {
+                if !unseen.is_empty() && !unseen.contains(&slot) {
+                    // The unseen alerts get the receiver's burst allowance.
+                    at = at + Duration::from_nanos(1);
+                }
                 self.dispatcher.schedule(slot, Some(at));
             } else if are_first {
                 // The peers before this one flush now too, so a wait for them that is running
@@ -40,6 +45,13 @@ impl LocalDelivery {
             }
         }
         members.into_iter().for_each(|(slot, id)| self.report_wait(slot, id, now));
+    }
+
+    /// The groups in which one of `members` has not been delivered by an Alertmanager.
+    fn unseen_groups(&self, members: &[(GroupSlot, AlertId)]) -> BTreeSet<GroupSlot> {
+        let Some(coverage) = &self.coverage else { return BTreeSet::new() };
+        let unseen = members.iter().filter(|(_, id)| !coverage.is_confirmed(*id));
+        unseen.map(|(slot, _)| *slot).collect()
     }
 
     /// The earliest time at which a group may flush, if that is before its next tick: after

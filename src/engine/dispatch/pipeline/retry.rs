@@ -54,9 +54,13 @@ pub(super) fn start(
     }
 }
 
-/// Ranks the run as a new page if it carries one that no earlier flush has tried to send.
+/// Ranks the run as a new page if it carries one that no earlier flush has tried to send, and
+/// that no Alertmanager has delivered.
 fn begin_ticket(run: &mut IntegrationRun, batch: &FlushBatch, context: &FlushContext<'_>) {
-    let due = run.due(batch, context);
+    let mut due = run.due(batch, context);
+    if let Some(coverage) = context.coverage {
+        due.retain(|alert| !coverage.is_confirmed(alert.id));
+    }
     if due.iter().any(|alert| run.ticket.lacks(alert.hash)) {
         // A fallback strands old and new alerts at the same moment.
         let starts_at = match context.coverage {
