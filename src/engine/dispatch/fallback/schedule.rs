@@ -29,9 +29,12 @@ impl LocalDelivery {
         let peer_timeout =
             self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
         let unseen = self.unseen_groups(&members);
+        // An alert that is stranded as it arrives may be followed by a source that inhibits it.
+        let follows = self.plan.as_ref().is_some_and(|plan| plan.options().pagers.is_some());
+        let awaits_sources = follows && alerts.iter().all(|(_, alert)| alert.updated_at == now);
         for slot in slots {
             self.hurry_resolve(slot, now, now);
-            if let Some(mut at) = self.early_flush(slot, now) {
+            if let Some(mut at) = self.early_flush(slot, awaits_sources, now) {
                 if !unseen.is_empty() && !unseen.contains(&slot) {
                     // The unseen alerts get the receiver's burst allowance.
                     at = at + Duration::from_nanos(1);
@@ -56,7 +59,12 @@ impl LocalDelivery {
 
     /// The earliest time at which a group may flush, if that is before its next tick: after
     /// `group_wait`, and no sooner than `group_interval` after its last notification.
-    fn early_flush(&self, slot: GroupSlot, now: Timestamp) -> Option<Timestamp> {
+    fn early_flush(
+        &self,
+        slot: GroupSlot,
+        awaits_sources: bool,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
         let group = self
             .dispatcher
             .group(slot)
@@ -64,6 +72,9 @@ impl LocalDelivery {
         let next_tick = group.next_flush?;
         let interval = group.options.group_interval;
         let mut at = now.max(group.flushed_at + MIN_FLUSH_INTERVAL);
+        if awaits_sources {
+            at = at.max(now + group.options.group_wait);
+        }
         for entry in group.entries(&self.nflog) {
             at = at.max(entry.timestamp + interval);
         }

@@ -167,7 +167,8 @@ fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
 
 #[test]
 fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else() {
-    simulate(0..20);
+    // In the last seed, a target returns just before its source.
+    simulate((0..20).chain([120]));
 }
 
 #[test]

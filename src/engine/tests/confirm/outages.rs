@@ -126,7 +126,7 @@ fn the_copied_inhibition_rules_apply_in_an_outage_and_after_a_restart() {
         let source = "page-source".into();
         assert_eq!(spared(&world, "page-target7"), Some(Spared::Inhibited { source }));
         world.resolve("page-source");
-        world.run(11);
+        world.run(12);
         assert_eq!(paged(&mut world).len(), targets.len());
     }
 }
@@ -140,6 +140,22 @@ fn a_source_need_not_page_and_may_arrive_during_group_wait() {
     world.step();
     world.fire("source");
     world.run(20);
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
+fn a_target_that_returns_just_before_its_source_causes_no_page() {
+    let mut world = protected(&usual());
+    kill_alertmanagers(&mut world);
+    fire_all(&mut world, &["source", "page-target"]);
+    world.run(3);
+    // Both time out while Prometheus restarts, and the target's group outlasts that.
+    world.firing.clear();
+    world.run(10);
+    world.fire("page-target");
+    world.step();
+    world.fire("source");
+    world.run(30);
     assert_eq!(world.pages(), NOTHING);
 }
 
@@ -184,7 +200,7 @@ fn a_time_interval_mutes_only_if_it_mutes_every_route_to_a_pager() {
     assert_eq!(paged(&mut world), ["page-twice"]);
     assert_eq!(spared(&world, "page"), Some(Spared::TimeMuted { interval: "noon".into() }));
     world.run(61);
-    assert_eq!(world.pages(), ["60:00 page"]);
+    assert_eq!(world.pages(), ["60:30 page"]);
 }
 
 #[test]
