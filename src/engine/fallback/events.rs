@@ -57,6 +57,10 @@ impl Engine {
         if had_timed_out {
             coverage.forget(id);
         }
+        // A restored alert outlasts its `endsAt` in tocsin, but not at the Alertmanagers.
+        if put.change == Some(Change::Firing) {
+            coverage.evidence.set_mark(id, None);
+        }
         self.ledger.set_unaccepted(put.slot);
         // A resolve starts no clock, because it may be held back on purpose.
         if is_firing {

@@ -78,6 +78,21 @@ fn restarts_during_an_outage_do_not_postpone_the_second_page() {
 }
 
 #[test]
+fn a_page_does_not_count_after_alertmanager_has_timed_the_alert_out() {
+    let mut world = protected(&usual());
+    world.fire("page");
+    world.run(5);
+    world.firing.clear();
+    world.kill_sidecar();
+    world.run(8);
+    cut_off(&mut world);
+    world.run(15);
+    world.fire("page");
+    world.run(17);
+    assert_eq!(world.pages(), ["15:30 page"]);
+}
+
+#[test]
 fn an_upgrade_pages_no_one_and_reopens_no_incident() {
     for restarts_tocsin in [true, false] {
         let mut world = with_grace();
