@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use crate::engine::{
-    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, Paging, Plan,
+    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, Paging,
     UnknownReason,
 };
 use crate::model::{IntegrationId, Timestamp, Unreceived, printable_line};
@@ -26,9 +26,6 @@ pub(crate) struct Summary {
     pub(crate) logs: BTreeMap<Arc<str>, Option<UnknownReason>>,
     /// Why alerts are unknown although a log is readable.
     pub(crate) other_reasons: Vec<Arc<str>>,
-    pub(crate) excludes_all: bool,
-    /// The distinct configurations of the Alertmanagers, as last read.
-    pub(crate) plans: Vec<Arc<Plan>>,
     /// What pages. It is the same `Arc` until a configuration changes.
     pub(crate) paging: Arc<Paging>,
     pub(crate) unreceived: Vec<Unreceived>,
@@ -57,8 +54,6 @@ impl Summary {
             states,
             logs,
             other_reasons: other_reasons.into_iter().collect(),
-            excludes_all: confirmer.paging().matches_nothing(),
-            plans: confirmer.paging().plans().cloned().collect(),
             paging: confirmer.paging(),
             unreceived: confirmer.unreceived(),
             alertmanagers: confirmer.alertmanagers(),

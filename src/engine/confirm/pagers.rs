@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::engine::pagers::paging::{Pages, Paging};
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
-use crate::model::{IntegrationId, LabelSet, Regex};
+use crate::model::{IntegrationId, LabelSet};
 
 /// An Alertmanager's push URL, and why it gives no evidence.
 pub(super) type Failure = (Arc<str>, Arc<str>);
@@ -49,15 +49,5 @@ impl Pagers<'_> {
     pub(super) fn unknown_entry(&self, stored: &LabelSet) -> Option<&Failure> {
         let mut receiving = self.entries.iter().filter(|entry| !entry.rules.drops(stored));
         receiving.find_map(|entry| entry.failure.as_ref())
-    }
-}
-
-impl Plan {
-    /// Returns true if the route's receiver has an integration that `only` matches.
-    #[must_use]
-    pub fn has_pager(&self, route: usize, only: Option<&Regex>) -> bool {
-        self.integrations_of(route).any(|id| {
-            only.is_none_or(|only| only.is_match(&format!("{}/{}", id.receiver, id.kind)))
-        })
     }
 }
