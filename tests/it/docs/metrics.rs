@@ -10,6 +10,8 @@ use super::markdown::{Page, code_spans, files, is_test, read, root};
 use crate::harness::{LOOPBACK, Sink, TocsinBuilder, firing, free_addr, self_signed};
 
 const PAGE: &str = "docs/reference/metrics.md";
+/// A key of test files, and a label of the alerts that tocsin raises.
+const NOT_METRICS: [&str; 2] = ["tocsin_file", "tocsin_host"];
 
 /// The metrics of a running tocsin with forwarding, local delivery and a TLS cluster.
 async fn exposition() -> String {
@@ -46,8 +48,9 @@ fn names_in_the_code() -> BTreeSet<String> {
         let defines_metrics = file.ends_with("metrics.rs") || code.contains("use prometheus::");
         let found = name.captures_iter(code).filter(|at| defines_metrics || &at[2] == "tocsin");
         let found = found.map(|found| found[1].to_owned());
-        // `tocsin_file` is a key of the test file format.
-        names.extend(found.filter(|name| !name.ends_with("_event") && name != "tocsin_file"));
+        names.extend(
+            found.filter(|name| !name.ends_with("_event") && !NOT_METRICS.contains(&name.as_str())),
+        );
     }
     names
 }
