@@ -80,7 +80,7 @@ export async function testPaging(browser, { address }, folder, report) {
     assert.equal(await page.locator('.outcomes').isVisible(), false);
     const pager = name => page.getByRole('row', { name: `${name} (webhook)` });
     await pager('oncall').getByText('Missed a page').waitFor();
-    await pager('db').getByText('Delivering').waitFor();
+    await pager('db').getByText('Delivered its last page').waitFor();
     await look('delivery');
 
     await page.goto(`${tocsin.url}#/routes?filter=team=db`);

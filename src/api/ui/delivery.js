@@ -123,7 +123,7 @@ function pagerTable(pagers) {
 function pagerRow({ name, receiver, lastPageAt, missedAt }) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}`;
   const missed = missedAt && html`Missed a page ${distance(missedAt, 1)} ago`;
-  const fine = lastPageAt ? html`Delivering` : 'No page seen yet';
+  const fine = lastPageAt ? html`Delivered its last page` : 'No page seen yet';
   return html`
     <tr>
       <th scope="row"><a href=${link}>${name}</a></th>
