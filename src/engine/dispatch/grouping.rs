@@ -70,7 +70,6 @@ impl LocalDelivery {
         let starts_firing = change == Some(Change::Firing)
             && group.kind().is_routed()
             && group.member(id).is_some_and(|member| !member.orphaned);
-        let due = now + group.options.group_wait;
         let is_awaited = std::mem::take(&mut group.awaits_change);
         if previous.is_none() {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
@@ -83,7 +82,7 @@ impl LocalDelivery {
             self.dispatcher.schedule_escalation(slot, Some(now + RECHECK_DELAY));
         }
         if starts_firing {
-            self.hurry_resolve(slot, due, now);
+            self.hurry_resolve(slot, now);
         }
         if is_awaited {
             self.dispatcher.schedule(slot, Some(now));

@@ -10,10 +10,11 @@ use super::pipeline::driver::FlushEvent;
 use crate::model::{NotificationReason, Timestamp};
 
 impl LocalDelivery {
-    /// Handles an alert that has started to fire in a group. If the group's resolve is undelivered,
-    /// the group flushes at `due`, and until then the resolve ranks as a new page.
-    pub(super) fn hurry_resolve(&mut self, slot: GroupSlot, due: Timestamp, now: Timestamp) {
+    /// Handles an alert that has started to fire in a group, or has become stranded. If the group's
+    /// resolve is undelivered, it ranks as a new page, and the group flushes after `group_wait`.
+    pub(super) fn hurry_resolve(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
+        let due = now + group.options.group_wait;
         if self.dispatcher.scheduler.is_suspended
             || !group.has_waiting_resolve()
             || group.next_flush.is_some_and(|at| at <= due)

@@ -33,7 +33,7 @@ impl LocalDelivery {
         let follows = self.plan.as_ref().is_some_and(|plan| plan.options().pagers.is_some());
         let awaits_sources = follows && alerts.iter().all(|(_, alert)| alert.updated_at == now);
         for slot in slots {
-            self.hurry_resolve(slot, now, now);
+            self.hurry_resolve(slot, now);
             if let Some(mut at) = self.early_flush(slot, awaits_sources, now) {
                 if !unseen.is_empty() && !unseen.contains(&slot) {
                     // The unseen alerts get the receiver's burst allowance.
