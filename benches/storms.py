@@ -116,9 +116,17 @@ SCENARIOS = {
 }
 
 
+USED_PORTS: set[int] = set()
+
+
 def free_address() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
+    """Never repeats a port, because its process may not be listening yet."""
+    while True:
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            port = probe.getsockname()[1]
+        if port not in USED_PORTS:
+            USED_PORTS.add(port)
+            return f"127.0.0.1:{port}"
 
 
 def parse(content: bytes) -> tuple[str, list[str]]:
@@ -250,10 +258,11 @@ class Run:
         writer.close()
 
     async def start_receiver(self) -> str:
-        server = await asyncio.start_server(self.connected, "127.0.0.1", backlog=4096)
+        upstream = free_address()
+        host, port = upstream.split(":")
+        server = await asyncio.start_server(self.connected, host, port, backlog=4096)
         self.stack.callback(server.close)
         self.stack.callback(self.never.set)
-        upstream = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
         if self.scenario.service == "ntfy":
             (self.directory / "ntfy.yml").write_text(f"listen-http: {self.ntfy}")
             self.spawn("ntfy", "serve", "--config=ntfy.yml")
