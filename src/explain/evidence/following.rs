@@ -1,6 +1,10 @@
 //! What `--delivery.pagers` means for an alert.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use crate::engine::{NoPage, Pages, Paging};
+use crate::history::Rules;
 use crate::model::LabelSet;
 
 /// As of the Alertmanagers' present configuration. Empty without `--delivery.pagers`.
@@ -13,6 +17,8 @@ pub(crate) struct Following {
     pub(crate) is_uncertain: bool,
     /// Its receivers there, as in `chat (slack)`.
     pub(crate) receivers: Vec<String>,
+    /// Its routes there: the matchers from the root on, and the receiver.
+    pub(crate) routes: BTreeSet<(Vec<String>, Arc<str>)>,
 }
 
 impl Following {
@@ -30,6 +36,22 @@ impl Following {
             no_page,
             is_uncertain: pages == Pages::InOutage,
             receivers: Vec::from_iter(paging.receivers(labels)),
+            routes: routes(paging, labels),
         }
     }
+}
+
+fn routes(paging: &Paging, labels: &LabelSet) -> BTreeSet<(Vec<String>, Arc<str>)> {
+    let mut routes = BTreeSet::new();
+    for entry in paging.entries() {
+        let Some(received) = entry.receives(labels) else { continue };
+        for plan in entry.plans() {
+            let rules = Rules::default().for_plan(Some(plan));
+            for index in plan.routes.matching(&received) {
+                let Some(route) = plan.routes.get(index) else { continue };
+                routes.insert((rules.path(index), Arc::clone(&route.options.receiver)));
+            }
+        }
+    }
+    routes
 }

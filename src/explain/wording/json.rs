@@ -62,11 +62,7 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
     if !states.is_empty() {
         response["confirmations"] = states.iter().map(confirmation::to_json).collect();
     }
-    let routes = evidence.confirmations.routes().map(|route| {
-        let path: Vec<_> = route.path.iter().map(|step| route_name(step)).collect();
-        json!({ "path": path, "receiver": route.receiver })
-    });
-    let routes: Vec<Value> = routes.collect();
+    let routes = alertmanager_routes(evidence);
     if !routes.is_empty() {
         response["alertmanagerRoutes"] = routes.into();
     }
@@ -74,6 +70,21 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
         response["unmatched"] = all.iter().map(|rule| unmatched(rule, evidence.labels())).collect();
     }
     response
+}
+
+/// Returns the routes that the logs bear out. In an outage the logs show none, and the copy of the
+/// configuration decides.
+fn alertmanager_routes(evidence: &Evidence) -> Vec<Value> {
+    let render = |path: &[String], receiver: &str| {
+        let path: Vec<_> = path.iter().map(|step| route_name(step)).collect();
+        json!({ "path": path, "receiver": receiver })
+    };
+    let logged = evidence.confirmations.routes().map(|route| render(&route.path, &route.receiver));
+    let logged: Vec<Value> = logged.collect();
+    if !logged.is_empty() {
+        return logged;
+    }
+    evidence.following.routes.iter().map(|(path, receiver)| render(path, receiver)).collect()
 }
 
 fn summary(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {

@@ -94,6 +94,10 @@ async fn the_views_tell_pages_from_chat_before_and_during_an_outage() {
         wait_for_verdict(&tocsin, alert, &format!("{spared} {why}")).await;
     }
 
+    let warning = tocsin.json("/api/v1/explain?filter=alertname=Warning").await;
+    let route = json!([{ "path": ["root route"], "receiver": "chat" }]);
+    assert_eq!(warning["alertmanagerRoutes"], route, "{warning:#}");
+
     let report = tocsin.printed(&["report"]).await;
     let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
     let rows: Vec<String> = report.lines().map(words).collect();
