@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::engine::{NoPage, Pages, Paging};
+use crate::engine::{NoPage, Pagers, Pages, Paging};
 use crate::history::Rules;
 use crate::model::LabelSet;
 
@@ -11,6 +11,7 @@ use crate::model::LabelSet;
 #[derive(Debug, Default)]
 pub(crate) struct Following {
     pub(crate) is_enabled: bool,
+    pub(crate) pagers: Pagers,
     /// Set if the Alertmanagers would not page for the alert.
     pub(crate) no_page: Option<NoPage>,
     /// True if it is unknown whether they would, so that the fallback pages in an outage.
@@ -33,6 +34,7 @@ impl Following {
         };
         Self {
             is_enabled: true,
+            pagers: paging.flags().pagers.clone(),
             no_page,
             is_uncertain: pages == Pages::InOutage,
             receivers: Vec::from_iter(paging.receivers(labels)),

@@ -546,6 +546,24 @@ fn a_muted_pager_comes_before_a_message_to_chat() {
 }
 
 #[test]
+fn a_waiting_pager_comes_before_a_message_to_chat() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(60));
+    notify(&mut tocsin, &alert, "chat", 30);
+    set(&mut tocsin, &alert, "oncall", waiting());
+    for (pagers, label, start) in [
+        ("oncall/.*", "PARTIAL", "Alertmanager has not notified oncall"),
+        (".*", "NOTIFIED", "Alertmanager notified chat"),
+    ] {
+        let mut evidence = tocsin.evidence("Disk");
+        evidence.following.pagers = super::report::named_pagers(pagers);
+        let verdict = rendered(&evidence)["verdict"].take();
+        assert_eq!(verdict["label"], label);
+        assert!(verdict["text"].as_str().unwrap().starts_with(start), "{verdict:#}");
+    }
+}
+
+#[test]
 fn flapping_explains_repeated_pages() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     for start in [0, 600, 1200] {

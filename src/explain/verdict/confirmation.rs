@@ -5,7 +5,8 @@ use crate::engine::NotifyStatus;
 use crate::explain::evidence::{Evidence, Mode};
 use crate::history::NotificationOutcome;
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject, Timestamp, UpstreamMute,
+    Confirmation, ConfirmationState as State, ConfirmationSubject, IntegrationId, Timestamp,
+    UpstreamMute,
 };
 
 /// Returns the states that a notification does not supersede, the most serious first.
@@ -55,6 +56,18 @@ pub(super) fn kind(evidence: &Evidence) -> Option<Kind> {
         State::NoIntegrations => Kind::Nobody,
         State::Unknown(_) | State::Confirmed { .. } => Kind::Unknown,
     })
+}
+
+/// Returns true if a pager is waiting, and the Alertmanagers have notified no pager.
+pub(super) fn awaits_pager(evidence: &Evidence) -> bool {
+    let is_pager = |id: &IntegrationId| evidence.following.pagers.contains(&id.receiver, &id.kind);
+    let is_awaited = |one: &Confirmation| match (&one.subject, &one.state) {
+        (ConfirmationSubject::Integration(id), State::Waiting { .. }) => is_pager(id),
+        _ => false,
+    };
+    let confirmations = &evidence.confirmations;
+    confirmations.states.iter().any(is_awaited)
+        && !confirmations.notified.iter().any(|(id, _)| is_pager(id))
 }
 
 /// Returns true if the Alertmanagers' side says whether they notified.

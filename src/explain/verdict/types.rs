@@ -22,6 +22,8 @@ pub(crate) struct Verdict<'a> {
     pub(crate) failures: Vec<Failure<'a>>,
     /// The states at the Alertmanagers other than notified, the most serious first.
     pub(crate) unconfirmed: Vec<&'a Confirmation>,
+    /// True if a pager at the Alertmanagers is waiting, and none has been notified.
+    pub(crate) awaits_pager: bool,
     /// The receivers that were notified, but that this shadow would not have notified.
     pub(crate) missed_by_shadow: Vec<&'a str>,
     pub(crate) caveats: Vec<Caveat<'a>>,
@@ -382,10 +384,12 @@ impl Verdict<'_> {
         delivery.first.is_some_and(|first| first.fallback)
     }
 
-    /// Returns true if the Alertmanagers decide, and have muted the alert for an integration.
-    pub(crate) fn is_muted_upstream(&self) -> bool {
+    /// Returns true if the Alertmanagers decide, and have muted the alert for an integration or
+    /// have yet to page for it.
+    pub(crate) fn is_held_upstream(&self) -> bool {
         let is_muted = |one: &&Confirmation| matches!(one.state, ConfirmationState::Muted(_));
-        matches!(self.cause, Cause::Upstream(_)) && self.unconfirmed.iter().any(is_muted)
+        matches!(self.cause, Cause::Upstream(_))
+            && (self.awaits_pager || self.unconfirmed.iter().any(is_muted))
     }
 
     /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.

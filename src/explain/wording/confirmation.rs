@@ -39,8 +39,8 @@ impl Sentences<'_> {
     pub(super) fn upstream(&self) -> Upstream {
         let (notified, states) = (self.notified(), self.states(false));
         let late = Vec::from_iter(self.why_late());
-        // A muted pager matters more than who else was notified.
-        let others = if self.verdict.is_muted_upstream() {
+        // A muted or waiting pager matters more than who else was notified.
+        let others = if self.verdict.is_held_upstream() {
             [states, notified, late]
         } else {
             [notified, late, states]
@@ -84,7 +84,7 @@ impl Sentences<'_> {
         if kinds.is_empty() {
             return String::new();
         }
-        format!("Alertmanager reported failed {} requests: its log has the error.", list(&kinds))
+        format!("Alertmanager reported failed {} requests: its stderr has the error.", list(&kinds))
     }
 
     /// Returns the times of the most serious state that has missed its deadline.
