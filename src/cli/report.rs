@@ -146,6 +146,9 @@ impl Format {
 
     fn problem(self, report: &Value, problem: &Value) -> Vec<String> {
         let result = match problem["delaySeconds"].as_u64() {
+            Some(delay) if problem["sender"] == "alertmanager" => {
+                format!("{} past the deadline", seconds(delay))
+            }
             Some(delay) => format!("{} late", seconds(delay)),
             None if problem["mayHaveArrived"] == true => "may have arrived".to_owned(),
             None => "not delivered".to_owned(),
