@@ -7,7 +7,7 @@ use crate::model::Timestamp;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Clock {
     pub(super) began_at: Timestamp,
-    /// tocsin's startup.
+    /// tocsin's startup, or the last jump of the clock.
     pub(super) running_since: Timestamp,
     pub(super) fallback_after: Duration,
 }

@@ -11,7 +11,7 @@ use crate::model::Timestamp;
 pub(super) enum Start {
     /// An Alertmanager first accepted this firing.
     Accepted(Timestamp),
-    /// tocsin or the longest-running Alertmanager started.
+    /// tocsin or the longest-running Alertmanager started, or tocsin's clock jumped.
     Startup(Timestamp),
     /// A reload changed the alert's receivers, integrations or timers.
     Rerouted,

@@ -12,7 +12,8 @@ use crate::model::Timestamp;
 pub(super) struct Round<'a> {
     /// No request of the round was sent before this time.
     pub(super) began_at: Timestamp,
-    /// The later of tocsin's startup and that of the longest-running Alertmanager.
+    /// The latest of tocsin's startup, a jump of its clock, and the startup of the longest-running
+    /// Alertmanager.
     pub(super) running_since: Timestamp,
     pub(super) fallback_after: Duration,
     /// The Alertmanagers that are not down, by push URL.
