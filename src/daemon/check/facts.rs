@@ -8,7 +8,7 @@ use super::links::{self, Forwarding};
 use super::receivers::{RoutedIntegration, routed};
 use super::settings::SettingsHasher;
 use super::verdict::Finding;
-use super::{rule_engine, setup};
+use super::{rule_engine, setup, storage};
 use crate::daemon::confirm::Summary;
 use crate::daemon::prometheus::{Observation, Rule, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
@@ -149,7 +149,7 @@ impl Facts {
 
     /// Adds what has to be read from a disk. This blocks.
     pub(super) fn read_files(&mut self, daemon: &Handle, options: &Options) {
-        self.observed.storage = setup::storage(daemon, &options.storage_path);
+        self.observed.storage = storage::findings(daemon, &options.storage_path);
         if !self.notifies() {
             return;
         }

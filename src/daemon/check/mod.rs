@@ -22,6 +22,7 @@ mod routes;
 mod rule_engine;
 mod settings;
 mod setup;
+mod storage;
 mod task;
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,52 @@
+//! The storage link. Its advice blocks on the disk, so it runs off the worker.
+
+use std::path::Path;
+
+use rustix::fs::{Access, access};
+use rustix::io::Errno;
+
+use super::verdict::Finding;
+use crate::daemon::Handle;
+
+pub(super) fn findings(daemon: &Handle, directory: &Path) -> Vec<Finding> {
+    let state = daemon.journal_state();
+    if !daemon.is_durable() {
+        return vec![Finding::failed(state, &advice(directory))];
+    }
+    let mut findings = vec![Finding::ok(state)];
+    if let Some(error) = daemon.history().and_then(|history| history.health().error) {
+        findings.push(Finding::warning(format!("the history is not recording: {error}"), ""));
+    }
+    if let Some(files) = daemon.unreadable.borrow().describe() {
+        findings.push(Finding::warning(format!("unreadable files: {files}"), ""));
+    }
+    findings
+}
+
+/// Asks the file system why the journal cannot be written.
+fn advice(directory: &Path) -> String {
+    let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
+    // tocsin creates what is missing, so the nearest directory that exists decides.
+    for path in directory.join("journal").ancestors() {
+        let path_text = path.display();
+        match access(path, Access::WRITE_OK | Access::EXEC_OK) {
+            Err(Errno::NOENT) => {}
+            // A path below a closed directory seems closed itself.
+            Err(Errno::ACCESS) if !path.exists() => {}
+            Err(Errno::ACCESS | Errno::PERM) => {
+                let user = rustix::process::getuid().as_raw();
+                return format!(
+                    "Let tocsin's user (UID {user}) write to {path_text}, or change --storage.path."
+                );
+            }
+            Err(Errno::ROFS) => {
+                return format!(
+                    "{path_text} is on a read-only file system. Mount a writable volume at \
+                     --storage.path."
+                );
+            }
+            _ => break,
+        }
+    }
+    "Free space in --storage.path, or repair its disk.".to_owned()
+}
