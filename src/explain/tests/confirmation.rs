@@ -564,6 +564,19 @@ fn a_waiting_pager_comes_before_a_message_to_chat() {
 }
 
 #[test]
+fn a_pager_that_recovers_after_the_fallback_paged_does_not_come_first() {
+    let (mut tocsin, alert) = fallback();
+    tocsin.run_until(at(100));
+    notify(&mut tocsin, &alert, "chat", 30);
+    set(&mut tocsin, &alert, "oncall", overdue());
+    tocsin.run_until(at(700));
+    notify(&mut tocsin, &alert, "oncall", 700);
+    let verdict = tocsin.explain("Disk")["verdict"].take();
+    let start = "Alertmanager did not page in time. pager was notified by the fallback";
+    assert!(verdict["text"].as_str().unwrap().starts_with(start), "{verdict:#}");
+}
+
+#[test]
 fn flapping_explains_repeated_pages() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     for start in [0, 600, 1200] {

@@ -126,7 +126,8 @@ impl Sentences<'_> {
         }
         let Some(first) = delivery.first else { return [own, others].concat() };
         let why = self.fallback_cause(first);
-        let logged = self.evidence.confirmations.notified.first();
+        // "Later" would be false of a pager that was notified only after the fallback.
+        let logged = self.evidence.confirmations.notified.last();
         if logged.is_some_and(|(_, at)| *at < first.at) {
             let why = Vec::from_iter(why.map(|why| format!("Later, {why}")));
             [others, why, own].concat()
