@@ -64,7 +64,9 @@ impl TemporaryDirectory {
 
 impl Drop for TemporaryDirectory {
     fn drop(&mut self) {
-        if let Err(error) = std::fs::remove_dir_all(&self.0) {
+        // A state file's last write may still be adding its file. Writes create no directory.
+        let remove = || std::fs::remove_dir_all(&self.0);
+        if let Err(error) = remove().or_else(|_| remove()) {
             eprintln!("tocsin: cannot delete {}: {error}", self.0.display());
         }
     }
