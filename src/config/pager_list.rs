@@ -7,8 +7,6 @@ use crate::model::Regex;
 /// Integration types, and regexes for `RECEIVER/INTEGRATION`.
 #[derive(Debug, Clone)]
 pub struct PagerList {
-    /// As it was written.
-    pub text: String,
     /// Matches the `RECEIVER/INTEGRATION` of every item.
     pub regex: Regex,
 }
@@ -20,7 +18,7 @@ impl std::str::FromStr for PagerList {
         let items = items(text).into_iter().map(|item| pattern(item.trim()));
         let patterns = items.collect::<Result<Vec<_>, _>>()?;
         let regex = Regex::matcher(&patterns.join("|")).map_err(|error| error.to_string())?;
-        Ok(Self { text: text.to_owned(), regex })
+        Ok(Self { regex })
     }
 }
 

@@ -48,7 +48,6 @@ pub use dispatch::marker::AlertState;
 pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
 pub use event::{DeliveryEvent, Event, Handled, LateResend};
-pub use fallback::overdue::OverdueChanges;
 pub use fallback::policy::probe_interval;
 pub use fallback::spared::Spared;
 pub use mute::budget::WorkBudget;
@@ -56,7 +55,7 @@ pub use mute::inhibit::Target;
 pub use mute::silence::SilenceError;
 pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
 pub use pagers::flags::{Pagers, PagingFlags};
-pub use pagers::paging::{NoPage, Pages, Paging, PagingEntry};
+pub use pagers::paging::{NoPage, Pages, Paging};
 pub use persist::codec::DecodeError;
 pub use persist::loader::Loader;
 pub use report::{

@@ -71,7 +71,7 @@ impl SendError {
 
     /// The kind of failure.
     #[must_use]
-    pub fn reason(&self) -> FailureReason {
+    pub(crate) fn reason(&self) -> FailureReason {
         match self {
             Self::Timeout(_) => FailureReason::ContextDeadlineExceeded,
             Self::Tls(_) => FailureReason::Tls,
