@@ -21,6 +21,8 @@ use crate::harness::{
 const FALLBACK_AFTER: Duration = Duration::from_secs(8);
 /// With Alertmanager's `group_interval`, and a second to spare.
 const ALERT_DEADLINE: Duration = FALLBACK_AFTER.saturating_add(Duration::from_secs(2));
+/// When `RuleEngineSilent` fires, with one poll per second. Longer than any upgrade here.
+const SILENT_AFTER: Duration = Duration::from_secs(48);
 const NOTHING: [&str; 0] = [];
 
 /// One rule for each name, or `targets` of them for `Target`. Only those in `firing` fire.
@@ -72,7 +74,7 @@ impl Site {
         let builder = TocsinBuilder::new(&fallback)
             .flag(format!("--prometheus.url=http://{}", prometheus.api().address()))
             .flag("--delivery.pagers=pagerduty")
-            .flag("--prometheus.poll-interval=500ms")
+            .flag("--prometheus.poll-interval=1s")
             .flag("--delivery.confirm-interval=500ms")
             .flag(format!("--delivery.fallback-after={}s", FALLBACK_AFTER.as_secs()));
         let tocsin = flags.iter().fold(builder, |builder, flag| builder.flag(*flag)).start().await;

@@ -1,6 +1,6 @@
 //! The fallback pages for what Alertmanager would page for, and for nothing else.
 
-use super::{FALLBACK_AFTER, Site};
+use super::{FALLBACK_AFTER, NOTHING, SILENT_AFTER, Site};
 use crate::harness::{Reply, eventually};
 
 #[tokio::test]
@@ -52,6 +52,8 @@ async fn a_short_outage_pages_only_for_the_new_alert() {
 async fn a_dead_prometheus_pages_although_alertmanager_sends_that_to_chat() {
     let mut site = Site::start(0, &[]).await;
     site.prometheus.kill().await;
+    site.wait_for_round_after(SILENT_AFTER / 2).await;
+    assert_eq!(site.pages(), NOTHING);
     eventually("a page", || async { site.pages().first().cloned() }).await;
     assert_eq!(site.pages(), ["RuleEngineSilent/0"]);
 }
