@@ -329,7 +329,7 @@ class Run:
             "startsAt": self.time(at - 3600 if is_old else at),
             "endsAt": self.time(at + lasts),
         }
-        alerts = [
+        alerts: list[dict[str, object]] = [
             {"labels": {"alertname": it.split("-")[0], "key": it, "to": to}, **times}
             for it in keys
         ]
