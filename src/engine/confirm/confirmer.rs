@@ -138,7 +138,7 @@ impl Confirmer {
             || !before.iter().zip(&self.routings).all(is_same);
         let pagers = Pagers { paging: &self.paging, entries: &self.routings };
         for entry in self.entries.values_mut() {
-            entry.apply_logs(self.clock, pagers, is_reloaded);
+            entry.apply_logs(self.clock, pagers, is_reloaded, &mut self.ends);
         }
         self.ask(Purpose::Paging)
     }

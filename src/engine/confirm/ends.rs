@@ -7,7 +7,9 @@ use std::time::Duration;
 use xxhash_rust::xxh64::Xxh64;
 
 use super::clock::Clock;
+use super::deadline;
 use super::firing::ForwardedFiring;
+use super::round::Round;
 use crate::engine::fallback::evidence::Ends;
 use crate::engine::fallback::overdue::EntryHash;
 use crate::engine::pagers::paging::Paging;
@@ -17,25 +19,26 @@ use crate::model::{LogKey, Timestamp};
 const LOG_RETENTION: Duration = Duration::from_hours(120);
 
 impl Ends {
-    /// Notes when an alert ends, and tells a firing about the pause before it. A client may backdate
-    /// a resolve, so `fired_until` is when the alert was last seen firing, or zero.
-    pub(super) fn track(
-        &mut self,
-        firing: &mut ForwardedFiring,
-        fired_until: Timestamp,
-        clock: Clock,
-    ) {
+    /// Notes when an alert ends. A client may backdate a resolve, so `fired_until` is when the alert
+    /// was last seen firing, or zero.
+    pub(super) fn note_end(&mut self, firing: &ForwardedFiring, fired_until: Timestamp) {
         if firing.forwarded.has_ended {
             let pauses = self.pauses.entry(firing.hash).or_default();
             let ended_at = pauses.ended_at.unwrap_or(fired_until);
             pauses.ended_at = Some(ended_at.max(firing.forwarded.alert.ends_at));
+        }
+    }
+
+    /// Tells a routed firing about the alert's last long pause.
+    pub(super) fn recall_pause(&mut self, firing: &mut ForwardedFiring, round: &Round<'_>) {
+        if firing.forwarded.has_ended {
             return;
         }
         let Some(pauses) = self.pauses.get_mut(&firing.hash) else { return };
         if let Some(ended_at) = pauses.ended_at.take() {
-            // No deadline is this short, so such a pause must not hide a long one.
-            let is_brief = firing.fired_at.since(ended_at) <= clock.fallback_after;
-            if !is_brief {
+            // A pause within every deadline outdates no entry, so it must not hide a long one.
+            let lengths = firing.subjects.iter().map(|it| deadline::length(&it.expected, round));
+            if firing.fired_at.since(ended_at) > lengths.min().unwrap_or(round.fallback_after) {
                 pauses.earlier = Some((ended_at, firing.fired_at));
             }
         }

@@ -71,7 +71,7 @@ impl Entry {
         let mut alerts = std::mem::take(&mut self.alerts);
         for alert in forwarded.alerts {
             let mut fired_until = Timestamp::ZERO;
-            let mut firing = if let Some(mut known) = alerts.remove(&alert.id) {
+            let firing = if let Some(mut known) = alerts.remove(&alert.id) {
                 if known.is_firing() {
                     fired_until = last_round;
                 }
@@ -82,7 +82,7 @@ impl Entry {
             } else {
                 continue;
             };
-            ends.track(&mut firing, fired_until, clock);
+            ends.note_end(&firing, fired_until);
             self.alerts.insert(firing.forwarded.id, firing);
         }
     }
@@ -130,7 +130,13 @@ impl Entry {
 
     /// Applies the logs, and notes which alerts the Alertmanagers are to be asked about.
     /// `is_reloaded` is true if the configuration of any entry has changed.
-    pub(super) fn apply_logs(&mut self, clock: Clock, pagers: Pagers<'_>, is_reloaded: bool) {
+    pub(super) fn apply_logs(
+        &mut self,
+        clock: Clock,
+        pagers: Pagers<'_>,
+        is_reloaded: bool,
+        ends: &mut Ends,
+    ) {
         let round = Round::new(&self.sources, clock);
         if is_reloaded {
             self.expectations.clear();
@@ -140,6 +146,7 @@ impl Entry {
             if firing.is_firing() && needs_routing {
                 firing.route(&self.plans, pagers, &mut self.expectations, &round);
             }
+            ends.recall_pause(firing, &round);
         }
         if round.sources.iter().any(|(_, source)| source.error.is_none()) {
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();

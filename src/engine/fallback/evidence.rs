@@ -32,7 +32,7 @@ pub(in crate::engine) enum Mark {
 pub(in crate::engine) struct Pauses {
     /// When it ended, unless it has fired again.
     pub(in crate::engine) ended_at: Option<Timestamp>,
-    /// The start and the end of its last pause that was not brief.
+    /// The start and the end of its last pause that outlasted a deadline.
     pub(in crate::engine) earlier: Option<(Timestamp, Timestamp)>,
 }
 

@@ -203,6 +203,26 @@ fn a_new_firing_pages_although_tocsin_restarts_before_and_after_it() {
 }
 
 #[test]
+fn a_short_pause_does_not_hide_a_long_one() {
+    let mut world = protected(&usual());
+    world.fire("page");
+    world.run(5);
+    world.silence("page", 45 * MINUTE);
+    world.resolve("page");
+    world.run(30);
+    world.fire("page");
+    world.run(40);
+    world.resolve("page");
+    world.run(42);
+    world.kill_sidecar();
+    world.run(46);
+    world.fire("page");
+    world.run(60);
+    assert_eq!(sent_upstream(&world, "page"), ["page"]);
+    assert_eq!(paged(&mut world), ["page"]);
+}
+
+#[test]
 fn an_older_log_neither_confirms_a_new_firing_nor_withdraws_a_page() {
     let mut world = protected(&usual());
     world.fire("page-again");
