@@ -182,7 +182,7 @@ impl Confirmer {
             known.extend(hashes.filter(|hash| self.ends.pauses.contains_key(hash)));
         }
         // A log that cannot be read may list any alert.
-        if self.routings.iter().all(|entry| entry.failure.is_none()) {
+        if self.entries.values().all(Entry::has_read_every_log) {
             self.ends.retain_pauses(&known);
         }
         self.ends.expire(&self.paging, self.clock);

@@ -128,6 +128,10 @@ impl Entry {
         }
     }
 
+    pub(super) fn has_read_every_log(&self) -> bool {
+        !self.sources.is_empty() && self.sources.values().all(|source| source.error.is_none())
+    }
+
     /// Applies the logs, and notes which alerts the Alertmanagers are to be asked about.
     /// `is_reloaded` is true if the configuration of any entry has changed.
     pub(super) fn apply_logs(
