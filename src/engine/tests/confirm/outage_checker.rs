@@ -36,6 +36,8 @@ struct Watched {
     is_firing: bool,
     fired_at: Timestamp,
     fired_until: Timestamp,
+    /// When it times out, unless a push comes sooner.
+    ends_at: Timestamp,
     /// The start of the last firing that followed a pause of over a deadline. Only a page since then
     /// counts.
     renewed_at: Timestamp,
@@ -204,7 +206,8 @@ fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str)
         watched.excused_until = watched.excused_until.max(now);
         return;
     };
-    if !watched.is_firing || stored.alert.starts_at > watched.fired_at {
+    let has_timed_out = std::mem::replace(&mut watched.ends_at, stored.alert.ends_at) <= now;
+    if !watched.is_firing || has_timed_out || stored.alert.starts_at > watched.fired_at {
         watched.fired_at = now - secs(STEP);
         watched.excused_until = watched.excused_until.max(now);
         watched.confirmed_at = None;
