@@ -139,7 +139,7 @@ impl LocalDelivery {
                 alert: alert.name().to_owned(),
             }));
         } else if found.is_none() {
-            let at = first_flush(group, self.filled_at, now);
+            let at = first_flush(group, self.awaits_sources(now), now);
             self.dispatcher.schedule(slot, Some(at));
         }
         if is_new {
@@ -221,20 +221,26 @@ impl LocalDelivery {
         let limit = self.options().max_aggregation_groups;
         while let Some(slot) = self.dispatcher.admit(limit) {
             if let Some(group) = self.dispatcher.group(slot) {
-                let at = first_flush(group, self.filled_at, now);
+                let at = first_flush(group, self.awaits_sources(now), now);
                 self.dispatcher.schedule(slot, Some(at));
                 self.report_waits(slot, now);
             }
         }
     }
+
+    /// Returns true if an old alert's inhibitor may be about to arrive: the store is still filling
+    /// after a startup, or the fallback follows Alertmanager's inhibition rules.
+    fn awaits_sources(&self, now: Timestamp) -> bool {
+        now < self.filled_at || self.follows_pagers()
+    }
 }
 
 /// When a new group first flushes: after `group_wait`, or at once if an alert started longer ago
-/// than that. Before `filled_at` its inhibitor may be about to arrive, so its own arrival counts.
-fn first_flush(group: &AggregationGroup, filled_at: Timestamp, now: Timestamp) -> Timestamp {
+/// than that. With `awaits_sources`, the alert's own arrival counts as its start.
+fn first_flush(group: &AggregationGroup, awaits_sources: bool, now: Timestamp) -> Timestamp {
     let group_wait = group.options.group_wait;
     let is_overdue = group.members.iter().any(|member| {
-        let since = if now < filled_at { member.firing.began_at } else { Timestamp::ZERO };
+        let since = if awaits_sources { member.firing.began_at } else { Timestamp::ZERO };
         member.alert.starts_at.max(since) + group_wait < now
     });
     if is_overdue { now } else { now + group_wait }

@@ -165,4 +165,9 @@ impl LocalDelivery {
     pub(in crate::engine) fn options(&self) -> Options {
         self.plan.as_ref().map(|plan| plan.options().clone()).unwrap_or_default()
     }
+
+    /// Returns true with `--delivery.pagers`.
+    pub(super) fn follows_pagers(&self) -> bool {
+        self.plan.as_ref().is_some_and(|plan| plan.options().pagers.is_some())
+    }
 }

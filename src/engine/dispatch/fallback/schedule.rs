@@ -30,8 +30,8 @@ impl LocalDelivery {
             self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
         let unseen = self.unseen_groups(&members);
         // An alert that is stranded as it arrives may be followed by a source that inhibits it.
-        let follows = self.plan.as_ref().is_some_and(|plan| plan.options().pagers.is_some());
-        let awaits_sources = follows && alerts.iter().all(|(_, alert)| alert.updated_at == now);
+        let awaits_sources =
+            self.follows_pagers() && alerts.iter().all(|(_, alert)| alert.updated_at == now);
         for slot in slots {
             self.hurry_resolve(slot, now);
             if let Some(mut at) = self.early_flush(slot, awaits_sources, now) {
