@@ -167,9 +167,8 @@ fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
 
 #[test]
 fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else() {
-    // In seeds 120 and 404, a target returns just before its source. In 363, the only log that
-    // lists an alert is away while the alert ends.
-    simulate((0..20).chain([120, 363, 404]));
+    // In seeds 120 and 404, a target returns just before its source.
+    simulate((0..20).chain([120, 404]));
 }
 
 #[test]

@@ -223,6 +223,25 @@ fn a_short_pause_does_not_hide_a_long_one() {
 }
 
 #[test]
+fn a_pause_is_remembered_while_the_only_log_that_lists_the_alert_is_away() {
+    let mut world = protected(&usual());
+    world.fire("page");
+    world.run(5);
+    world.silence("page", 30 * MINUTE);
+    world.resolve("page");
+    world.run(100);
+    let old_state = world.alertmanagers[0].state();
+    world.alertmanagers[0].started_at = None;
+    world.alertmanagers[1].restart_with(Vec::new(), world.sidecar.now);
+    world.run(105);
+    world.alertmanagers[0].restart_with(old_state, world.sidecar.now);
+    world.fire("page");
+    world.run(120);
+    assert_eq!(sent_upstream(&world, "page"), ["page"]);
+    assert_eq!(paged(&mut world), ["page"]);
+}
+
+#[test]
 fn an_older_log_neither_confirms_a_new_firing_nor_withdraws_a_page() {
     let mut world = protected(&usual());
     world.fire("page-again");
