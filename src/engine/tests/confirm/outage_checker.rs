@@ -47,6 +47,8 @@ struct Watched {
     unmuted_at: Timestamp,
     /// When a read first could show that an Alertmanager has paged for this firing.
     confirmed_at: Option<Timestamp>,
+    /// The last resolve that a read could show.
+    read_resolve_at: Option<Timestamp>,
     was_demanded: bool,
     /// Whether the fallback's last message says that it fires.
     is_open: bool,
@@ -62,6 +64,28 @@ fn open_since<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Optio
     let mentions = |sent: &&Sent| sent.notification.alerts.iter().any(|alert| alert.name() == name);
     let last = messages.filter(mentions).max_by_key(|sent| sent.at)?;
     if last.names().iter().any(|listed| listed == name) { Some(last.at) } else { None }
+}
+
+/// When the Alertmanager said that the alert has resolved, if that was its last word on it.
+fn resolved_at(alertmanager: &Alertmanager, name: &str) -> Option<Timestamp> {
+    let mentions = |sent: &&Sent| sent.notification.alerts.iter().any(|alert| alert.name() == name);
+    let last = pager_messages(alertmanager).filter(mentions).last()?;
+    if last.names() == [name] { None } else { Some(last.at) }
+}
+
+/// Returns true if the Alertmanager resolved the alert, and crashed before a read could show that.
+fn has_lost_resolve(alertmanager: &Alertmanager, watched: &Watched, name: &str) -> bool {
+    let Some(at) = resolved_at(alertmanager, name) else { return false };
+    let has_crashed = alertmanager.started_at.is_none_or(|started_at| started_at >= at);
+    has_crashed && watched.read_resolve_at < Some(at)
+}
+
+/// Returns true if an Alertmanager has the alert with a `startsAt` no later than `at`.
+fn fires_upstream_since(world: &World, name: &str, at: Timestamp) -> bool {
+    let labels = labels_of(name);
+    let mut stored =
+        world.alertmanagers.iter().filter_map(|it| it.sim.engine.alerts().get(&labels));
+    stored.any(|stored| stored.alert.starts_at <= at)
 }
 
 impl OutageChecker {
@@ -159,8 +183,10 @@ impl OutageChecker {
         let upstream = world.alertmanagers.iter().flat_map(pager_messages);
         let mut firing = upstream.filter(|sent| sent.names() == [name]);
         let upstream = world.alertmanagers.iter().flat_map(pager_messages);
+        let stands = |at| at >= watched.renewed_at || fires_upstream_since(world, name, at);
         if firing.any(|sent| sent.at >= watched.fired_at)
-            || open_since(upstream, name).is_some_and(|at| at >= watched.renewed_at)
+            || open_since(upstream, name).is_some_and(stands)
+            || world.alertmanagers.iter().any(|it| has_lost_resolve(it, watched, name))
         {
             return Ok(());
         }
@@ -197,6 +223,12 @@ impl OutageChecker {
 
 fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str) {
     let now = world.sidecar.now;
+    if world.next_read(now) == now {
+        for readable in world.alertmanagers.iter().filter(|it| it.has(Link::ClusterPort)) {
+            let at = resolved_at(readable, name).filter(|at| Some(*at) > readable.started_at);
+            watched.read_resolve_at = watched.read_resolve_at.max(at);
+        }
+    }
     let labels = labels_of(name);
     let engine = &model.sim.engine;
     let stored = engine.alerts().get(&labels).filter(|stored| stored.is_firing_at(now));
