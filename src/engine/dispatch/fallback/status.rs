@@ -58,6 +58,9 @@ impl LocalDelivery {
     #[must_use]
     pub fn stranded_counts(&self) -> Option<StrandedCounts> {
         let coverage = self.coverage.as_ref()?;
+        if coverage.stranded().len() == 0 {
+            return Some(StrandedCounts::default());
+        }
         let mut all = BTreeSet::new();
         let mut paging = BTreeSet::new();
         let mut served = BTreeSet::new();
