@@ -59,17 +59,19 @@ fn pager_messages(alertmanager: &Alertmanager) -> impl Iterator<Item = &Sent> {
     sent.filter(|sent| sent.is_confirmed && &*sent.notification.integration.receiver == "team")
 }
 
+fn mentions(sent: &Sent, name: &str) -> bool {
+    sent.notification.alerts.iter().any(|alert| alert.name() == name)
+}
+
 /// When these messages last said that the alert fires, unless a resolve has followed.
 fn open_since<'a>(messages: impl Iterator<Item = &'a Sent>, name: &str) -> Option<Timestamp> {
-    let mentions = |sent: &&Sent| sent.notification.alerts.iter().any(|alert| alert.name() == name);
-    let last = messages.filter(mentions).max_by_key(|sent| sent.at)?;
+    let last = messages.filter(|sent| mentions(sent, name)).max_by_key(|sent| sent.at)?;
     if last.names().iter().any(|listed| listed == name) { Some(last.at) } else { None }
 }
 
 /// When the Alertmanager said that the alert has resolved, if that was its last word on it.
 fn resolved_at(alertmanager: &Alertmanager, name: &str) -> Option<Timestamp> {
-    let mentions = |sent: &&Sent| sent.notification.alerts.iter().any(|alert| alert.name() == name);
-    let last = pager_messages(alertmanager).filter(mentions).last()?;
+    let last = pager_messages(alertmanager).filter(|sent| mentions(sent, name)).last()?;
     if last.names() == [name] { None } else { Some(last.at) }
 }
 
@@ -135,7 +137,7 @@ impl OutageChecker {
     ) -> Result<(), &'static str> {
         let now = world.sidecar.now;
         for sent in &world.sidecar.sent[self.judged..] {
-            if sent.notification.alerts.iter().all(|alert| alert.name() != name) {
+            if !mentions(sent, name) {
                 continue;
             }
             let was_open = std::mem::replace(&mut watched.is_open, sent.names() == [name]);
