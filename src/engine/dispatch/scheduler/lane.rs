@@ -163,7 +163,7 @@ impl IntegrationLane {
         let at = match &self.state.pace {
             None => now,
             Some(pace) if is_urgent => pace.next_start(true),
-            // A peer with one new page after another must not stop this queue for good.
+            // A peer with one new page after another must not starve this queue.
             Some(pace) => pace.next_start(false).max(paused_until.min(pace.last_at() + URGENT_FOR)),
         };
         let (place, run) = next;
