@@ -86,7 +86,7 @@ impl Confirmer {
             self.ends = Ends::default();
             self.clock.running_since = now;
         }
-        let last_round = std::mem::replace(&mut self.clock.began_at, now);
+        self.clock.began_at = now;
         self.clock.running_since = self.clock.running_since.max(forwarded.running_since);
         self.overdue = forwarded.overdue;
         if let (None, Some((copies, ends))) = (&self.stored, &forwarded.stored) {
@@ -100,7 +100,7 @@ impl Confirmer {
             let new = || Entry::new(Arc::clone(&forwarded.rules));
             let entry =
                 self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_else(new));
-            entry.begin(self.clock, last_round, forwarded, &mut self.ends);
+            entry.begin(self.clock, forwarded);
         }
     }
 

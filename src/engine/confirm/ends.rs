@@ -9,6 +9,7 @@ use xxhash_rust::xxh64::Xxh64;
 use super::clock::Clock;
 use super::deadline;
 use super::firing::ForwardedFiring;
+use super::forwarded::ForwardedAlert;
 use super::round::Round;
 use crate::engine::fallback::evidence::Ends;
 use crate::engine::fallback::overdue::EntryHash;
@@ -19,32 +20,30 @@ use crate::model::{LogKey, Timestamp};
 const LOG_RETENTION: Duration = Duration::from_hours(120);
 
 impl Ends {
-    /// Notes when an alert ends. A client may backdate a resolve, so `fired_until` is when the alert
-    /// was last seen firing, or zero.
-    pub(super) fn note_end(&mut self, firing: &ForwardedFiring, fired_until: Timestamp) {
-        if firing.forwarded.has_ended {
-            let pauses = self.pauses.entry(firing.hash).or_default();
-            let ended_at = pauses.ended_at.unwrap_or(fired_until);
-            pauses.ended_at = Some(ended_at.max(firing.forwarded.alert.ends_at));
-        }
-    }
-
-    /// Tells a routed firing about the alert's last long pause.
-    pub(super) fn recall_pause(&mut self, firing: &mut ForwardedFiring, round: &Round<'_>) {
-        if firing.forwarded.has_ended {
-            return;
-        }
-        let Some(pauses) = self.pauses.get_mut(&firing.hash) else { return };
-        if let Some(ended_at) = pauses.ended_at.take() {
-            // A pause within every deadline outdates no entry, so it must not hide a long one.
-            let lengths = firing.subjects.iter().map(|it| deadline::length(&it.expected, round));
-            if firing.fired_at.since(ended_at) > lengths.min().unwrap_or(round.fallback_after) {
-                pauses.earlier = Some((ended_at, firing.fired_at));
+    /// Notes when a routed firing began and ended, and tells it about the alert's last long pause.
+    pub(super) fn follow(&mut self, firing: &mut ForwardedFiring, round: &Round<'_>) {
+        let ForwardedAlert { alert, has_ended, .. } = &firing.forwarded;
+        if let Some(pauses) = self.pauses.get_mut(&firing.hash) {
+            // Only `startsAt` shows a firing that began and ended between two rounds.
+            let fired_at = if firing.is_firing() { firing.fired_at } else { alert.starts_at };
+            if let Some(ended_at) = pauses.ended_at.take_if(|at| !has_ended || *at < fired_at) {
+                // A pause within every deadline outdates no entry, so it must not hide a long one.
+                let lengths =
+                    firing.subjects.iter().map(|it| deadline::length(&it.expected, round));
+                if fired_at.since(ended_at) > lengths.min().unwrap_or(round.fallback_after) {
+                    pauses.earlier = Some((ended_at, fired_at));
+                }
+            }
+            if let Some((from, until)) = pauses.earlier {
+                firing.resolved_for = until.since(from);
+                firing.paused_until = until;
             }
         }
-        if let Some((from, until)) = pauses.earlier {
-            firing.resolved_for = until.since(from);
-            firing.paused_until = until;
+        if *has_ended {
+            // A client may backdate a resolve.
+            let ended_at = alert.ends_at.max(firing.seen_firing_at);
+            let pauses = self.pauses.entry(firing.hash).or_default();
+            pauses.ended_at = pauses.ended_at.max(Some(ended_at));
         }
     }
 

@@ -20,7 +20,7 @@ use crate::engine::fallback::evidence::Ends;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
-use crate::model::{AlertId, Confirmation, ConfirmationState, Timestamp, UpstreamNotification};
+use crate::model::{AlertId, Confirmation, ConfirmationState, UpstreamNotification};
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -50,14 +50,7 @@ impl Entry {
         }
     }
 
-    /// `last_round` is when the previous round began.
-    pub(super) fn begin(
-        &mut self,
-        clock: Clock,
-        last_round: Timestamp,
-        forwarded: ForwardedEntry,
-        ends: &mut Ends,
-    ) {
+    pub(super) fn begin(&mut self, clock: Clock, forwarded: ForwardedEntry) {
         let now = clock.began_at;
         self.planner.begin(now);
         let mut sources = std::mem::take(&mut self.sources);
@@ -70,11 +63,7 @@ impl Entry {
         let round = Round::new(&self.sources, clock);
         let mut alerts = std::mem::take(&mut self.alerts);
         for alert in forwarded.alerts {
-            let mut fired_until = Timestamp::ZERO;
-            let firing = if let Some(mut known) = alerts.remove(&alert.id) {
-                if known.is_firing() {
-                    fired_until = last_round;
-                }
+            let mut firing = if let Some(mut known) = alerts.remove(&alert.id) {
                 known.update(alert, &round);
                 known
             } else if let Some(labels) = self.rules.relabel(&alert.alert.labels) {
@@ -82,7 +71,9 @@ impl Entry {
             } else {
                 continue;
             };
-            ends.note_end(&firing, fired_until);
+            if firing.is_firing() {
+                firing.seen_firing_at = now;
+            }
             self.alerts.insert(firing.forwarded.id, firing);
         }
     }
@@ -146,11 +137,11 @@ impl Entry {
             self.expectations.clear();
         }
         for firing in self.alerts.values_mut() {
-            let needs_routing = is_reloaded || firing.is_unread || firing.subjects.is_empty();
-            if firing.is_firing() && needs_routing {
+            let may_have_moved = firing.is_firing() && (is_reloaded || firing.is_unread);
+            if may_have_moved || firing.subjects.is_empty() {
                 firing.route(&self.plans, pagers, &mut self.expectations, &round);
             }
-            ends.recall_pause(firing, &round);
+            ends.follow(firing, &round);
         }
         if round.sources.iter().any(|(_, source)| source.error.is_none()) {
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();

@@ -32,6 +32,8 @@ pub(super) struct ForwardedFiring {
     pub(super) hash: u64,
     /// A log entry from this time on belongs to this firing.
     pub(super) fired_at: Timestamp,
+    /// The last round in which it was firing.
+    pub(super) seen_firing_at: Timestamp,
     /// The length and the end of the alert's last pause.
     pub(super) resolved_for: Duration,
     pub(super) paused_until: Timestamp,
@@ -71,6 +73,7 @@ impl ForwardedFiring {
             fired_at: if accepted_at.is_zero() { forwarded.alert.starts_at } else { accepted_at },
             hash: alert_hash(&labels),
             labels,
+            seen_firing_at: Timestamp::ZERO,
             resolved_for: Duration::ZERO,
             paused_until: Timestamp::ZERO,
             is_routed_otherwise: forwarded.mark == Some(Mark::RoutedOtherwise),

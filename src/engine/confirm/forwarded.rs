@@ -12,7 +12,7 @@ use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ledger::state::FIRING_ACCEPTED;
 use crate::model::{Alert, AlertId, Change, Sequence, Timestamp};
 
-/// The alerts that each entry's Alertmanagers have accepted.
+/// The alerts that each entry's Alertmanagers have accepted, and those that have ended.
 #[derive(Debug)]
 pub struct Forwarded {
     /// The last startup, or the end of the last clock gap.
@@ -97,7 +97,9 @@ impl Engine {
             let accepted_at = entry.accepted_at(slot, stored);
             let is_accepted = accepted_at.is_some()
                 || states.iter().any(|state| state.durable_flags(slot) & FIRING_ACCEPTED != 0);
-            if !is_accepted {
+            // Any end begins a pause, even that of a firing during an outage.
+            let has_ended = self.has_ended(stored, now);
+            if !is_accepted && !has_ended {
                 continue;
             }
             alerts.push(ForwardedAlert {
@@ -107,7 +109,7 @@ impl Engine {
                 accepted_at: accepted_at.unwrap_or_default().min(now),
                 is_overdue: coverage.is_some_and(|coverage| coverage.overdue.is_at(stored.id, set)),
                 is_valid: now < stored.valid_until(),
-                has_ended: self.has_ended(stored, now),
+                has_ended,
                 mark: coverage.and_then(|coverage| coverage.evidence.mark(stored.id)),
             });
         }

@@ -223,6 +223,45 @@ fn a_short_pause_does_not_hide_a_long_one() {
 }
 
 #[test]
+fn a_firing_between_two_reads_does_not_hide_a_long_pause() {
+    let mut world = protected(&usual());
+    world.fire("page");
+    world.run(5);
+    world.silence("page", 30 * MINUTE);
+    world.resolve("page");
+    world.run(17);
+    world.fire("page");
+    world.step();
+    world.resolve("page");
+    world.run(20);
+    world.fire("page");
+    world.run(45);
+    assert_eq!(sent_upstream(&world, "page"), ["page"]);
+    assert_eq!(paged(&mut world), ["page"]);
+}
+
+#[test]
+fn a_pause_begins_even_if_no_alertmanager_accepted_the_firing_before_it() {
+    let mut world = protected(&usual());
+    world.fire("page");
+    world.run(5);
+    kill_alertmanagers(&mut world);
+    world.resolve("page");
+    world.step();
+    world.fire("page");
+    world.run(6);
+    world.resolve("page");
+    world.run(30);
+    let now = world.sidecar.now;
+    world.alertmanagers.iter_mut().for_each(|it| it.restart(now));
+    world.answer("team", Answer::Refuse);
+    world.run(40);
+    world.fire("page");
+    world.run(50);
+    assert_eq!(paged(&mut world), ["page"]);
+}
+
+#[test]
 fn a_pause_is_remembered_while_the_only_log_that_lists_the_alert_is_away() {
     let mut world = protected(&usual());
     world.fire("page");
