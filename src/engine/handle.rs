@@ -150,7 +150,7 @@ impl Engine {
         match event {
             DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {
                 self.ledger.forget_resends();
-                self.excuse_resends();
+                self.excuse_resends(Timestamp::MAX);
                 self.rule_engines.forget();
             }
             DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),

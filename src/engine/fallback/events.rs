@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::coverage::Coverage;
 use super::evidence::Evidence;
 use super::overdue::{EntryHash, OverdueChanges};
+use super::spared::Spared;
 use super::stranding::Stranding;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
@@ -119,9 +120,10 @@ impl Engine {
         }
         let Some(coverage) = &mut self.delivery.coverage else { return };
         if coverage.set_up(index, down_at) {
-            self.decide_all(now)
+            self.excuse_resends(self.delivery.grace.started_at);
+            self.decide_all(now);
         } else {
-            self.decide(now, uncovered)
+            self.decide(now, uncovered);
         }
     }
 
@@ -151,18 +153,22 @@ impl Engine {
         self.decide(now, slots);
     }
 
-    /// Called at startup. Resends are not retried after it, so an Alertmanager has no chance to
-    /// accept one that it missed. Such a resend counts only if it had stranded its alert already.
-    /// With confirmation, it also counts while the entry is down, because an alert that was paged
-    /// is stranded only through such a push.
-    pub(in crate::engine) fn excuse_resends(&mut self) {
+    /// Called at startup, and when an Alertmanager returns. Resends from before the startup are not
+    /// retried, so an Alertmanager has no chance to accept one that it missed. Such a resend counts
+    /// only if it has stranded its alert already. With confirmation, it also counts while the entry
+    /// is down, because an alert that was paged is stranded only through such a push.
+    pub(in crate::engine) fn excuse_resends(&mut self, pushed_before: Timestamp) {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         let confirms = policy.is_some_and(|policy| policy.confirms);
         for (slot, stored) in self.alerts.slots() {
+            if stored.phase != Change::Firing || stored.alert.updated_at >= pushed_before {
+                continue;
+            }
             let bystanders = self.bystanders(slot);
             let Some(coverage) = &mut self.delivery.coverage else { return };
-            if stored.phase == Change::Firing
-                && coverage.is_undecided(stored.id)
+            let is_waiting = coverage.is_undecided(stored.id)
+                || matches!(coverage.spared.get(stored.id), Some(Spared::AlreadyPaged { .. }));
+            if is_waiting
                 && (!confirms || coverage.is_up_outside(&bystanders))
                 && self.ledger.excuse_resend(slot)
             {
@@ -185,6 +191,7 @@ impl Engine {
         }
         coverage.set_tried(index);
         if accepted && coverage.set_up(index, down_at) {
+            self.excuse_resends(self.delivery.grace.started_at);
             self.decide_all(now);
         }
         self.release(now);

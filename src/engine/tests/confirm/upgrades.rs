@@ -78,6 +78,22 @@ fn restarts_during_an_outage_do_not_postpone_the_second_page() {
 }
 
 #[test]
+fn a_resend_from_before_a_restart_repeats_no_page_once_the_alertmanagers_are_back() {
+    let mut world = with_grace();
+    world.fire("page");
+    world.run(5);
+    cut_off(&mut world);
+    world.run(10);
+    world.firing.clear();
+    world.step();
+    world.kill_sidecar();
+    world.run(12);
+    world.alertmanagers.iter_mut().for_each(|it| it.broken.clear());
+    world.run(40);
+    assert_eq!(world.pages(), NOTHING);
+}
+
+#[test]
 fn a_page_does_not_count_after_alertmanager_has_timed_the_alert_out() {
     let mut world = protected(&usual());
     world.fire("page");
