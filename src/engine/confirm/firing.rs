@@ -95,9 +95,10 @@ impl ForwardedFiring {
             self.forwarded = ForwardedAlert { accepted_at, ..alert };
             return;
         }
+        let ended_at = self.forwarded.alert.ends_at.min(alert.accepted_at);
         let mut subjects = std::mem::take(&mut self.subjects);
         for tracked in &mut subjects {
-            tracked.refire(&alert, round);
+            tracked.refire(ended_at, &alert, round);
         }
         *self = Self { subjects, ..Self::new(alert, self.labels.clone()) };
     }
@@ -255,10 +256,7 @@ impl ForwardedFiring {
         let expected = &*tracked.expected;
         match (role, expected.integration()) {
             (Role::Pager, Some(pager)) => {
-                // A group outlives its muted alerts until its next flush.
-                let follows_mute = tracked.muted_until + expected.flush_within > accepted_at;
-                let is_short = !follows_mute
-                    && short_deadlines.is_failing(pager, accepted_at, round)
+                let is_short = short_deadlines.is_failing(pager, accepted_at, round)
                     && short_deadlines.is_first_in_group(
                         &self.labels,
                         expected,
@@ -306,16 +304,12 @@ impl ForwardedFiring {
             }
             let until = if self.is_firing() {
                 stage.round.began_at
-            } else if tracked.is_confirmed(&stage.round) {
-                // Its resolve has not been notified.
+            } else if tracked.leaves_group_waiting(self.forwarded.alert.ends_at) {
                 self.forwarded.alert.ends_at
-            } else if !tracked.muted_until.is_zero() {
-                tracked.muted_until
             } else {
-                // It was undelivered, so the pager has already failed for this group.
                 continue;
             };
-            stage.short_deadlines.occupy(&self.labels, id, self.fired_at, until);
+            stage.short_deadlines.occupy(&self.labels, id, tracked.in_group_since, until);
         }
     }
 

@@ -101,6 +101,10 @@ impl<'a> ShortDeadlines<'a> {
         if listed.starts_at.is_none() || listed.group_age > expected.group_wait {
             return false;
         }
+        // The log that is missing may have the group's last notification.
+        if listed.unknown.is_some() {
+            return false;
+        }
         // An entry from this time is another integration's notification of the alert's first flush.
         let first_flush = accepted_at..accepted_at + short_length(expected, round);
         let was_notified = |key: &str| {
@@ -115,7 +119,8 @@ impl<'a> ShortDeadlines<'a> {
                 return false;
             }
             if let Some(occupied) = self.occupied.get(&(Arc::clone(receiver), key))
-                && occupied.since + expected.group_wait < accepted_at
+                && occupied.since < accepted_at
+                && occupied.since + expected.group_wait <= accepted_at
                 && occupied.until + expected.flush_within > accepted_at
             {
                 return false;

@@ -28,8 +28,8 @@ pub(super) struct Tracked {
     presence: Presence,
     /// The last reported mute, until the alert is listed without one.
     mute: Option<Box<Mute>>,
-    /// Until when this firing or an earlier one may have been muted. Zero if none was.
-    pub(super) muted_until: Timestamp,
+    /// The acceptance of this firing, or of an earlier one whose group may have lasted until this one.
+    pub(super) in_group_since: Timestamp,
     /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted.
     blind_since: Option<Timestamp>,
     /// Whether this round needs the Alertmanagers' lists of alerts.
@@ -49,21 +49,31 @@ impl Tracked {
             evidence: Evidence::default(),
             presence: Presence::default(),
             mute: None,
-            muted_until: Timestamp::ZERO,
+            in_group_since: accepted_at,
             blind_since: None,
             is_asking: false,
         }
     }
 
-    /// Starts over for the alert's `next` firing.
-    pub(super) fn refire(&mut self, next: &ForwardedAlert, round: &Round<'_>) {
+    /// Starts over for the alert's `next` firing. This one lasted until `ended_at` at most.
+    pub(super) fn refire(&mut self, ended_at: Timestamp, next: &ForwardedAlert, round: &Round<'_>) {
         let mut new = Self::new(Arc::clone(&self.expected), next.accepted_at, next.is_overdue);
         if self.mute.is_none() && !self.is_confirmed(round) {
             new.deadline = self.deadline.carry_over(next.accepted_at, &self.expected, round);
         }
-        new.muted_until = self.muted_until;
+        if self.leaves_group_waiting(ended_at)
+            && ended_at + self.expected.flush_within > next.accepted_at
+        {
+            new.in_group_since = self.in_group_since;
+        }
         new.evidence = self.evidence.for_next_firing();
         *self = new;
+    }
+
+    /// Returns true if the firing's group may wait for `group_interval` after it has ended. A notified
+    /// resolve ends the wait. After a missed deadline it does not matter, because the pager has failed.
+    pub(super) fn leaves_group_waiting(&self, ended_at: Timestamp) -> bool {
+        self.resolved_at() < Some(ended_at) && self.state.missed_deadline().is_none()
     }
 
     /// Applies a reload that has changed the alert's receivers, integrations or timers.
@@ -133,7 +143,6 @@ impl Tracked {
                 return false;
             }
             self.deadline.restart(Start::SilenceEnded(silence.ends_at), round);
-            self.muted_until = self.muted_until.max(silence.ends_at);
         }
         self.mute.as_ref().is_none_or(|mute| mute.recheck_at <= now)
     }
@@ -145,7 +154,6 @@ impl Tracked {
 
     fn set_muted(&mut self, url: Arc<str>, cause: UpstreamMute, recheck_at: Timestamp) {
         self.mute = Some(Box::new(Mute { url, cause, recheck_at }));
-        self.muted_until = recheck_at;
         self.blind_since = None;
     }
 

@@ -114,6 +114,28 @@ fn an_alert_that_joins_a_silenced_group_waits_for_group_interval() {
 }
 
 #[test]
+fn a_group_waits_for_group_interval_although_its_silenced_alert_has_ended() {
+    // The silenced alert ends before any read, or it is back with a new firing.
+    for fires_again in [false, true] {
+        let mut world = with_failing_chat();
+        world.silence("other", 3600);
+        world.fire("other");
+        (0..8).for_each(|_| world.step());
+        if fires_again {
+            world.run(1);
+        }
+        world.resolve("other");
+        world.step();
+        world.fire("a");
+        if fires_again {
+            world.fire("other");
+        }
+        world.run(10);
+        assert_eq!((world.states("a"), world.pages()), (vec!["confirmed at 5:30".into()], vec![]));
+    }
+}
+
+#[test]
 fn a_pager_that_recovers_within_a_minute_is_not_replaced() {
     let mut world = world(&upstream());
     world.answer("team", Answer::Retry);

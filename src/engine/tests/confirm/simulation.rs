@@ -152,7 +152,9 @@ fn the_short_deadline_pages_early_only_if_the_pager_fails() {
 
 #[test]
 fn another_receivers_failures_add_no_page() {
-    simulate(Setting::OnlyAnotherReceiverFails, 0..20);
+    // In seed 751, the log with the group's last notification cannot be read. In seed 5872, an alert
+    // arrives just as its group is flushed.
+    simulate(Setting::OnlyAnotherReceiverFails, (0..20).chain([751, 5872]));
 }
 
 #[test]
