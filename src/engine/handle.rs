@@ -68,7 +68,13 @@ impl Engine {
             Event::Outcomes { destination, outcomes, notifies } => {
                 let recorded = self.ledger.record_outcomes(&destination, &outcomes, &self.alerts);
                 self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
-                self.acceptances.record_firings(now, &destination, &recorded, &self.alerts);
+                self.acceptances.record_firings(
+                    now,
+                    &destination,
+                    &recorded,
+                    &self.alerts,
+                    &self.ledger,
+                );
                 let accepted = if notifies { self.accepted_pushes(&outcomes) } else { Vec::new() };
                 self.track_accepted(now, &destination, &accepted);
                 self.report_forwarded(now, &destination, &recorded);

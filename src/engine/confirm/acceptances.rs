@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::engine::fallback::overdue::EntryHash;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
-use crate::engine::store::ledger::RecordedOutcome;
+use crate::engine::store::ledger::{Ledger, RecordedOutcome};
 use crate::model::{Change, Destination, Outcome, Sequence, Timestamp};
 
 /// Not durable: no deadline counts from before tocsin's startup.
@@ -58,6 +58,7 @@ impl Acceptances {
         by: &Destination,
         recorded: &[RecordedOutcome],
         alerts: &Alerts,
+        ledger: &Ledger,
     ) {
         let Some(entry) = self.entries.get_mut(&by.set) else { return };
         for outcome in recorded {
@@ -66,9 +67,11 @@ impl Acceptances {
                 && let Some(stored) = alerts.at(slot)
                 && entry.accepted_at(slot, stored).is_none()
             {
+                // If a peer has accepted it too, that was before tocsin's startup.
+                let at = if ledger.acceptances(by.set, slot) > 1 { Timestamp::ZERO } else { now };
                 let slot = slot as usize;
                 entry.firings.resize(entry.firings.len().max(slot + 1), Default::default());
-                entry.firings[slot] = (stored.changed, now);
+                entry.firings[slot] = (stored.changed, at);
             }
         }
     }

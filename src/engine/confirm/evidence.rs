@@ -64,6 +64,8 @@ pub(super) struct Evidence {
     newest: Option<Mention>,
     /// Whether this round's logs still had that entry.
     is_seen: bool,
+    /// Whether an earlier firing already found that entry outdated.
+    was_outdated: bool,
 }
 
 impl Evidence {
@@ -121,7 +123,9 @@ impl Evidence {
     ) {
         let Some(newest) = &mut self.newest else { return };
         let has_kept_firing = earliest_start <= newest.at;
-        let has_fired_sooner = !excess.is_zero() && earliest_start + excess <= own_start;
+        // This speaks only of the last pause.
+        let has_fired_sooner =
+            !self.was_outdated && !excess.is_zero() && earliest_start + excess <= own_start;
         if newest.kind == Kind::Outdated && (has_kept_firing || has_fired_sooner) {
             newest.kind = Kind::Earlier;
         }
@@ -139,7 +143,9 @@ impl Evidence {
     /// the next pause is.
     pub(super) fn for_next_firing(&self) -> Self {
         match self.kind() {
-            Some(Kind::Outdated) => Self { newest: self.newest.clone(), is_seen: false },
+            Some(Kind::Outdated) => {
+                Self { newest: self.newest.clone(), is_seen: false, was_outdated: true }
+            }
             _ => Self::default(),
         }
     }

@@ -118,8 +118,12 @@ impl Ledger {
     /// The outcome of a firing that one Alertmanager missed: `noticed` if any Alertmanager of the
     /// entry accepted it, and otherwise unnoticed.
     fn outcome_of_firing(&self, set: [u8; 16], slot: AlertSlot, noticed: Outcome) -> Outcome {
-        let is_noticed = self.of_entry(set).any(|state| state.flags(slot) & FIRING_ACCEPTED != 0);
-        if is_noticed { noticed } else { Outcome::Unnoticed }
+        if self.acceptances(set, slot) > 0 { noticed } else { Outcome::Unnoticed }
+    }
+
+    /// How many Alertmanagers of an entry have accepted the alert as firing.
+    pub(in crate::engine) fn acceptances(&self, set: [u8; 16], slot: AlertSlot) -> usize {
+        self.of_entry(set).filter(|state| state.flags(slot) & FIRING_ACCEPTED != 0).count()
     }
 
     /// Ends the pending `changes` of an alert at every destination. A firing gets `noticed` or
