@@ -213,8 +213,10 @@ impl Build<'_> {
         let environment = self.context.environment();
         let sample = Sample::Mixed.notification(id, (self.context.clock)());
         let sample = data(&sample, 0, self.context, &environment);
-        let built_in = Field::text(&BUILT_IN, &field.key, source);
-        built_in.render(&sample, &environment) == field.render(&sample, &environment)
+        let built_in = Field::text(&BUILT_IN, &field.key, source).render(&sample, &environment);
+        // An empty default has nothing to escape, and a user's template may be empty for the sample.
+        built_in.as_ref().is_ok_and(|text| !text.is_empty())
+            && built_in == field.render(&sample, &environment)
     }
 
     /// Registers a field for config checks.

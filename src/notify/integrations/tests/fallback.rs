@@ -251,3 +251,13 @@ async fn configured_templates_and_webhooks_do_not_change() {
     let sent = Service::with_context("slack", "", &Arc::new(context)).await.send(page()).await;
     assert_eq!(sent.message()["attachments"][0]["title"], "Ours");
 }
+
+#[tokio::test]
+async fn a_redefined_slack_text_keeps_its_mentions() {
+    let mut context = NotifyContext::clone(&context(UiLinks::Omitted));
+    let own = "{{ define \"slack.default.text\" }}{{ .CommonLabels.notify }}{{ end }}";
+    context.templates.add("own.tmpl", own).unwrap();
+    let page = page_of(vec![alert(&[("notify", "<!here>")], &[], Duration::ZERO)]);
+    let sent = Service::with_context("slack", "", &Arc::new(context)).await.send(page).await;
+    assert_eq!(sent.message()["attachments"][0]["text"], "<!here>");
+}
