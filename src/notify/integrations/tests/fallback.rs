@@ -185,6 +185,15 @@ async fn slack_lists_the_start_of_a_storm() {
 }
 
 #[tokio::test]
+async fn resolved_alerts_do_not_crowd_out_a_firing_one() {
+    let ended = |index| alert(&[("claim", &format!("a{index}"))], &[], Duration::from_secs(5));
+    let alerts = (0..22).map(ended).chain([alert(&[("claim", "z")], &[], Duration::ZERO)]);
+    let message = send("slack", "", UiLinks::Omitted, page_of(alerts.collect())).await;
+    let text = message["attachments"][0]["text"].as_str().unwrap();
+    assert!(text.contains("\nFIRING claim=z\nand more, 23 in all\n"), "{text}");
+}
+
+#[tokio::test]
 async fn the_opening_needs_no_annotations() {
     let labels = [("alertname", "Down"), ("instance", "db:9100")];
     let outage = [("fallback_reason", "No reachable Alertmanager has accepted this alert")];
