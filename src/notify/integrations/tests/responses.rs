@@ -125,6 +125,8 @@ async fn a_rate_limit_is_recognized_in_each_services_own_form() {
         ("dingtalk", 200, r#"{"errcode":130101}"#, true),
         ("msteams", 200, teams, true),
         ("wechat", 200, r#"{"errcode":-1}"#, false),
+        ("dingtalk", 200, r#"{"errcode":-1}"#, false),
+        ("feishu", 200, r#"{"code":2200}"#, false),
         ("webhook", 400, "upstream: unexpected status code 429", false),
         ("webhook", 503, "", false),
     ] {

@@ -16,8 +16,9 @@ pub(super) struct ErrorCodes {
     pub(super) code: &'static [&'static str],
     /// The JSON fields that may hold the message.
     pub(super) text: &'static [&'static str],
-    /// Codes to retry: the service is rate limiting or busy.
-    pub(super) retried: &'static [i64],
+    /// The code of a passing error of the service.
+    pub(super) busy: i64,
+    pub(super) rate_limited: &'static [i64],
 }
 
 impl ErrorCodes {
@@ -32,7 +33,10 @@ impl ErrorCodes {
             return Ok(());
         }
         let error = format!("rejected with code {code}: {text}");
-        if self.retried.contains(&code) {
+        if code == self.busy {
+            return Err(Failure::retryable(error));
+        }
+        if self.rate_limited.contains(&code) {
             return Err(Failure::retryable(error).with_reason(FailureReason::RateLimited));
         }
         Err(Failure::permanent(error).content_rejected().with_reason(FailureReason::ClientError))

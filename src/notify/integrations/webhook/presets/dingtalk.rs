@@ -12,9 +12,12 @@ use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
 
-/// -1 means busy; the other codes mean rate limited.
-const CODES: ErrorCodes =
-    ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 130_101, 410_100] };
+const CODES: ErrorCodes = ErrorCodes {
+    code: &["errcode"],
+    text: &["errmsg"],
+    busy: -1,
+    rate_limited: &[130_101, 410_100],
+};
 
 #[derive(Debug)]
 pub(super) struct DingTalk;

@@ -12,12 +12,12 @@ use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
 
-/// Covers the current and the legacy response format. 2200 is an internal error; the other codes
-/// mean rate limited.
+/// Covers the current and the legacy response format.
 const CODES: ErrorCodes = ErrorCodes {
     code: &["code", "StatusCode"],
     text: &["msg", "StatusMessage"],
-    retried: &[2200, 9499, 11_232, 11_233],
+    busy: 2200,
+    rate_limited: &[9499, 11_232, 11_233],
 };
 
 #[derive(Debug)]

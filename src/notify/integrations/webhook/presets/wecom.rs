@@ -8,9 +8,8 @@ use crate::notify::limit::Limit;
 use crate::notify::markup::Markup;
 use crate::notify::response::ResponsePolicy;
 
-/// -1 means busy and 45009 rate limited.
 const CODES: ErrorCodes =
-    ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 45_009] };
+    ErrorCodes { code: &["errcode"], text: &["errmsg"], busy: -1, rate_limited: &[45_009] };
 
 #[derive(Debug)]
 pub(super) struct WeCom;
