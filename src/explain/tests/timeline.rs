@@ -124,3 +124,18 @@ fn a_sidecar_draws_what_the_alertmanagers_pagers_did() {
     let chat = of("other/pagerduty");
     assert_eq!([chat.missed, chat.pages], [[0; 6]; 2]);
 }
+
+#[test]
+fn a_page_is_missed_once_although_its_reason_changes() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let alert = tocsin.fire("Disk").alert;
+    for (second, requests_failed) in [(460, false), (SLOT + 60, true)] {
+        tocsin.run_until(at(second));
+        let subject = ConfirmationSubject::Integration(pagerduty(0));
+        let state = State::Overdue { accepted_at: at(0), deadline: at(450) };
+        let overdue = Confirmation::new(destination("am").url, subject, state);
+        let changed = vec![Confirmation { requests_failed, ..overdue }];
+        tocsin.note(Report::Confirmations { alert: Arc::clone(&alert), changed });
+    }
+    assert_eq!(strip(&tocsin, &["Disk"]).missed, [1, 0, 0, 0, 0, 0]);
+}

@@ -1,6 +1,6 @@
 //! Divides a period into slots, and counts what happened to some alerts in each of them.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -110,6 +110,43 @@ impl Mark {
 /// The marks of each strip, by its index and whether the page was missed.
 type Marks = BTreeMap<(usize, bool), Vec<Mark>>;
 
+/// When each firing first missed a receiver's deadline. A new reason adds a row, but no missed page.
+struct FirstMisses<'a> {
+    firings: &'a HashedMap<Vec<Range<Timestamp>>>,
+    /// By alert, the number of its firing, receiver and outcome.
+    times: HashMap<(u64, usize, u32, u8), i64>,
+}
+
+impl<'a> FirstMisses<'a> {
+    fn read(
+        connection: &Connection,
+        since: Timestamp,
+        firings: &'a HashedMap<Vec<Range<Timestamp>>>,
+    ) -> rusqlite::Result<Self> {
+        let mut misses = Self { firings, times: HashMap::new() };
+        // The rows are newest first.
+        notified::visit(connection, millis(since), |entry, alerts| {
+            if entry.outcome.is_overdue() {
+                for (alert, _) in alerts.iter() {
+                    misses.times.extend(misses.key(entry, alert).map(|key| (key, entry.at)));
+                }
+            }
+        })?;
+        Ok(misses)
+    }
+
+    fn key(&self, entry: IndexEntry, alert: u64) -> Option<(u64, usize, u32, u8)> {
+        let periods = self.firings.get(&alert)?;
+        let number = periods.partition_point(|period| millis(period.start) <= entry.at);
+        Some((alert, number, entry.receiver, entry.outcome as u8))
+    }
+
+    fn is_repeat(&self, entry: IndexEntry, alert: u64) -> bool {
+        let first = self.key(entry, alert).and_then(|key| self.times.get(&key));
+        first.is_some_and(|at| *at < entry.at)
+    }
+}
+
 impl History {
     /// Reads the indexes once for all strips. Blocks on I/O.
     pub fn timeline(&self, request: &TimelineRequest) -> Result<Timeline, HistoryError> {
@@ -124,7 +161,7 @@ impl History {
         }
         let firings = firings(&snapshot, request, &strips_of, limit)?;
         let muted = muted_periods::read(&snapshot, &firings, &request.unmuted, request.now, limit)?;
-        let marks = marks(&snapshot, request, &strips_of, limit)?;
+        let marks = marks(&snapshot, request, &strips_of, &firings, limit)?;
         let slots = request.slots;
         let mut strips = Vec::new();
         for (index, alerts) in request.strips.iter().enumerate() {
@@ -181,10 +218,12 @@ fn marks(
     connection: &Connection,
     request: &TimelineRequest,
     strips_of: &HashedMap<Vec<usize>>,
+    firings: &HashedMap<Vec<Range<Timestamp>>>,
     limit: usize,
 ) -> Result<Marks, HistoryError> {
     use NotificationOutcome::{Failed, Notified, UpstreamNotified};
     let mut marks = Marks::new();
+    let misses = FirstMisses::read(connection, request.slots.since, firings)?;
     let (mut count, mut result) = (0, Ok(()));
     notified::visit(connection, millis(request.slots.since), |entry, alerts| {
         let is_page = matches!(entry.outcome, Notified | Failed | UpstreamNotified)
@@ -195,7 +234,7 @@ fn marks(
         if !alerts.iter().any(|(alert, firing)| firing && strips_of.contains_key(&alert)) {
             return;
         }
-        match marks_of(connection, entry, alerts, strips_of) {
+        match marks_of(connection, entry, alerts, strips_of, &misses) {
             Ok(found) => {
                 for (key, mark) in found {
                     if mark.part().is_to(&request.pagers) {
@@ -217,6 +256,7 @@ fn marks_of(
     entry: IndexEntry,
     alerts: Alerts<'_>,
     strips_of: &HashedMap<Vec<usize>>,
+    misses: &FirstMisses<'_>,
 ) -> rusqlite::Result<BTreeMap<(usize, bool), Mark>> {
     let mut query = connection.prepare_cached(
         "SELECT why, receiver, integration, escalated_when, omitted FROM notifications WHERE id = ?",
@@ -231,6 +271,9 @@ fn marks_of(
         let (receiver, integration) = (row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
         let omitted = details::omitted(row)?;
         for (alert, _) in alerts.iter().filter(|(_, firing)| *firing) {
+            if misses.is_repeat(entry, alert) {
+                continue;
+            }
             let is_missed = has_failed || omitted.contains(&alert);
             for strip in strips_of.get(&alert).into_iter().flatten() {
                 let mark = marks.entry((*strip, is_missed)).or_insert_with(|| Mark {
