@@ -80,11 +80,11 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
     {
         return Finding::failed(format!("{} is firing, but no push arrives", expected.rule), fix);
     }
-    if let Some(at) = observed.last_push_at {
-        return Finding::ok(format!("ready, and last pushed {}", ago(now, at)));
-    }
-    if observed.has_pushed() {
-        return Finding::ok("ready, and has pushed before");
+    if observed.has_pushed() && !observed.has_untried_target() {
+        return Finding::ok(match observed.last_push_at {
+            Some(at) => format!("ready, and last pushed {}", ago(now, at)),
+            None => "ready, and has pushed before".to_owned(),
+        });
     }
     if observed.has_alerts_to_push {
         return Finding::unknown(
@@ -155,7 +155,7 @@ fn not_listed(observed: &Observation, address: Option<SocketAddr>) -> Finding {
     Finding::failed(format!("{target} is not among its Alertmanagers"), &add(&target))
 }
 
-/// Prometheus lists tocsin, and has never had an alert to push.
+/// Prometheus lists tocsin, and has never had an alert to push to that URL.
 fn idle(observed: &Observation, target: &OwnTarget<'_>) -> Finding {
     let address = target.address;
     if target.is_loopback

@@ -41,6 +41,8 @@ pub(super) struct State {
     pub(super) origin_suffix: Option<String>,
     /// The sender of its last push.
     pub(super) pushed_as: Option<String>,
+    /// The URL under which it listed tocsin at that push.
+    pub(super) pushed_to: Option<String>,
     /// Whether that sender has pushed an alert of one of its rules. Until then it may be another
     /// rule engine that matches the suffix.
     pub(super) is_sender_certain: bool,
@@ -112,6 +114,8 @@ impl Observation {
         if state.ready_url != url {
             state.has_list = false;
             state.has_listed_tocsin = false;
+            state.origin_suffix = None;
+            state.pushed_as = None;
             state.is_sender_certain = false;
             state.stalled_at = None;
         }
@@ -168,8 +172,13 @@ impl Observation {
         if own.is_some() {
             state.is_sender_certain = true;
         }
-        let last = if state.is_sender_certain { own } else { pushes.first() };
+        // An empty suffix matches every sender.
+        let has_suffix = state.origin_suffix.as_ref().is_some_and(|suffix| !suffix.is_empty());
+        let last = if has_suffix && !state.is_sender_certain { pushes.first() } else { own };
         if let Some(push) = last {
+            if self.last_push_at != Some(push.at) {
+                state.pushed_to = state.targets.own().map(|target| target.url.to_owned());
+            }
             state.pushed_as = Some(push.sender.clone());
             self.last_push_at = Some(push.at);
         }
@@ -187,6 +196,14 @@ impl Observation {
     /// Includes tocsin's earlier runs.
     pub(crate) fn has_pushed(&self) -> bool {
         self.state.pushed_as.is_some()
+    }
+
+    /// Returns true if it lists tocsin under another URL than at its last push.
+    pub(crate) fn has_untried_target(&self) -> bool {
+        match (self.own_target(), &self.state.pushed_to) {
+            (Some(target), Some(url)) => target.url != url,
+            _ => false,
+        }
     }
 
     /// `None` if its list is unknown.
@@ -247,10 +264,18 @@ mod tests {
         let mut observed = Observation::restored("http://vmalert", false, State::default());
         observed.rules = Ok(Arc::from([Rule::for_test("Own", &[])]));
         observed.record_pushes(&[push("http://loki", "Logs", 1)]);
-        assert_eq!(observed.sender(), None);
+        assert_eq!((observed.sender(), observed.has_pushed()), (None, false));
         observed.record_pushes(&[push("http://loki", "Logs", 3), push("http://vm", "Own", 2)]);
         observed.record_pushes(&[push("http://loki", "Logs", 5), push("http://vm", "Removed", 4)]);
         assert_eq!(observed.sender(), Some("http://vm"));
         assert_eq!(observed.last_push_at, Some(Timestamp::from_unix(4, 0)));
+    }
+
+    #[test]
+    fn a_push_of_the_server_at_another_url_does_not_count() {
+        let (ready_url, pushed_as) = ("http://old".to_owned(), Some("http://old".to_owned()));
+        let state = State { ready_url, pushed_as, ..State::default() };
+        assert!(Observation::restored("http://old", false, state.clone()).has_pushed());
+        assert!(!Observation::restored("http://new", false, state).has_pushed());
     }
 }

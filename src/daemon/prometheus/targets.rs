@@ -65,6 +65,7 @@ pub(super) enum Reply {
 /// The target that is this tocsin.
 #[derive(Debug)]
 pub(crate) struct OwnTarget<'a> {
+    pub(super) url: &'a str,
     /// Its host and port.
     pub(crate) address: &'a str,
     /// Whether it returns this tocsin's status to a request without credentials.
@@ -135,6 +136,7 @@ impl Targets {
     pub(super) fn own(&self) -> Option<OwnTarget<'_>> {
         let own = self.0.iter().filter(|(_, target)| target.identity == Some(Identity::Itself));
         let own = own.map(|(url, target)| OwnTarget {
+            url,
             address: address(url),
             is_reachable: target.is_reachable,
             is_loopback: is_loopback(url),

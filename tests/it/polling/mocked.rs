@@ -186,6 +186,19 @@ async fn a_prometheus_in_another_container_gets_advice_about_the_address() {
 }
 
 #[tokio::test]
+async fn a_push_does_not_vouch_for_a_later_url() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    mock.change(|facts| facts.listed = vec![tocsin.address()]);
+    wait_for_check(&tocsin, 1, &["! Prometheus", "has had no alert to push yet"]).await;
+    let alert = json!([{ "labels": { "alertname": "A" }, "generatorURL": "http://p:9090/graph" }]);
+    assert_eq!(tocsin.push(&alert).await, Ok(200));
+    wait_for_check(&tocsin, 1, &["✓ Prometheus     ready, and last pushed"]).await;
+    mock.change(|facts| facts.listed = vec![format!("{}/wrong", tocsin.address())]);
+    wait_for_check(&tocsin, 1, &["? Prometheus", "or at that path"]).await;
+}
+
+#[tokio::test]
 async fn a_login_page_is_named() {
     let proxy = MockServer::start(|request| match request.uri.path() {
         "/login" => ok("<!DOCTYPE html><title>Sign in</title>"),
