@@ -34,6 +34,14 @@ pub(super) fn alertmanager_findings(
             format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
             &format!("Make it readable again. Otherwise: {PASS_A_FILE}"),
         ));
+    } else if let Some(observed) = observed
+        && observed.list != List::Unsupported
+        && let Some(error) = &observed.settings_error
+    {
+        findings.push(Finding::warning(
+            format!("cannot read Prometheus's {}", error.message),
+            "Make it readable, so that tocsin sees its external labels and alert relabeling.",
+        ));
     }
     findings
 }

@@ -50,6 +50,12 @@ pub(super) fn findings(
         ));
     }
     findings.push(polled(observed, address, now));
+    if let (Ok(()), Some(error)) = (&observed.ready, &observed.metrics_error) {
+        findings.push(Finding::warning(
+            format!("cannot read {}", error.message),
+            "Let tocsin read Prometheus's /metrics, which show whether it stores samples.",
+        ));
+    }
     findings
 }
 

@@ -87,6 +87,8 @@ pub(crate) struct Observation {
     pub(super) settings: Arc<Settings>,
     /// Why the last read of the settings failed.
     pub(crate) settings_error: Option<ReadError>,
+    /// Why the last read of its metrics failed, unless it has none.
+    pub(crate) metrics_error: Option<ReadError>,
     pub(crate) rules: Result<Arc<[Rule]>, String>,
     /// Why the last read of the rules failed.
     pub(super) rules_error: Option<ReadError>,
@@ -127,6 +129,7 @@ impl Observation {
             server: Server::default(),
             settings: Arc::new(Settings::parse(state.settings.clone()).unwrap_or_default()),
             settings_error: None,
+            metrics_error: None,
             rules: Err(UNREAD.to_owned()),
             rules_error: None,
             rules_read_at: None,

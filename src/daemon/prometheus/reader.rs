@@ -174,15 +174,22 @@ impl Reader {
         if self.observed.list == List::Unsupported {
             return Reload::Unknown;
         }
-        let metrics = match self.client.metrics().await {
+        let read = self.client.metrics().await;
+        self.observed.metrics_error = match &read {
+            Err(error) if error.kind != ReadErrorKind::NotFound => Some(error.clone()),
+            _ => None,
+        };
+        let metrics = match read {
             Ok(metrics) => metrics,
             // This may pass, so the last result stays.
             Err(ReadError { kind: ReadErrorKind::Other, .. }) => return Reload::Unknown,
             Err(_) => Metrics::default(),
         };
         let previous = self.metrics.as_ref();
-        let state = &mut self.observed.state;
-        state.stalled_at = metrics.stalled_at(previous, state.stalled_at);
+        if self.observed.metrics_error.is_none() {
+            let state = &mut self.observed.state;
+            state.stalled_at = metrics.stalled_at(previous, state.stalled_at);
+        }
         self.proof.record(metrics.notifications.as_ref(), Instant::now());
         let reload = if metrics.config_loaded_at.is_none() {
             Reload::Unknown

@@ -20,6 +20,7 @@ struct Facts {
     entry: &'static str,
     reloads: u32,
     denies_config: bool,
+    denies_metrics: bool,
     /// How many bytes are added to its metrics.
     padding: usize,
 }
@@ -28,6 +29,7 @@ impl Facts {
     fn respond(&self, path: &str) -> MockResponse {
         let data = match path {
             "/-/ready" => return ok("Ready"),
+            "/metrics" if self.denies_metrics => return (403, Vec::new(), String::new()),
             "/metrics" => {
                 return ok(format!(
                     "prometheus_config_last_reload_success_timestamp_seconds {}\n\
@@ -196,6 +198,14 @@ async fn a_push_does_not_vouch_for_a_later_url() {
     wait_for_check(&tocsin, 1, &["✓ Prometheus     ready, and last pushed"]).await;
     mock.change(|facts| facts.listed = vec![format!("{}/wrong", tocsin.address())]);
     wait_for_check(&tocsin, 1, &["? Prometheus", "or at that path"]).await;
+}
+
+#[tokio::test]
+async fn blocked_metrics_are_a_warning() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    mock.change(|facts| facts.denies_metrics = true);
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    wait_for_check(&tocsin, 1, &["403", "whether it stores samples"]).await;
 }
 
 #[tokio::test]
