@@ -79,7 +79,7 @@ impl Audit {
             };
             if let Some(labels) = stored {
                 audit.add(judge, &rule_judge, rule, &labels);
-            } else if rule.labels.is_none() && judge.must_page(&rule.written) {
+            } else if rule.labels.is_none() && judge.paging.must_page(&rule.written) {
                 audit.dropped.insert(rule.name.clone());
             }
         }
@@ -97,7 +97,7 @@ impl Audit {
         } else if pages {
             self.paging += 1;
         }
-        let must_page = judge.must_page(known);
+        let must_page = judge.paging.must_page(known);
         match fate {
             Fate::Unprotected if is_determined => self.unprotected.extend([name.clone()]),
             Fate::Unprotected => self.doubtful.extend([name.clone()]),
@@ -111,7 +111,7 @@ impl Audit {
         }
         if must_page {
             self.add_must_page(judge, name, known, spread.may_reach_pager);
-        } else if judge.must_page(&lower_case(known)) {
+        } else if judge.paging.must_page(&lower_case(known)) {
             self.miscased.insert(name.clone());
         }
         if name.starts_with(OWN_RULES) {

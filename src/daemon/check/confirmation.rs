@@ -142,10 +142,9 @@ fn unread_logs(up: &[String], summary: &Summary) -> Vec<Gap> {
 /// Why firing alerts are unknown although a log is readable. That fails the check if they are known
 /// to page.
 fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
-    let flags = paging.flags();
     let is_promised = |labels: &LabelSet| {
-        let must_page = flags.must_page.iter().any(|selector| selector.matches(labels));
-        (flags.pagers.flag().is_some() || must_page) && !Paging::is_exempt(labels)
+        (paging.flags().pagers.flag().is_some() || paging.must_page(labels))
+            && !Paging::is_exempt(labels)
     };
     let mut gaps = Vec::new();
     for reason in &summary.other_reasons {

@@ -34,7 +34,7 @@ impl Judge<'_> {
     pub(super) fn fate(self, labels: &LabelSet) -> Fate {
         match self.paging.of(labels) {
             Pages::No(_) => Fate::Quiet,
-            Pages::InOutage if !self.must_page(labels) => Fate::Unknown,
+            Pages::InOutage if !self.paging.must_page(labels) => Fate::Unknown,
             _ => self.in_fallback(labels),
         }
     }
@@ -50,16 +50,13 @@ impl Judge<'_> {
         if !notifying.is_empty() {
             return Fate::Timed;
         }
-        let may_opt_out = !self.must_page(labels) && labels.get("alertname") != Some(SILENT_ALERT);
+        let may_opt_out =
+            !self.paging.must_page(labels) && labels.get("alertname") != Some(SILENT_ALERT);
         if may_opt_out && routes.iter().all(|route| self.fallback.discards(*route)) {
             Fate::Quiet
         } else {
             Fate::Unprotected
         }
-    }
-
-    pub(super) fn must_page(self, labels: &LabelSet) -> bool {
-        self.paging.flags().must_page.iter().any(|selector| selector.matches(labels))
     }
 
     /// Returns true if this route of the fallback leads to an integration.

@@ -197,10 +197,8 @@ impl Paging {
             let is_certain = is_known && self.finds_misrouted;
             return if is_certain { Pages::Misrouted } else { Pages::InOutage };
         }
-        let is_selected = self.flags.must_page.is_empty()
-            || self.selectors(labels).next().is_some()
-            || receiving.iter().any(|(_, received)| self.selectors(received).next().is_some());
-        if is_selected && (!is_known || self.matches_nothing) {
+        let is_uncertain = !is_known || self.matches_nothing;
+        if is_uncertain && (self.flags.must_page.is_empty() || self.must_page(labels)) {
             return Pages::InOutage;
         }
         let mut all =
@@ -210,6 +208,13 @@ impl Paging {
         } else {
             Pages::No(NoPage::NoPager)
         }
+    }
+
+    /// Returns true if `--delivery.must-page` matches the alert, before or after an entry's relabeling.
+    #[must_use]
+    pub fn must_page(&self, labels: &LabelSet) -> bool {
+        let matches = |labels: &LabelSet| self.selectors(labels).next().is_some();
+        matches(labels) || self.receiving(labels).iter().any(|(_, received)| matches(received))
     }
 
     /// The Alertmanagers' receivers of an alert, as in `chat (slack)` or `null (no integrations)`.
