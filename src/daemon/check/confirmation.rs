@@ -26,7 +26,7 @@ const STARTUP_WINDOW: Duration = Duration::from_hours(1);
 #[derive(Debug, Default)]
 pub(super) struct Confirmation {
     has_passed: bool,
-    /// When each gap in the evidence was first seen, by push URL or reason.
+    /// When each gap in the evidence was first seen, by push URL or by what it affects.
     gap_since: BTreeMap<String, Timestamp>,
     /// The recent startups of each Alertmanager that has no replica, by push URL.
     startups: BTreeMap<Arc<str>, BTreeSet<Timestamp>>,
@@ -164,7 +164,9 @@ fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
         } else {
             Finding::warning(message, "")
         };
-        gaps.push(Gap { key: reason.to_string(), finding });
+        // The reason may differ at each read, and must not restart the grace.
+        let key = if affects_a_page { "pages" } else { "other alerts" };
+        gaps.push(Gap { key: key.to_owned(), finding });
     }
     gaps
 }
