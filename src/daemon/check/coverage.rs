@@ -165,7 +165,8 @@ fn rule_findings(audit: &Audit, paging: &Paging) -> Vec<Finding> {
     warn(
         &audit.doubtful,
         "depending on their series' labels, the fallback may notify no one of",
-        "Give the fallback's root route a receiver with an integration, and set --delivery.pagers.",
+        "Give the fallback's root route a receiver with an integration. With --delivery.pagers, it \
+         gets only the alerts that page.",
     );
     warn(&audit.timed, "the fallback's time intervals can mute", "");
     warn(
