@@ -83,6 +83,10 @@ impl Heartbeat {
                 format!("the last request failed: {error}"),
                 "Check the URL, and that tocsin can reach it.",
             ),
+            Some(Ok(at)) if self.next_at.is_none() => Finding::ok(format!(
+                "paused until tocsin is protected; last sent {}",
+                ago(now, *at)
+            )),
             Some(Ok(at)) => Finding::ok(format!("last sent {}", ago(now, *at))),
             None => Finding::ok("starts once tocsin is protected"),
         }

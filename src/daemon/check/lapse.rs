@@ -101,7 +101,10 @@ impl Lapse {
         };
         match self.alerts.len() - served.len() {
             0 => action,
-            left => format!("{action}, and no one for {left} of {} alerts", self.alerts.len()),
+            left => {
+                let all = self.alerts.len();
+                format!("{action}, but its own routes or mutes leave out {left} of {all} alerts")
+            }
         }
     }
 }

@@ -50,7 +50,8 @@ pub(super) fn alertmanager_findings(
 fn unusable_list(observed: &Observation) -> Option<Finding> {
     if observed.list == List::Unsupported {
         let message = format!("{} does not list its Alertmanagers", observed.url);
-        return Some(Finding::failed(message, PASS_A_FILE));
+        let fix = format!("Check that this is your rule engine's port. If so: {PASS_A_FILE}");
+        return Some(Finding::failed(message, &fix));
     }
     if observed.relabels_per_entry() {
         return Some(Finding::failed(

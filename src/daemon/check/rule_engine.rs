@@ -119,7 +119,7 @@ fn read_fix(observed: &Observation, error: &ReadError) -> &'static str {
             "Point --prometheus.url at Prometheus's own port, not at a proxy that asks for a login."
         }
         ReadErrorKind::NotFound => {
-            "Check the path in --prometheus.url. Behind a proxy, check that Prometheus runs."
+            "Check the port and the path in --prometheus.url. Behind a proxy, check that Prometheus runs."
         }
         ReadErrorKind::TooLarge => "tocsin cannot read a response of this size.",
         ReadErrorKind::Other => "Start Prometheus, or correct --prometheus.url.",

@@ -65,7 +65,7 @@ async fn the_heartbeat_follows_the_verdict() {
 
     sink.set_reply_at("/pager", Reply::Status(401));
     tocsin.command(&["check", "--drill"]).await;
-    wait_for_check(&tocsin, 1, &["✗ Receivers"]).await;
+    wait_for_check(&tocsin, 1, &["✗ Receivers", "Heartbeat      paused"]).await;
     assert_stopped(&switch).await;
     sink.set_reply_at("/pager", Reply::Ok);
     tocsin.command(&["check", "--drill"]).await;
