@@ -564,6 +564,18 @@ fn a_waiting_pager_comes_before_a_message_to_chat() {
 }
 
 #[test]
+fn a_must_page_alert_that_has_reached_only_chat_is_partial() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(60));
+    notify(&mut tocsin, &alert, "chat", 30);
+    let changed = vec![Confirmation::new(destination("am").url, Subject::Pager, waiting())];
+    tocsin.note(Report::Confirmations { alert, changed });
+    let mut evidence = tocsin.evidence("Disk");
+    evidence.following.pagers = super::report::named_pagers("oncall/.*");
+    assert_eq!(rendered(&evidence)["verdict"]["label"], "PARTIAL");
+}
+
+#[test]
 fn a_pager_that_recovers_after_the_fallback_paged_does_not_come_first() {
     let (mut tocsin, alert) = fallback();
     tocsin.run_until(at(100));

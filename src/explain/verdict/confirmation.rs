@@ -63,6 +63,7 @@ pub(super) fn awaits_pager(evidence: &Evidence) -> bool {
     let is_pager = |id: &IntegrationId| evidence.following.pagers.contains(&id.receiver, &id.kind);
     let is_awaited = |one: &Confirmation| match (&one.subject, &one.state) {
         (ConfirmationSubject::Integration(id), State::Waiting { .. }) => is_pager(id),
+        (ConfirmationSubject::Pager, State::Waiting { .. }) => true,
         _ => false,
     };
     let confirmations = &evidence.confirmations;
