@@ -18,7 +18,7 @@ pub struct Confirmation {
     pub subject: ConfirmationSubject,
     pub state: ConfirmationState,
     /// Whether an Alertmanager has reported failed requests of this integration's type since it
-    /// accepted the alert. Only set once the deadline has been missed.
+    /// accepted the alert. Only set once that has shortened the deadline, or it has been missed.
     pub requests_failed: bool,
 }
 

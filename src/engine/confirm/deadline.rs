@@ -35,9 +35,10 @@ pub(super) enum Start {
 pub(super) enum Pace {
     Normal,
     /// The pager is evidently failing. The short deadline counts from the acceptance, and does not
-    /// apply once the deadline has restarted.
+    /// apply once the deadline has restarted. It ends no sooner than the round that noticed.
     FailingPager {
         accepted_at: Timestamp,
+        noticed_at: Timestamp,
     },
     /// The alert has no pager to wait for. The short deadline restarts like the normal one.
     Misrouted {
@@ -97,12 +98,14 @@ impl Deadline {
         let starts_at = self.starts_at(round);
         let normal = starts_at + length(expected, round);
         // Time that is carried over never counts toward the short deadline.
-        let short_start = match self.pace {
-            Pace::FailingPager { accepted_at } if starts_at <= accepted_at => accepted_at,
-            Pace::Misrouted { accepted_at } => starts_at.max(accepted_at),
-            Pace::FailingPager { .. } | Pace::Normal => return normal,
-        };
-        normal.min(short_start + short_length(expected, round))
+        let short = short_length(expected, round);
+        match self.pace {
+            Pace::FailingPager { accepted_at, noticed_at } if starts_at <= accepted_at => {
+                normal.min((accepted_at + short).max(noticed_at))
+            }
+            Pace::Misrouted { accepted_at } => normal.min(starts_at.max(accepted_at) + short),
+            Pace::FailingPager { .. } | Pace::Normal => normal,
+        }
     }
 
     /// Notes that the alert was neither notified nor muted when the Alertmanagers last listed it.

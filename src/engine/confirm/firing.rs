@@ -243,8 +243,10 @@ impl ForwardedFiring {
         let (state, url) = tracked.advance(role, self.forwarded.accepted_at, outcome, round);
         self.was_paged |=
             role == Role::Pager && matches!(state, ConfirmationState::Confirmed { .. });
-        let requests_failed =
-            state.missed_deadline().is_some() && self.has_failed_requests(&subject, round);
+        let requests_failed = match state {
+            ConfirmationState::Waiting { .. } => self.subjects[index].has_failing_pager(),
+            _ => state.missed_deadline().is_some() && self.has_failed_requests(&subject, round),
+        };
         let url = url.unwrap_or_else(|| Arc::clone(&stage.entry_url));
         Confirmation { url, subject, state, requests_failed }
     }
@@ -264,7 +266,8 @@ impl ForwardedFiring {
                         listed,
                         round,
                     );
-                if is_short { Pace::FailingPager { accepted_at } } else { Pace::Normal }
+                let noticed_at = round.began_at;
+                if is_short { Pace::FailingPager { accepted_at, noticed_at } } else { Pace::Normal }
             }
             (Role::MissingPager, _) => {
                 // A firing from before tocsin's startup may have been paged.

@@ -83,7 +83,13 @@ impl Tracked {
     }
 
     pub(super) const fn set_pace(&mut self, pace: Pace) {
-        self.deadline.pace = pace;
+        if !(self.has_failing_pager() && matches!(pace, Pace::FailingPager { .. })) {
+            self.deadline.pace = pace;
+        }
+    }
+
+    pub(super) const fn has_failing_pager(&self) -> bool {
+        matches!(self.deadline.pace, Pace::FailingPager { .. })
     }
 
     /// Takes a log entry that lists the alert. `is_current` is false if its group has a newer one.

@@ -19,7 +19,7 @@ use crate::model::{
 /// The column `integration` of [`Subject::Pager`]. A real integration has an index.
 const PAGER: &str = "pager";
 
-/// The column `cause` of an overdue state with [`Confirmation::requests_failed`].
+/// The column `cause` of a state with [`Confirmation::requests_failed`].
 pub(crate) const REQUESTS_FAILED: &str = "requests_failed";
 
 /// The column `cause` of a notification with resolved alerts.
@@ -62,7 +62,8 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
         Stored::UpstreamUnknown => State::Unknown(text("reason")?.into()),
         _ => return Ok(None),
     };
-    let requests_failed = state.missed_deadline().is_some() && text("cause")? == REQUESTS_FAILED;
+    // For a mute, the column has its cause.
+    let requests_failed = !matches!(state, State::Muted(_)) && text("cause")? == REQUESTS_FAILED;
     let confirmation = Confirmation::new(text("file")?.into(), subject(row)?, state);
     Ok(Some(Confirmation { requests_failed, ..confirmation }))
 }

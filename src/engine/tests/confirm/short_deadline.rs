@@ -3,7 +3,7 @@
 use super::must_page::{route, routing, set_flags};
 use super::scenarios::NOTHING;
 use super::storms::{by_name, push_storm};
-use super::world::{MINUTE, STEP, World, upstream};
+use super::world::{MINUTE, STEP, World, labels_of, upstream};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{Answer, START, labels, receiver, secs};
 use crate::model::GroupBy;
@@ -37,6 +37,7 @@ fn a_pager_that_fails_for_a_groups_first_alert_is_replaced_by_3m30s() {
                 world.fire("a");
                 world.run(2);
                 assert_eq!(world.states("a"), ["waiting until 2:30"]);
+                assert!(world.confirmer.states().of(&labels_of("a"))[0].requests_failed);
                 world.run(4);
                 let reason = "Alertmanager has not notified team (webhook), and reports failed webhook requests";
                 assert_eq!(world.reasons(), [reason]);
@@ -58,6 +59,20 @@ fn the_deadline_stays_long_if_the_pager_hangs_or_the_metrics_are_blocked() {
         world.run(8);
         assert_eq!(world.pages().len(), 1);
     }
+}
+
+#[test]
+fn a_late_failure_does_not_move_the_deadline_into_the_past() {
+    let mut world = world(&upstream());
+    world.answer("team", Answer::Refuse);
+    world.alertmanagers[0].has_metrics = false;
+    world.fire("a");
+    world.run(4);
+    world.alertmanagers[0].has_metrics = true;
+    world.run(6);
+    let states = world.confirmer.states();
+    let deadline = states.of(&labels_of("a"))[0].state.missed_deadline();
+    assert_eq!((deadline, world.pages()), (Some(START + secs(5 * MINUTE)), vec!["5:00 a".into()]));
 }
 
 #[test]
