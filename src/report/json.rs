@@ -199,7 +199,11 @@ fn add_firings(report: &mut Value, activity: &Activity, periods: &Periods) {
             flaps.add(*alert, period);
         }
     }
-    let firings = periods.count(activity.firings.iter().map(|(_, firing)| firing.accepted_at));
+    let mut starts: HashedMap<Timestamp> = HashedMap::default();
+    let begun = activity.firings.iter().filter(|(alert, firing)| {
+        starts.insert(*alert, firing.starts_at) != Some(firing.starts_at)
+    });
+    let firings = periods.count(begun.map(|(_, firing)| firing.accepted_at));
     report["totals"]["firings"] = periods.json(firings);
     report["totals"]["flaps"] = periods.json(flaps.total());
     add_list(report, "flapping", MAX_ALERTS, flaps.ranked(), |(alert, counts)| {

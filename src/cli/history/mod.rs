@@ -260,7 +260,9 @@ fn render(response: &Value) -> String {
         0 => String::new(),
         more => format!(" {more} older entries are not shown (--limit)."),
     };
-    format!("{}{counts}.{more}\n", table.text())
+    let is_merged = events(response).any(|event| list(&event["integrations"]).count() > 1);
+    let unit = if is_merged { ", counting each integration" } else { "" };
+    format!("{}{counts}{unit}.{more}\n", table.text())
 }
 
 #[cfg(test)]

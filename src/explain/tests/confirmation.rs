@@ -639,3 +639,18 @@ fn a_firing_that_alertmanager_takes_for_a_repeat_says_so() {
         "never sent the previous firing's resolve.",
     );
 }
+
+#[test]
+fn a_storm_that_arrived_in_two_pushes_is_one_missed_page() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let alerts = ["Disk node=a", "Disk node=b"].map(|name| forward(&mut tocsin, name));
+    tocsin.run_until(at(490));
+    for (second, alert) in (0..).zip(&alerts) {
+        let state = State::Overdue { accepted_at: at(second), deadline: at(second + 450) };
+        let changed = vec![of("oncall", state)];
+        tocsin.engine.note(tocsin.now, Report::Confirmations { alert: Arc::clone(alert), changed });
+    }
+    tocsin.run_until(at(500));
+    let found = tocsin.sources().history.unwrap().search(&Search::default()).unwrap();
+    assert_eq!(Vec::from_iter(found.entries.iter().map(|entry| entry.count)), [2]);
+}

@@ -87,7 +87,7 @@ pub(super) struct Page {
 pub(super) struct Instance {
     pub(super) directory: TempDir,
     pub(super) now: Timestamp,
-    engine: Engine,
+    pub(super) engine: Engine,
     pub(super) history: Option<History>,
     rules: Rules,
     /// By receiver and integration index.

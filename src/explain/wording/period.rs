@@ -30,20 +30,36 @@ pub(super) fn pages(evidence: &Evidence) -> usize {
 
 /// Renders the firings, the earlier ones with their pages.
 pub(super) fn firings(evidence: &Evidence) -> Vec<Value> {
-    let render = |(index, firing): (usize, &RecordedFiring)| {
+    let all = Vec::from_iter(
+        evidence
+            .past
+            .firings
+            .iter()
+            .enumerate()
+            .map(|(index, firing)| (firing, evidence.earlier_pages(index))),
+    );
+    // An alert that timed out and returned with its old `startsAt` has fired once.
+    let firings = all.chunk_by(|(later, pages), (earlier, more)| {
+        later.starts_at == earlier.starts_at && pages.is_some() && more.is_some()
+    });
+    let render = |parts: &[(&RecordedFiring, Option<Vec<Page>>)]| {
+        let (firing, known) = parts.first()?;
         let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
         let mut json = json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to });
         json["timedOut"] = json!(firing.timed_out);
-        let Some(pages) = evidence.earlier_pages(index) else { return json };
+        if known.is_none() {
+            return Some(json);
+        }
+        let pages = Vec::from_iter(parts.iter().filter_map(|(_, pages)| pages.clone()).flatten());
         let counts = counts(&pages);
         json["pages"] = json!(counts.values().max().unwrap_or(&0));
         if let Some(first) = pages.last() {
             json["receivers"] = json!(Vec::from_iter(counts.keys()));
             json["firstPageAt"] = json!(first.at.to_rfc3339_millis());
         }
-        json
+        Some(json)
     };
-    evidence.past.firings.iter().enumerate().map(render).collect()
+    firings.filter_map(render).collect()
 }
 
 impl Sentences<'_> {

@@ -26,6 +26,8 @@ const MAX_LIMIT: usize = 10_000;
 const EXTRA_ROWS: usize = 5000;
 /// Deliveries that are further apart than this stay separate entries.
 const MAX_MERGED_SPREAD_MILLIS: u64 = 2000;
+/// Groups that flush together finish in any order, so this many entries may lie between two parts.
+const MAX_MERGE_DISTANCE: usize = 100;
 /// The [`SearchEntry::why`] of the fallback's reminder.
 const REMINDER: &str = "reminder during an outage";
 
@@ -335,12 +337,11 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
     })
 }
 
-/// Merges `entry` into the last one if it is the same event for another receiver. Returns true if
-/// it did.
+/// Merges `entry` into a recent one that is the same event for another receiver. Returns true if it
+/// did.
 fn merge(entries: &mut [SearchEntry], entry: &SearchEntry) -> bool {
-    let Some(last) = entries.last_mut().filter(|last| is_same_event(last, entry)) else {
-        return false;
-    };
+    let mut recent = entries.iter_mut().rev().take(MAX_MERGE_DISTANCE);
+    let Some(last) = recent.find(|last| is_same_event(last, entry)) else { return false };
     last.answered_at = last.answered_at.max(entry.answered_at);
     last.delivered_at = last.delivered_at.max(entry.delivered_at);
     for name in &entry.receivers {

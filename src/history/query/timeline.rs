@@ -204,8 +204,12 @@ fn firings(
     for span in spans {
         let periods = firings.entry(span.alert).or_default();
         let end = span.times.resolved_at.unwrap_or(request.now);
-        // An alert that timed out may return with its old `startsAt`.
-        let start = match periods.last() {
+        let start = match periods.last_mut() {
+            // An alert that timed out and returns with its old `startsAt` has never stopped firing.
+            Some(previous) if span.times.began() <= previous.start => {
+                previous.end = end.max(previous.end);
+                continue;
+            }
             Some(previous) if span.times.began() < previous.end => span.times.accepted_at,
             _ => span.times.began(),
         };

@@ -19,6 +19,9 @@ use crate::model::{
     IntegrationId, Timestamp, UpstreamMute, UpstreamNotification, hash_labels,
 };
 
+/// A storm arrives in several pushes. Deadlines this close count as one missed page.
+const MAX_STORM_MILLIS: u64 = 5000;
+
 /// An alert's changed states, and when tocsin saw them.
 type Changed<'a> = (Timestamp, &'a Alert, &'a [Confirmation]);
 /// An alert in a log entry: its label hash, the entry's time and the integration.
@@ -104,6 +107,7 @@ impl RowWriter<'_> {
         last: &mut LastStates,
     ) -> rusqlite::Result<()> {
         let mut rows = BTreeMap::new();
+        let mut missed = BTreeMap::new();
         for &(at, alert, changed) in round {
             let key = hash_labels(&alert.labels);
             for new in changed {
@@ -115,7 +119,14 @@ impl RowWriter<'_> {
                     continue;
                 }
                 let row = state_row(new);
-                let times = [row.unconfirmed_at, row.deadline, row.answered_at];
+                let mut times = [row.unconfirmed_at, row.deadline, row.answered_at];
+                if let Some(deadline) = new.state.missed_deadline() {
+                    let key = (alert.name(), &new.subject);
+                    let (first, first_times) = missed.entry(key).or_insert((deadline, times));
+                    if millis(*first).abs_diff(millis(deadline)) <= MAX_STORM_MILLIS {
+                        times = *first_times;
+                    }
+                }
                 let state = (row.outcome as u8, times, row.reason.clone());
                 let shared = rows.entry((alert.name(), &new.subject, &new.url, state));
                 shared.or_insert_with(|| (at, row, Vec::new())).2.push((alert, true));
