@@ -92,7 +92,7 @@ fn notes(gaps: &[Gap], search: &Search, has_peers: bool, is_unconfirmed: bool) -
     // tocsin sends nothing while it is down, so downtime is a gap only if peers may have notified.
     let is_relevant =
         |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Downtime(..)));
-    let mut notes = gap_notes(gaps.iter().filter(is_relevant));
+    let mut notes = gap_notes(gaps.iter().filter(is_relevant), Gap::to_string);
     if has_peers {
         let peers = "Notifications sent by cluster peers may be missing: each has its own history.";
         notes.push(peers.to_owned());

@@ -111,6 +111,13 @@ impl Confirmations {
         self
     }
 
+    /// The shortest `group_wait` and `group_interval` of [`Self::routes`]. If the logs show nothing,
+    /// every matching route counts.
+    pub(crate) fn timers(&self) -> Option<(Duration, Duration)> {
+        let timers = |route: &UpstreamRoute| (route.group_wait, route.group_interval);
+        self.routes().map(timers).min().or_else(|| self.routes.iter().map(timers).min())
+    }
+
     /// Returns the routes that the logs bear out. A reload or an entry's relabeling can make the
     /// others match here, but not there.
     pub(crate) fn routes(&self) -> impl Iterator<Item = &UpstreamRoute> {

@@ -122,6 +122,11 @@ impl Missing {
         self.gaps.iter().find(|gap| !matches!(gap, Gap::Downtime(..)))
     }
 
+    /// Returns true if tocsin was down at this time.
+    pub(crate) fn was_down_at(&self, at: Timestamp) -> bool {
+        self.gaps.iter().any(|gap| matches!(gap, Gap::Downtime(..)) && gap.touches(at, at))
+    }
+
     /// Returns true if the history has every notification that this instance sent.
     pub(crate) fn is_history_complete(&self) -> bool {
         !self.is_history_disabled && !self.predates_history && self.lost_events().is_none()
@@ -195,6 +200,11 @@ impl Evidence {
             firing.resolved_at.is_some_and(|end| end <= firing.accepted_at)
         };
         self.current.is_none() && self.past.lacks_start && self.firing().is_some_and(is_late)
+    }
+
+    /// Returns true if the alert fired and ended while tocsin was down.
+    pub(crate) fn fired_during_downtime(&self) -> bool {
+        self.is_first_seen_resolved() && self.ended().is_some_and(|at| self.missing.was_down_at(at))
     }
 
     /// Iterates over the notifications that had the alert as firing, newest first.

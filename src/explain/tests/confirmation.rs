@@ -407,7 +407,7 @@ fn an_alert_that_was_overdue_before_a_restart_has_no_times() {
     tocsin.run_until(at(10));
     let (accepted_at, deadline) = Default::default();
     set(&mut tocsin, &alert, "oncall", State::Overdue { accepted_at, deadline });
-    let text = "before tocsin started, and the deadline passed since.";
+    let text = "The deadline had passed before tocsin restarted.";
     assert_verdict(&tocsin.explain("Disk"), "overdue", 1, text);
 }
 
@@ -653,4 +653,41 @@ fn a_storm_that_arrived_in_two_pushes_is_one_missed_page() {
     tocsin.run_until(at(500));
     let found = tocsin.sources().history.unwrap().search(&Search::default()).unwrap();
     assert_eq!(Vec::from_iter(found.entries.iter().map(|entry| entry.count)), [2]);
+}
+
+#[test]
+fn a_firing_between_two_reads_says_how_short_it_was() {
+    let (mut tocsin, _) = sidecar();
+    tocsin.run_until(at(5));
+    tocsin.resolve("Disk", 0);
+    let response = explain_with(&tocsin, Vec::new());
+    assert_verdict(&response, "forwarded", 3, "The alert ended after 5s, and no notification");
+    assert_eq!(response["verdict"]["label"], "NO PAGE SEEN");
+}
+
+#[test]
+fn a_downtime_is_blamed_on_neither_the_rule_engine_nor_its_clock() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    tocsin.push("Disk", at(0), at(240));
+    tocsin.run_until(at(10));
+    tocsin.restart(Duration::from_secs(400));
+    tocsin.push("Blip", at(20), at(60));
+    tocsin.run_until(at(2000));
+    let blip = tocsin.explain("Blip");
+    assert_verdict(&blip, "unknown", 3, "The alert ended while tocsin was down");
+    assert!(!blip.to_string().contains("clock"), "{blip:#}");
+    let disk = tocsin.explain("Disk");
+    assert!(!disk["events"].to_string().contains("stopped resending"), "{disk:#}");
+}
+
+#[test]
+fn a_fallback_page_names_the_outage_that_caused_it() {
+    let (mut tocsin, _) = fallback();
+    for (second, error) in [(5, Some("reset")), (10, None), (20, Some("refused")), (400, None)] {
+        tocsin.run_until(at(second));
+        let (url, error) = (destination("am").url, error.map(String::from));
+        tocsin.handle(Event::Outage { url, error });
+    }
+    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
+    assert!(text.contains("failed from 12:00:20 UTC") && !text.contains("reset"), "{text}");
 }

@@ -191,5 +191,5 @@ fn the_delay_and_the_downtime_that_matter_are_named() {
     [600, 1].into_iter().for_each(|seconds| tocsin.restart(Duration::from_secs(seconds)));
     let response = tocsin.explain("Disk").to_string();
     assert!(response.contains("; 2m after the first attempt;"), "{response}");
-    assert!(response.contains("restarted at 2026-01-06T12:13:20"), "{response}");
+    assert!(response.contains("restarted at 12:13:20 UTC"), "{response}");
 }

@@ -8,7 +8,7 @@ use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::{DecisionReason, NotifyStatus};
 use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode, distinct};
-use crate::history::{Gap, NotificationOutcome, NotificationRecord, Rule};
+use crate::history::{NotificationOutcome, NotificationRecord, Rule};
 use crate::model::{Outcome, Suppression, Timestamp, UpstreamMute};
 
 /// Returns the cause and, if that lies with the Alertmanagers, why tocsin did not notify itself.
@@ -275,8 +275,7 @@ fn unattempted(evidence: &Evidence) -> Cause<'_> {
     let is_recorded =
         timed_out || evidence.firing().is_some_and(|firing| !firing.received_at[1].is_zero());
     let after = is_recorded.then(|| end.since(evidence.began));
-    let was_down = |gap: &Gap| matches!(gap, Gap::Downtime(..)) && gap.touches(end, end);
-    if timed_out && evidence.missing.gaps.iter().any(was_down) {
+    if timed_out && evidence.missing.was_down_at(end) {
         return Cause::ExpiredDuringDowntime(after);
     }
     let mut records = evidence.past.notifications.iter();

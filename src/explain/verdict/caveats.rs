@@ -18,6 +18,7 @@ const LATE_THRESHOLD: Duration = Duration::from_mins(2);
 const MIN_WAIT: Duration = Duration::from_secs(2);
 const MAX_WARNINGS: usize = 3;
 const MAX_ESCALATIONS: usize = 2;
+const MAX_OUTAGES: usize = 3;
 
 /// Returns the caveats, the most important first.
 pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Caveat<'a>> {
@@ -57,6 +58,7 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
     }
     if matches!(cause, Cause::ResolvedFirst { .. } | Cause::NoEvidence)
         && evidence.is_first_seen_resolved()
+        && !evidence.fired_during_downtime()
         && let Some(firing) = evidence.firing()
         && let Some(end) = firing.resolved_at
     {
@@ -71,7 +73,7 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
     }
     let unusable = evidence.current.iter().flat_map(|current| &current.unusable_silences);
     caveats.extend(unusable.map(|(silence, why)| Caveat::UnusableSilence(silence, why)));
-    caveats.extend(outage(evidence, cause));
+    caveats.extend(outages(evidence, cause));
     caveats.extend(evidence.is_stranded().then_some(Caveat::Stranded));
     caveats
 }
@@ -240,18 +242,22 @@ fn delays(evidence: &Evidence) -> impl Iterator<Item = Caveat<'_>> {
     received_late(evidence).into_iter().chain(downtime.map(Caveat::Downtime))
 }
 
-/// Finds an outage that the current errors do not show, unless an Alertmanager had the alert anyway.
-fn outage<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Caveat<'a>> {
-    let is_by_fallback = evidence.while_firing().any(|record| record.fallback);
-    let mut outages = evidence.alertmanagers.outages.iter();
-    let outage = outages.find(|outage| {
+/// Finds the outages that the current errors do not show, unless an Alertmanager had the alert anyway.
+fn outages<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Vec<Caveat<'a>> {
+    let mut past = Vec::from_iter(&evidence.alertmanagers.outages);
+    past.retain(|outage| !evidence.alertmanagers.errors.contains_key(&outage.url));
+    if let Some(page) = evidence.while_firing().rfind(|record| record.fallback) {
+        // The last outage before the page caused it, with those that overlap it.
+        past.retain(|outage| outage.since <= page.at);
+        let began_at = past.last().map(|outage| outage.since);
+        past.retain(|outage| outage.until.is_none() || outage.until >= began_at);
+        return past.into_iter().take(MAX_OUTAGES).map(Caveat::Outage).collect();
+    }
+    let outage = past.into_iter().find(|outage| {
         let is_late = |sent: &ForwardRecord| sent.at > outage.since;
-        !evidence.alertmanagers.errors.contains_key(&outage.url)
-            && (is_by_fallback
-                || (!matches!(cause, Cause::Delivered(_))
-                    && evidence.forwarded(Outcome::Delivered).all(is_late)))
+        !matches!(cause, Cause::Delivered(_)) && evidence.forwarded(Outcome::Delivered).all(is_late)
     });
-    outage.map(Caveat::Outage)
+    Vec::from_iter(outage.map(Caveat::Outage))
 }
 
 /// Finds an Alertmanager that mutes the alert although another one does not.

@@ -36,6 +36,7 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict<'_> {
     }
     Verdict {
         missed_by_shadow: confirmation::missed_by_shadow(evidence, &cause, local.as_ref()),
+        is_confirming: evidence.confirmations.is_enabled,
         awaits_pager: confirmation::awaits_pager(evidence),
         unconfirmed: confirmation::unconfirmed(evidence),
         cause,

@@ -24,6 +24,8 @@ pub(crate) struct Verdict<'a> {
     pub(crate) unconfirmed: Vec<&'a Confirmation>,
     /// True if a pager at the Alertmanagers is waiting, and none has been notified.
     pub(crate) awaits_pager: bool,
+    /// True if tocsin reads the Alertmanagers' logs.
+    pub(crate) is_confirming: bool,
     /// The receivers that were notified, but that this shadow would not have notified.
     pub(crate) missed_by_shadow: Vec<&'a str>,
     pub(crate) caveats: Vec<Caveat<'a>>,

@@ -81,6 +81,7 @@ fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone)
     let arrived = arrived.as_deref().unwrap_or("has arrived");
     let mut parts = vec![match gap {
         Some(gap) => {
+            let gap = super::text::gap(gap, zone);
             sentence(&format!("It is unknown whether an alert {selector} {arrived}: {gap}"))
         }
         None => format!("No alert {selector} {arrived}, or its history has expired."),
@@ -88,7 +89,7 @@ fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone)
     parts.extend(rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone)));
     if let Some(rule) = rule {
         parts.extend(rule_sentences(rule, zone));
-    } else {
+    } else if gap.is_none() {
         let be = if asked.is_some() { "have been" } else { "still be" };
         parts.push(format!("Its rule may {be} pending in Prometheus."));
         if similar.is_empty() {

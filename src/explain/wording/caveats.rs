@@ -3,7 +3,7 @@
 use super::period::outage;
 use super::reasons::{phrase, withheld};
 use super::sentences::{Sentences, failure, muted_now, name, not_accepted};
-use super::text::{capitalize, host, list, seconds, sentence, subject};
+use super::text::{capitalize, gap, host, list, seconds, sentence, subject};
 use crate::explain::evidence::{Mode, Mute};
 use crate::explain::verdict::{Cause, Caveat, MuteEffect, UnsentResolve};
 use crate::history::{Gap, NotificationRecord};
@@ -109,7 +109,7 @@ impl Sentences<'_> {
                 muted_now(self.evidence, mute),
                 host(url)
             ),
-            Caveat::Downtime(gap) => sentence(&capitalize(&gap.to_string())),
+            Caveat::Downtime(found) => sentence(&capitalize(&gap(found, self.zone))),
         }
     }
 
@@ -163,10 +163,12 @@ impl Sentences<'_> {
         if !is_delivered && let Some(name) = &self.evidence.fallback_trigger {
             return format!("{name} is firing and matches --delivery.fallback-on.");
         }
-        match self.evidence.alertmanagers.errors.iter().min() {
-            Some((url, error)) => sentence(&format!("Forwarding to {} fails: {error}", host(url))),
-            None => String::new(),
-        }
+        let errors = &self.evidence.alertmanagers.errors;
+        let Some((_, error)) = errors.iter().min() else { return String::new() };
+        let alike = errors.iter().filter(|(_, other)| *other == error);
+        let mut hosts = Vec::from_iter(alike.map(|(url, _)| host(url)));
+        hosts.sort_unstable();
+        sentence(&format!("Forwarding to {} fails: {error}", list(&hosts)))
     }
 }
 

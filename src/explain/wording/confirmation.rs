@@ -87,6 +87,30 @@ impl Sentences<'_> {
         format!("Alertmanager reported failed {} requests: its stderr has the error.", list(&kinds))
     }
 
+    /// Names the usual reason why a working pager has not been notified after `group_wait`.
+    pub(super) fn may_wait_for_group(&self) -> String {
+        let Evidence { confirmations, at, began, .. } = self.evidence;
+        let is_waiting = |one: &&Confirmation| {
+            matches!(one.state, State::Waiting { .. }) && !one.requests_failed
+        };
+        let first = self.verdict.unconfirmed.first();
+        match confirmations.timers() {
+            Some((wait, interval))
+                if self.verdict.is_firing_now
+                    && first
+                        .is_some_and(|one| is_waiting(one) && one.subject != Subject::Pager)
+                    && (wait..interval)
+                        .contains(&confirmations.read_at.unwrap_or(*at).since(*began)) =>
+            {
+                let interval = format_duration(interval);
+                format!(
+                    "If the alert joined an older group, it waits for group_interval ({interval})."
+                )
+            }
+            _ => String::new(),
+        }
+    }
+
     /// Returns the times of the most serious state that has missed its deadline.
     pub(super) fn deadlines(&self) -> String {
         let Some(
@@ -99,13 +123,17 @@ impl Sentences<'_> {
             let hint = "Alertmanager's log may show why it was late.";
             return if was_late && self.verdict.unconfirmed.is_empty() { hint } else { "" }.into();
         };
-        let when = |at: Timestamp, unknown: &str| {
-            if at.is_zero() { unknown.to_owned() } else { format!("at {}", self.time(at)) }
+        if deadline.is_zero() {
+            return "The deadline had passed before tocsin restarted.".to_owned();
+        }
+        let accepted = if accepted_at.is_zero() {
+            "before tocsin started".to_owned()
+        } else {
+            format!("at {}", self.time(*accepted_at))
         };
+        let deadline = self.time(*deadline);
         format!(
-            "Alertmanager accepted the alert {}, and the deadline passed {}.",
-            when(*accepted_at, "before tocsin started"),
-            when(*deadline, "since")
+            "Alertmanager accepted the alert {accepted}, and the deadline passed at {deadline}."
         )
     }
 
@@ -134,10 +162,8 @@ impl Sentences<'_> {
     }
 
     /// Says whether the route's timers explain why a firing of this length was not notified.
-    fn timers(&self, lasted: Duration) -> String {
-        let routes = self.evidence.confirmations.routes();
-        let timers = routes.map(|route| (route.group_wait, route.group_interval));
-        match timers.min() {
+    pub(super) fn timers(&self, lasted: Duration) -> String {
+        match self.evidence.confirmations.timers() {
             Some((wait, _)) if lasted <= wait => {
                 format!("It did not outlast group_wait ({}).", format_duration(wait))
             }
@@ -203,12 +229,15 @@ impl Sentences<'_> {
                     self.timers(lasted)
                 )
             }
-            (State::Waiting { deadline, .. }, None) => format!(
-                "Alertmanager {has} not notified {to} yet{}. The deadline {} {}.",
-                self.as_of_last_read(),
-                if *deadline < self.evidence.at { "was" } else { is },
-                self.time(*deadline)
-            ),
+            (State::Waiting { deadline, .. }, None) => {
+                let (as_of, time) = (self.as_of_last_read(), self.time(*deadline));
+                let deadline = if *deadline < self.evidence.at {
+                    format!("was {time}, so the next read decides")
+                } else {
+                    format!("{is} {time}")
+                };
+                format!("Alertmanager {has} not notified {to} yet{as_of}. The deadline {deadline}.")
+            }
             (State::Overdue { .. }, _) if resolve == Some(Resolve::Missing) => format!(
                 "Alertmanager {has} not notified {to} again: it never sent the previous firing's \
                  resolve."

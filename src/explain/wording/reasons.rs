@@ -36,7 +36,7 @@ pub(super) fn phrase(
         Reason::Unconfirmed => "the previous request got no response".into(),
         Reason::Unmuted => "the alert was muted during the last notification".into(),
         Reason::LogExpired => "the notification log's entry expired (--data.retention)".into(),
-        Reason::Reminder => "a reminder, because Alertmanager may have timed the alert out".into(),
+        Reason::Reminder => "a reminder that the alert still fires during the outage".into(),
         Reason::FallbackOn => {
             let trigger = evidence.fallback_trigger.as_deref().unwrap_or("an alert");
             format!("{trigger} matched --delivery.fallback-on")

@@ -77,7 +77,7 @@ impl Sentences<'_> {
             parts.extend(doubt);
         }
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.extend([self.failed_requests(), self.deadlines()]);
+        parts.extend([self.failed_requests(), self.may_wait_for_group(), self.deadlines()]);
         parts.extend([self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());
         parts
@@ -206,6 +206,9 @@ impl Sentences<'_> {
             }
             Cause::NotRouted(receiver) => self.not_routed(receiver),
             Cause::NotEscalated(found) => self.not_escalated(found),
+            Cause::ResolvedFirst { .. } if self.evidence.fired_during_downtime() => {
+                "The alert ended while tocsin was down, so tocsin has no record of any page.".into()
+            }
             Cause::ResolvedFirst { .. } if let Some(names) = self.with_open_incident() => format!(
                 "{} not notified again: the incident from an earlier page for this alert was still \
                  open there.",
@@ -440,11 +443,16 @@ impl Sentences<'_> {
             // The Alertmanagers' side has said it.
             Doubt::Unlogged => String::new(),
             Doubt::Alertmanagers if self.evidence.confirmations.is_enabled => {
-                let is = if self.evidence.ended().is_some() { "was never" } else { "is not yet" };
-                let as_of = self.as_of_last_read();
-                format!(
-                    "The alert {is} confirmed: no notification by an Alertmanager is recorded{as_of}."
-                )
+                let none = "no notification by an Alertmanager is recorded";
+                let Some(end) = self.evidence.ended() else {
+                    return format!(
+                        "The alert is not yet confirmed: {none}{}.",
+                        self.as_of_last_read()
+                    );
+                };
+                let lasted = end.since(self.evidence.began);
+                let timers = self.timers(lasted);
+                format!("The alert ended after {}, and {none}. {timers}", seconds(lasted))
             }
             Doubt::Alertmanagers if matches!(self.verdict.cause, Cause::Forwarded { .. }) => {
                 "tocsin cannot see which notifications an Alertmanager has sent.".to_owned()

@@ -66,6 +66,9 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
         Kind::Pending => "PENDING",
         // Where the log was read, the other label would sound like a success.
         Kind::Forwarded if matches!(cause, Some(Cause::Upstream(_))) => "NO PAGE SEEN",
+        Kind::Forwarded if verdict.is_some_and(|it| it.is_confirming && !it.is_firing_now) => {
+            "NO PAGE SEEN"
+        }
         Kind::Forwarded => "FORWARDED",
         Kind::Overdue => "OVERDUE",
         Kind::Misrouted => "MISROUTED",
@@ -115,11 +118,21 @@ pub(super) fn sentence(text: &str) -> String {
     if text.ends_with(['?', '!', '…']) { text.to_owned() } else { format!("{text}.") }
 }
 
+/// Describes a gap. Downtime is common, so it has the reader's times.
+pub(super) fn gap(gap: &Gap, zone: &Zone) -> String {
+    let Gap::Downtime(since, end) = gap else { return gap.to_string() };
+    let (since, end) = (zone.date_time(*since), zone.time_from(*end, *since));
+    format!("tocsin stopped at {since} or later and restarted at {end}")
+}
+
 /// Returns a sentence for each gap. Of several in a row of the same kind, only the first is named.
-pub(crate) fn gap_notes<'a>(gaps: impl Iterator<Item = &'a Gap>) -> Vec<String> {
+pub(crate) fn gap_notes<'a>(
+    gaps: impl Iterator<Item = &'a Gap>,
+    describe: impl Fn(&Gap) -> String,
+) -> Vec<String> {
     let mut gaps: Vec<&Gap> = gaps.collect();
     gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
-    gaps.into_iter().map(|gap| sentence(&capitalize(&gap.to_string()))).collect()
+    gaps.into_iter().map(|gap| sentence(&capitalize(&describe(gap)))).collect()
 }
 
 /// An item of the timeline, with its time.

@@ -95,7 +95,7 @@ fn changes(evidence: &Evidence) -> Vec<Event> {
     let Some(last) = evidence.firing() else { return Vec::new() };
     let mut changes = Vec::new();
     for firing in [last].into_iter().chain(evidence.interrupted()) {
-        changes.extend(firing.resolved_at.map(|at| end(firing, at)));
+        changes.extend(firing.resolved_at.map(|at| end(evidence, firing, at)));
         if !firing.received_at[0].is_zero() {
             let detail = arrival(&evidence.content);
             changes.push(event(firing.accepted_at, "accepted", "Accepted by tocsin", &detail));
@@ -140,8 +140,10 @@ fn silence_events(evidence: &Evidence, silence: &Silence) -> Vec<Event> {
     events
 }
 
-fn end(firing: &RecordedFiring, at: Timestamp) -> Event {
-    if firing.timed_out {
+fn end(evidence: &Evidence, firing: &RecordedFiring, at: Timestamp) -> Event {
+    if firing.timed_out && evidence.missing.was_down_at(at) {
+        event(at, "resolved", "Timed out", "tocsin was down, and so received no resend")
+    } else if firing.timed_out {
         event(at, "resolved", "Timed out", "The rule engine stopped resending it")
     } else if firing.received_at[1].is_zero() {
         event(
@@ -191,6 +193,9 @@ fn reloads(evidence: &Evidence) -> Vec<Event> {
         });
         let detail = if new == old && is_regrouped {
             format!("Still routed to {new}, but group_by moved it to another group")
+        } else if new == old && evidence.config.routing.mode == Mode::Fallback {
+            // Finding the Alertmanagers changes the configuration too.
+            return None;
         } else if new == old {
             format!("Still routed to {new}")
         } else {
