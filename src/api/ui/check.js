@@ -20,7 +20,7 @@ const ICONS = { ok: 'notified', warning: 'warning', unknown: 'info', failed: 'fa
  * @property {Link[]} links
  * @property {string | null} lapse What the Alertmanagers have not delivered, and what the fallback did about it.
  * @property {Pager[]} pagers The Alertmanagers'.
- * @property {{ at: string, name: string } | null} lastPage
+ * @property {{ at: string, name: string, by: string } | null} lastPage tocsin's own may be a resolve or a test.
  *
  * @typedef {object} Groups
  * @property {string} notifies
@@ -39,7 +39,7 @@ export function pagingBanner(groups, check) {
   const isUnprotected = check?.protected === false && !isShadow;
   const failing = failingSentence(groups);
   if (check?.lapse) return banner(html`<b>${check.lapse}</b>`, true);
-  if (failing) return banner(failing, isUnprotected);
+  if (failing) return banner(html`${failing}${check?.protected && ' You are still protected.'}`, isUnprotected);
   if (isUnprotected) return banner(html`<b>Not protected.</b> ${check.summary}`, true);
   if (!check || isShadow) return null;
   const warning = warningSentence(check);
@@ -76,7 +76,7 @@ function protectedLine({ lastPage, links }) {
       ${icon('notified')}
       <span>
         <a href="#/delivery">Protected${warnings > 0 && `, with ${plural(warnings, 'warning')}`}</a>.
-        ${lastPage && html`The last page reached ${lastPage.name} ${distance(lastPage.at, 1)} ago.`}
+        ${lastPage && html`The last ${lastPage.by === 'tocsin' ? 'notification' : 'page'} reached ${lastPage.name} ${distance(lastPage.at, 1)} ago.`}
       </span>
     </p>
   `;
