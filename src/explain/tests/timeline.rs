@@ -67,7 +67,8 @@ fn a_failed_or_truncated_page_is_missed() {
         for alert in alerts {
             tocsin.fire(alert);
         }
-        tocsin.run_until(at(60));
+        // A failed page is sent again after 5m.
+        tocsin.run_until(at(400));
         let strip = strip(&tocsin, &alerts);
         assert_eq!([strip.pages[0], strip.missed[0]], [pages, 1], "{reply:?}");
     }

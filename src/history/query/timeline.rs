@@ -110,40 +110,41 @@ impl Mark {
 /// The marks of each strip, by its index and whether the page was missed.
 type Marks = BTreeMap<(usize, bool), Vec<Mark>>;
 
-/// When each firing first missed a receiver's deadline. A new reason adds a row, but no missed page.
-struct FirstMisses<'a> {
-    firings: &'a HashedMap<Vec<Range<Timestamp>>>,
-    /// By alert, the number of its firing, receiver and outcome.
-    times: HashMap<(u64, usize, u32, u8), i64>,
-}
+/// The failures that only repeat an earlier one. A page is retried at each flush, and an overdue one
+/// gets a row for each new reason, but it is missed once.
+struct Repeats(HashSet<(u64, u32)>);
 
-impl<'a> FirstMisses<'a> {
+impl Repeats {
     fn read(
         connection: &Connection,
         since: Timestamp,
-        firings: &'a HashedMap<Vec<Range<Timestamp>>>,
+        firings: &HashedMap<Vec<Range<Timestamp>>>,
     ) -> rusqlite::Result<Self> {
-        let mut misses = Self { firings, times: HashMap::new() };
-        // The rows are newest first.
+        let mut repeats = HashSet::new();
+        // The rows are newest first. By alert, firing, receiver and outcome: the last row seen.
+        let mut later: HashMap<(u64, usize, u32, u8), IndexEntry> = HashMap::new();
         notified::visit(connection, millis(since), |entry, alerts| {
-            if entry.outcome.is_overdue() {
-                for (alert, _) in alerts.iter() {
-                    misses.times.extend(misses.key(entry, alert).map(|key| (key, entry.at)));
+            let is_delivery = entry.outcome == NotificationOutcome::Notified;
+            let outcome = if is_delivery { NotificationOutcome::Failed } else { entry.outcome };
+            if outcome != NotificationOutcome::Failed && !outcome.is_overdue() {
+                return;
+            }
+            for (alert, _) in alerts.iter() {
+                let Some(periods) = firings.get(&alert) else { continue };
+                let number = periods.partition_point(|period| millis(period.start) <= entry.at);
+                let key = (alert, number, entry.receiver, outcome as u8);
+                if is_delivery {
+                    later.remove(&key);
+                } else if let Some(repeat) = later.insert(key, entry) {
+                    repeats.insert((alert, repeat.id));
                 }
             }
         })?;
-        Ok(misses)
+        Ok(Self(repeats))
     }
 
-    fn key(&self, entry: IndexEntry, alert: u64) -> Option<(u64, usize, u32, u8)> {
-        let periods = self.firings.get(&alert)?;
-        let number = periods.partition_point(|period| millis(period.start) <= entry.at);
-        Some((alert, number, entry.receiver, entry.outcome as u8))
-    }
-
-    fn is_repeat(&self, entry: IndexEntry, alert: u64) -> bool {
-        let first = self.key(entry, alert).and_then(|key| self.times.get(&key));
-        first.is_some_and(|at| *at < entry.at)
+    fn contains(&self, entry: IndexEntry, alert: u64) -> bool {
+        self.0.contains(&(alert, entry.id))
     }
 }
 
@@ -227,7 +228,7 @@ fn marks(
 ) -> Result<Marks, HistoryError> {
     use NotificationOutcome::{Failed, Notified, UpstreamNotified};
     let mut marks = Marks::new();
-    let misses = FirstMisses::read(connection, request.slots.since, firings)?;
+    let repeats = Repeats::read(connection, request.slots.since, firings)?;
     let (mut count, mut result) = (0, Ok(()));
     notified::visit(connection, millis(request.slots.since), |entry, alerts| {
         let is_page = matches!(entry.outcome, Notified | Failed | UpstreamNotified)
@@ -238,7 +239,7 @@ fn marks(
         if !alerts.iter().any(|(alert, firing)| firing && strips_of.contains_key(&alert)) {
             return;
         }
-        match marks_of(connection, entry, alerts, strips_of, &misses) {
+        match marks_of(connection, entry, alerts, strips_of, &repeats) {
             Ok(found) => {
                 for (key, mark) in found {
                     if mark.part().is_to(&request.pagers) {
@@ -260,7 +261,7 @@ fn marks_of(
     entry: IndexEntry,
     alerts: Alerts<'_>,
     strips_of: &HashedMap<Vec<usize>>,
-    misses: &FirstMisses<'_>,
+    repeats: &Repeats,
 ) -> rusqlite::Result<BTreeMap<(usize, bool), Mark>> {
     let mut query = connection.prepare_cached(
         "SELECT why, receiver, integration, escalated_when, omitted FROM notifications WHERE id = ?",
@@ -275,7 +276,7 @@ fn marks_of(
         let (receiver, integration) = (row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
         let omitted = details::omitted(row)?;
         for (alert, _) in alerts.iter().filter(|(_, firing)| *firing) {
-            if misses.is_repeat(entry, alert) {
+            if repeats.contains(entry, alert) {
                 continue;
             }
             let is_missed = has_failed || omitted.contains(&alert);
