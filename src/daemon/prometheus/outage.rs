@@ -1,5 +1,6 @@
 //! Counts how long the polled Prometheus has had a [`Fault`], and raises `RuleEngineSilent`.
 
+use std::mem::discriminant;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -26,6 +27,8 @@ pub(super) struct Outage {
     /// The time of the previous poll, if it found a fault.
     fault_at: Option<Instant>,
     resend_at: Instant,
+    /// The fault that the alert names, and the one that its last resend found.
+    faults: Option<(Fault, Fault)>,
 }
 
 impl Outage {
@@ -36,6 +39,7 @@ impl Outage {
             alive_at: Timestamp::ZERO,
             fault_at: None,
             resend_at: Instant::now(),
+            faults: None,
         }
     }
 
@@ -55,6 +59,7 @@ impl Outage {
         }
         let Some(fault) = Fault::find(observed, is_pushing) else {
             self.fault_at = None;
+            self.faults = None;
             observed.state.silent_for = Duration::ZERO;
             observed.silent = None;
             if let Some(raised) = observed.state.raised.take() {
@@ -70,8 +75,20 @@ impl Outage {
         observed.state.silent_for = silent_for.min(limit);
         if silent_for >= limit && now >= self.resend_at {
             self.resend_at = now + self.interval * RESEND_PERIOD;
+            let fault = self.fault_to_name(fault);
             self.raise(daemon, observed, &fault).await;
         }
+    }
+
+    /// Another kind of fault must last for two resends. A Prometheus that has just started lists no
+    /// Alertmanager, and the resolve would give that as the cause of the outage.
+    fn fault_to_name(&mut self, found: Fault) -> Fault {
+        let named = match self.faults.take() {
+            Some((named, last)) if discriminant(&last) != discriminant(&found) => named,
+            _ => found.clone(),
+        };
+        self.faults = Some((named.clone(), found));
+        named
     }
 
     /// Counts the alerts that it has pushed in this run, and that timed out after its last sign of
@@ -114,4 +131,18 @@ async fn own_timed_out(daemon: &Handle, observed: &Observation) -> Vec<TimedOut>
     let mut timed_out = TimedOut::of(&daemon.engine, sender).await;
     timed_out.retain(|it| it.alert.updated_at >= daemon.started);
     timed_out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_alert_names_a_new_fault_only_if_that_lasts() {
+        let mut outage = Outage::new(Duration::from_secs(15));
+        let down = Fault::Down("connection refused".to_owned());
+        let found = [down.clone(), Fault::ListsNothing, Fault::ListsNothing];
+        let named = found.map(|fault| outage.fault_to_name(fault));
+        assert_eq!(named, [down.clone(), down, Fault::ListsNothing]);
+    }
 }
