@@ -25,7 +25,7 @@ pub(crate) struct Confirmations {
     pub(crate) is_enabled: bool,
     /// When it last read them. `None` if the question is about the past.
     pub(crate) read_at: Option<Timestamp>,
-    /// True if the alert ended unconfirmed, and is known to have been the first of its groups. Only
+    /// True if the alert is or ended unconfirmed, and is known to have been the first of its groups. Only
     /// `group_wait` then applied.
     pub(crate) opened_group: bool,
     /// The alert's receivers at the Alertmanagers, other than the one in the question.

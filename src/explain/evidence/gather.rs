@@ -150,7 +150,7 @@ fn opened_group(sources: &Sources, evidence: &Evidence) -> Result<bool, HistoryE
         .states
         .iter()
         .any(|one| matches!(one.state, ConfirmationState::Waiting { .. }));
-    if !is_waiting || evidence.ended().is_none() || !evidence.missing.is_history_complete() {
+    if !is_waiting || !evidence.missing.is_history_complete() {
         return Ok(false);
     }
     let interval = confirmations.routes().map(|route| route.group_interval).max();

@@ -8,8 +8,8 @@ use super::resolves;
 use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
 use crate::engine::{DecisionReason, NotifyStatus};
 use crate::explain::evidence::Evidence;
-use crate::history::{ForwardRecord, Gap, NotificationOutcome, NotificationRecord};
-use crate::model::Outcome;
+use crate::history::{Gap, NotificationOutcome, NotificationRecord, Outage};
+use crate::model::{Outcome, Timestamp};
 
 /// Prometheus sends a firing alert at once and resends it every minute, so a longer delay means
 /// that pushes were lost.
@@ -246,18 +246,18 @@ fn delays(evidence: &Evidence) -> impl Iterator<Item = Caveat<'_>> {
 fn outages<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Vec<Caveat<'a>> {
     let mut past = Vec::from_iter(&evidence.alertmanagers.outages);
     past.retain(|outage| !evidence.alertmanagers.errors.contains_key(&outage.url));
-    if let Some(page) = evidence.while_firing().rfind(|record| record.fallback) {
-        // The last outage before the page caused it, with those that overlap it.
-        past.retain(|outage| outage.since <= page.at);
-        let began_at = past.last().map(|outage| outage.since);
-        past.retain(|outage| outage.until.is_none() || outage.until >= began_at);
-        return past.into_iter().take(MAX_OUTAGES).map(Caveat::Outage).collect();
-    }
-    let outage = past.into_iter().find(|outage| {
-        let is_late = |sent: &ForwardRecord| sent.at > outage.since;
-        !matches!(cause, Cause::Delivered(_)) && evidence.forwarded(Outcome::Delivered).all(is_late)
-    });
-    Vec::from_iter(outage.map(Caveat::Outage))
+    let main = match evidence.while_firing().rfind(|record| record.fallback) {
+        Some(page) => past.iter().rfind(|outage| outage.since <= page.at),
+        None if matches!(cause, Cause::Delivered(_)) => None,
+        None => past.iter().find(|outage| {
+            evidence.forwarded(Outcome::Delivered).all(|sent| sent.at > outage.since)
+        }),
+    };
+    let Some(&main) = main else { return Vec::new() };
+    // Naming one Alertmanager alone would suggest that the others were up.
+    let end = |outage: &Outage| outage.until.unwrap_or(Timestamp::MAX);
+    past.retain(|other| other.since <= end(main) && main.since <= end(other));
+    past.into_iter().take(MAX_OUTAGES).map(Caveat::Outage).collect()
 }
 
 /// Finds an Alertmanager that mutes the alert although another one does not.

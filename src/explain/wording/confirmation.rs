@@ -87,27 +87,27 @@ impl Sentences<'_> {
         format!("Alertmanager reported failed {} requests: its stderr has the error.", list(&kinds))
     }
 
-    /// Names the usual reason why a working pager has not been notified after `group_wait`.
-    pub(super) fn may_wait_for_group(&self) -> String {
+    /// Says whether it is normal that an integration has not been notified after `group_wait`.
+    pub(super) fn why_waiting(&self) -> String {
         let Evidence { confirmations, at, began, .. } = self.evidence;
         let is_waiting = |one: &&Confirmation| {
-            matches!(one.state, State::Waiting { .. }) && !one.requests_failed
+            matches!((&one.subject, &one.state), (Subject::Integration(_), State::Waiting { .. }))
+                && !one.requests_failed
         };
-        let first = self.verdict.unconfirmed.first();
-        match confirmations.timers() {
-            Some((wait, interval))
-                if self.verdict.is_firing_now
-                    && first
-                        .is_some_and(|one| is_waiting(one) && one.subject != Subject::Pager)
-                    && (wait..interval)
-                        .contains(&confirmations.read_at.unwrap_or(*at).since(*began)) =>
-            {
-                let interval = format_duration(interval);
-                format!(
-                    "If the alert joined an older group, it waits for group_interval ({interval})."
-                )
-            }
-            _ => String::new(),
+        let Some((wait, interval)) = confirmations.timers() else { return String::new() };
+        let waited = confirmations.read_at.unwrap_or(*at).since(*began);
+        if !self.verdict.is_firing_now
+            || !self.verdict.unconfirmed.first().is_some_and(is_waiting)
+            || waited <= wait
+        {
+            String::new()
+        } else if confirmations.opened_group || waited > interval {
+            self.timers(waited)
+        } else {
+            let interval = format_duration(interval);
+            format!(
+                "It has probably joined an older group, and waits for group_interval ({interval})."
+            )
         }
     }
 

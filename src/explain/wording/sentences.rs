@@ -77,7 +77,7 @@ impl Sentences<'_> {
             parts.extend(doubt);
         }
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.extend([self.failed_requests(), self.may_wait_for_group(), self.deadlines()]);
+        parts.extend([self.failed_requests(), self.why_waiting(), self.deadlines()]);
         parts.extend([self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());
         parts
