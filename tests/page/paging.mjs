@@ -57,7 +57,7 @@ export async function testPaging(browser, { address }, folder, report) {
 
     assert.ok((await fetch(`${tocsin.url}api/v1/check/drill`, { method: 'POST' })).ok);
     await page.locator('.problems').waitFor({ state: 'detached' });
-    await page.locator('.protected', { hasText: /Protected.*The last notification reached backup.* ago/s }).waitFor();
+    await page.locator('.protected', { hasText: /Protected.*Alertmanager's last page reached db.* ago/s }).waitFor();
     await look('healthy');
 
     const misrouted = critical('QueueFull', 'mial', '12,000 emails are waiting');

@@ -37,9 +37,9 @@ export function pagingBanner(groups, check) {
   // A shadow is meant to page no one.
   const isShadow = groups.notifies === 'shadow';
   const isUnprotected = check?.protected === false && !isShadow;
-  const failing = failingSentence(groups);
+  const failing = failingSentence(groups, check?.protected === true);
   if (check?.lapse) return banner(html`<b>${check.lapse}</b>`, true);
-  if (failing) return banner(html`${failing}${check?.protected && ' You are still protected.'}`, isUnprotected);
+  if (failing) return banner(failing, isUnprotected);
   if (isUnprotected) return banner(html`<b>Not protected.</b> ${check.summary}`, true);
   if (!check || isShadow) return null;
   const warning = warningSentence(check);
@@ -71,12 +71,13 @@ function warningSentence({ pagers, links }) {
 /** @param {Check} check */
 function protectedLine({ lastPage, links }) {
   const warnings = links.filter(link => link.status === 'warning').length;
+  const what = lastPage?.by === 'tocsin' ? "tocsin's last notification" : "Alertmanager's last page";
   return html`
     <p class="protected faint">
       ${icon('notified')}
       <span>
         <a href="#/delivery">Protected${warnings > 0 && `, with ${plural(warnings, 'warning')}`}</a>.
-        ${lastPage && html`The last ${lastPage.by === 'tocsin' ? 'notification' : 'page'} reached ${lastPage.name} ${distance(lastPage.at, 1)} ago.`}
+        ${lastPage && html`${what} reached ${lastPage.name} ${distance(lastPage.at, 1)} ago.`}
       </span>
     </p>
   `;
@@ -100,13 +101,16 @@ function linkItem({ name, status, findings }) {
   return html`<div><dt>${icon(ICONS[status], status)}${name}</dt><dd>${texts}</dd></div>`;
 }
 
-/** @param {Groups} groups */
-function failingSentence({ problems, durable }) {
+/**
+ * @param {Groups} groups
+ * @param {boolean} isProtected
+ */
+function failingSentence({ problems, durable }, isProtected) {
   if (!problems.length) return null;
   const pending = problems.reduce((sum, one) => sum + one.pending, 0);
   const place = durable ? 'saved on disk.' : html`<b>not saved on disk.</b>`;
   return html`
     <b>${nameList(problems.map(one => one.name), NAMES_SHOWN)}</b> ${problems.length === 1 ? 'is' : 'are'} failing.
-    ${pending > 0 && html`${plural(pending, 'notification')} pending, ${place}`}
+    ${isProtected ? 'You are still protected.' : pending > 0 && html`${plural(pending, 'notification')} pending, ${place}`}
   `;
 }

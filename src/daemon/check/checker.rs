@@ -93,13 +93,13 @@ impl Checker {
     }
 
     fn last_page(&self, facts: &Facts) -> Option<LastPage> {
+        let own = facts.integrations.iter().filter_map(|integration| {
+            let at = facts.counts.get(&integration.id)?.succeeded_at?;
+            Some((at, &integration.id, Sender::Tocsin))
+        });
         let upstream = self.evidence.pagers.last_page(&facts.paging);
-        let mut pages = Vec::from_iter(upstream.map(|(at, id)| (at, id, Sender::Alertmanager)));
-        for integration in &facts.integrations {
-            let at = facts.counts.get(&integration.id).and_then(|counts| counts.succeeded_at);
-            pages.extend(at.map(|at| (at, &integration.id, Sender::Tocsin)));
-        }
-        let (at, id, by) = pages.into_iter().max()?;
+        let (at, id, by) =
+            upstream.map(|(at, id)| (at, id, Sender::Alertmanager)).or_else(|| own.max())?;
         Some(LastPage { at: at.to_rfc3339_millis(), name: integration_name(id), by })
     }
 

@@ -114,7 +114,8 @@ pub struct Pager {
     pub missed_at: Option<String>,
 }
 
-/// The latest delivery by a pager of the Alertmanagers or by tocsin. A drill counts.
+/// The latest page by a pager of the Alertmanagers. Without one, it is tocsin's own latest
+/// notification, which may be a resolve or a drill.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct LastPage {
     pub at: String,
