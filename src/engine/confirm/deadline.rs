@@ -37,13 +37,10 @@ pub(super) enum Pace {
     /// The pager is evidently failing. The short deadline counts from the acceptance, and does not
     /// apply once the deadline has restarted. It ends no sooner than the round that noticed.
     FailingPager {
-        accepted_at: Timestamp,
         noticed_at: Timestamp,
     },
     /// The alert has no pager to wait for. The short deadline restarts like the normal one.
-    Misrouted {
-        accepted_at: Timestamp,
-    },
+    Misrouted,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -94,16 +91,21 @@ impl Deadline {
         self.since
     }
 
-    pub(super) fn ends_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
+    pub(super) fn ends_at(
+        self,
+        accepted_at: Timestamp,
+        expected: &Expectation,
+        round: &Round<'_>,
+    ) -> Timestamp {
         let starts_at = self.starts_at(round);
         let normal = starts_at + length(expected, round);
         // Time that is carried over never counts toward the short deadline.
         let short = short_length(expected, round);
         match self.pace {
-            Pace::FailingPager { accepted_at, noticed_at } if starts_at <= accepted_at => {
+            Pace::FailingPager { noticed_at } if starts_at <= accepted_at => {
                 normal.min((accepted_at + short).max(noticed_at))
             }
-            Pace::Misrouted { accepted_at } => normal.min(starts_at.max(accepted_at) + short),
+            Pace::Misrouted => normal.min(starts_at.max(accepted_at) + short),
             Pace::FailingPager { .. } | Pace::Normal => normal,
         }
     }

@@ -35,8 +35,7 @@ impl Ends {
                 }
             }
             if let Some((from, until)) = pauses.earlier {
-                firing.resolved_for = until.since(from);
-                firing.paused_until = until;
+                firing.pause = Some(Box::new(from..until));
             }
         }
         if *has_ended {

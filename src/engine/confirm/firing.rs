@@ -1,6 +1,7 @@
 //! One forwarded alert at one entry, with its state at each integration.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,9 +35,8 @@ pub(super) struct ForwardedFiring {
     pub(super) fired_at: Timestamp,
     /// The last round in which it was firing.
     pub(super) seen_firing_at: Timestamp,
-    /// The length and the end of the alert's last pause.
-    pub(super) resolved_for: Duration,
-    pub(super) paused_until: Timestamp,
+    /// The alert's last long pause. Few alerts have one.
+    pub(super) pause: Option<Box<Range<Timestamp>>>,
     /// Whether an Alertmanager last listed it with other receivers than its configuration shows.
     pub(super) is_routed_otherwise: bool,
     /// Whether a pager of any entry has confirmed this firing.
@@ -74,8 +74,7 @@ impl ForwardedFiring {
             hash: alert_hash(&labels),
             labels,
             seen_firing_at: Timestamp::ZERO,
-            resolved_for: Duration::ZERO,
-            paused_until: Timestamp::ZERO,
+            pause: None,
             is_routed_otherwise: forwarded.mark == Some(Mark::RoutedOtherwise),
             was_paged: false,
             is_unread: true,
@@ -105,6 +104,10 @@ impl ForwardedFiring {
 
     pub(super) fn is_firing(&self) -> bool {
         self.forwarded.firing.is_some()
+    }
+
+    pub(super) fn resolved_for(&self) -> Duration {
+        self.pause.as_ref().map_or(Duration::ZERO, |pause| pause.end.since(pause.start))
     }
 
     /// Routes the alert. If its integrations or timers have changed, every deadline starts over.
@@ -236,8 +239,9 @@ impl ForwardedFiring {
                 let pace = self.pace(&self.subjects[index], role, listed, stage);
                 self.subjects[index].set_pace(pace);
             }
-            let tracked = &mut self.subjects[index];
-            outcome = tracked.apply_survey(survey, &self.forwarded, self.resolved_for, round);
+            let resolved_for = self.resolved_for();
+            outcome =
+                self.subjects[index].apply_survey(survey, &self.forwarded, resolved_for, round);
         }
         let tracked = &mut self.subjects[index];
         let (state, url) = tracked.advance(role, self.forwarded.accepted_at, outcome, round);
@@ -267,13 +271,13 @@ impl ForwardedFiring {
                         round,
                     );
                 let noticed_at = round.began_at;
-                if is_short { Pace::FailingPager { accepted_at, noticed_at } } else { Pace::Normal }
+                if is_short { Pace::FailingPager { noticed_at } } else { Pace::Normal }
             }
             (Role::MissingPager, _) => {
                 // A firing from before tocsin's startup may have been paged.
                 let may_be_paged = self.was_paged || accepted_at.is_zero();
                 let is_short = listed.starts_at.is_some() && !may_be_paged;
-                if is_short { Pace::Misrouted { accepted_at } } else { Pace::Normal }
+                if is_short { Pace::Misrouted } else { Pace::Normal }
             }
             _ => Pace::Normal,
         }

@@ -194,13 +194,14 @@ fn observe(
     mut kind: Kind,
     round: &Round<'_>,
 ) -> bool {
-    let ForwardedFiring { hash, resolved_for, paused_until, .. } = *firing;
+    let (hash, resolved_for) = (firing.hash, firing.resolved_for());
+    let is_before_pause = firing.pause.as_ref().is_some_and(|it| read.entry.timestamp < it.end);
     let accepted_at = firing.forwarded.accepted_at;
     let Some(tracked) = firing.at(&read.key.integration) else { return false };
     let length = deadline::length(&tracked.expected, round);
     let lists_others = read.entry.firing.iter().any(|other| *other != hash);
     if kind == Kind::Earlier
-        && read.entry.timestamp < paused_until
+        && is_before_pause
         && is_outdated(resolved_for, length, &tracked.expected, lists_others)
     {
         kind = Kind::Outdated;

@@ -30,8 +30,9 @@ pub(super) struct Tracked {
     mute: Option<Box<Mute>>,
     /// The acceptance of this firing, or of an earlier one whose group may have lasted until this one.
     pub(super) in_group_since: Timestamp,
-    /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted.
-    blind_since: Option<Timestamp>,
+    /// The first of the consecutive rounds in which no Alertmanager showed whether it is muted, or
+    /// `Timestamp::MAX`.
+    blind_since: Timestamp,
     /// Whether this round needs the Alertmanagers' lists of alerts.
     pub(super) is_asking: bool,
 }
@@ -50,7 +51,7 @@ impl Tracked {
             presence: Presence::default(),
             mute: None,
             in_group_since: accepted_at,
-            blind_since: None,
+            blind_since: Timestamp::MAX,
             is_asking: false,
         }
     }
@@ -160,7 +161,7 @@ impl Tracked {
 
     fn set_muted(&mut self, url: Arc<str>, cause: UpstreamMute, recheck_at: Timestamp) {
         self.mute = Some(Box::new(Mute { url, cause, recheck_at }));
-        self.blind_since = None;
+        self.blind_since = Timestamp::MAX;
     }
 
     /// Takes what the Alertmanagers listed in this round. The alert had paused for
@@ -179,7 +180,7 @@ impl Tracked {
                 Outcome::Open
             }
             Survey::NoEvidence(unknown) => {
-                self.blind_since.get_or_insert(round.began_at);
+                self.blind_since = self.blind_since.min(round.began_at);
                 unknown.map_or(Outcome::Open, Outcome::Unknown)
             }
             Survey::NotAsked => {
@@ -201,9 +202,8 @@ impl Tracked {
     }
 
     fn end_blindness(&mut self, deadline_length: Duration, round: &Round<'_>) {
-        if let Some(since) = self.blind_since.take()
-            && since + deadline_length <= round.began_at
-        {
+        let since = std::mem::replace(&mut self.blind_since, Timestamp::MAX);
+        if round.began_at.since(since) >= deadline_length {
             self.deadline.restart(Start::EvidenceReturned, round);
         }
     }
@@ -219,7 +219,7 @@ impl Tracked {
         if liveness == Liveness::MayHaveEnded {
             self.deadline.restart(Start::MayHaveEnded, round);
         }
-        let deadline = self.deadline.ends_at(&self.expected, round);
+        let deadline = self.deadline.ends_at(forwarded.accepted_at, &self.expected, round);
         if liveness == Liveness::Live && !unmuted.is_in_doubt && !self.is_confirmed(round) {
             let absent_until = self.deadline.see_absent(round);
             if absent_until >= deadline {
@@ -244,7 +244,7 @@ impl Tracked {
         let facts = Facts {
             role,
             accepted_at,
-            deadline: self.deadline.ends_at(&self.expected, round),
+            deadline: self.deadline.ends_at(accepted_at, &self.expected, round),
             confirmed_by: self.confirmation(round),
             mute: self.mute.as_deref(),
             outcome,
