@@ -200,8 +200,12 @@ impl Coverage {
 
     /// A firing alert was pushed. Unless it is accepted, that is too old at `deadline`.
     pub(super) fn record_push(&mut self, id: AlertId, deadline: Timestamp) {
-        // The wait of an alert that was paged or muted counts from this push.
-        if self.spared.abandoned.remove(&id) && self.evidence.mark(id).is_some() {
+        // The clock that began when its Alertmanagers left goes on only if it is about to strand
+        // the alert, or has. An alert that was paged, muted or had ended waits from this push.
+        if self.spared.abandoned.remove(&id)
+            && (self.evidence.mark(id).is_some()
+                || !(self.is_undecided(id) || self.is_stranded(id)))
+        {
             self.remove_unaccepted(id);
         }
         self.add_unaccepted(id, deadline);

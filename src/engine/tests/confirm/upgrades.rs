@@ -6,8 +6,8 @@ use super::outages::{
 };
 use super::scenarios::NOTHING;
 use super::world::{MINUTE, World};
-use crate::engine::Spared;
 use crate::engine::tests::sim::{Answer, START, secs};
+use crate::engine::{Event, Spared};
 
 pub(super) const CUT: [Link; 4] = [Link::Push, Link::Status, Link::ClusterPort, Link::Groups];
 
@@ -132,6 +132,35 @@ fn an_upgrade_pages_no_one_and_reopens_no_incident() {
         world.run(40);
         assert_eq!(world.pages(), NOTHING);
         assert_eq!(sent_upstream(&world, "page-ended"), ["page-ended", "-page-ended"]);
+    }
+}
+
+#[test]
+fn an_alert_that_returns_after_an_upgrade_gets_time_to_be_accepted() {
+    for resolves in [true, false] {
+        let mut world = with_grace();
+        world.answer("team", Answer::Never);
+        world.fire("page");
+        world.firing.clear();
+        world.run(6);
+        world.kill_sidecar();
+        // The new addresses appear before the old ones expire, so they inherit nothing.
+        let mut all = Vec::from_iter(world.alertmanagers.iter().map(|it| it.destination.clone()));
+        for (index, alertmanager) in world.alertmanagers.iter_mut().enumerate() {
+            alertmanager.destination.url = format!("http://new{index}/api/v2/alerts").into();
+            all.push(alertmanager.destination.clone());
+        }
+        world.sidecar.handle(Event::Destinations(all.clone()));
+        world.sidecar.handle(Event::Destinations(all.split_off(2)));
+        world.run(12);
+        let (labels, now) = ([("alertname", "page"), ("name", "page")], world.sidecar.now);
+        if resolves {
+            // It is not forwarded, as when tocsin holds it for a new Alertmanager.
+            world.sidecar.push(&labels, START, now);
+        }
+        world.sidecar.push(&labels, now, now + secs(4 * MINUTE));
+        let coverage = world.sidecar.engine.delivery().coverage.as_ref().unwrap();
+        assert_eq!(coverage.stranded().len(), 0, "resolves: {resolves}");
     }
 }
 
