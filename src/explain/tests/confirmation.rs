@@ -691,3 +691,16 @@ fn a_fallback_page_names_the_outage_that_caused_it() {
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
     assert!(text.contains("failed from 12:00:20 UTC") && !text.contains("reset"), "{text}");
 }
+
+#[test]
+fn a_deadline_that_was_brought_forward_says_so() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(10));
+    set(&mut tocsin, &alert, "oncall", waiting());
+    tocsin.run_until(at(360));
+    let overdue = of("oncall", State::Overdue { accepted_at: at(0), deadline: at(360) });
+    let changed = vec![Confirmation { requests_failed: true, ..overdue }];
+    tocsin.note(Report::Confirmations { alert, changed });
+    let text = "passed at 12:06:00 UTC. The failed requests brought it forward from 12:07:30 UTC.";
+    assert_verdict(&tocsin.explain("Disk"), "overdue", 1, text);
+}

@@ -131,10 +131,29 @@ impl Sentences<'_> {
         } else {
             format!("at {}", self.time(*accepted_at))
         };
-        let deadline = self.time(*deadline);
+        let (passed, moved) = (self.time(*deadline), self.shortened_from(*deadline));
         format!(
-            "Alertmanager accepted the alert {accepted}, and the deadline passed at {deadline}."
+            "Alertmanager accepted the alert {accepted}, and the deadline passed at {passed}.{moved}"
         )
+    }
+
+    /// Names the later deadline that the most serious state had before requests failed.
+    fn shortened_from(&self, deadline: Timestamp) -> String {
+        let Some(missed) = self.verdict.unconfirmed.first().filter(|one| one.requests_failed)
+        else {
+            return String::new();
+        };
+        let states = self.evidence.past.upstream.states.iter();
+        let earlier = states.filter_map(|(_, one)| match one.state {
+            State::Waiting { deadline, .. } if one.subject == missed.subject => Some(deadline),
+            _ => None,
+        });
+        match earlier.max() {
+            Some(first) if first > deadline => {
+                format!(" The failed requests brought it forward from {}.", self.time(first))
+            }
+            _ => String::new(),
+        }
     }
 
     /// Names the mute or the timer that delayed the Alertmanagers' first notification.
@@ -334,9 +353,10 @@ pub(super) fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str
         return None;
     }
     let previous = older.iter().find(|other| other.integration == record.integration);
-    let Some(previous) = previous.filter(|previous| previous.firing) else {
-        return Some("first notification");
-    };
+    let Some(previous) = previous else { return Some("first notification") };
+    if !previous.firing {
+        return Some("again, after Alertmanager had sent a resolve");
+    }
     let mut routes = evidence.confirmations.routes();
     let route = routes.find(|route| route.receiver == record.integration.receiver);
     let gap = record.at.since(previous.at);
