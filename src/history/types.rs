@@ -63,6 +63,13 @@ pub enum Gap {
 }
 
 impl Gap {
+    /// Returns true for a downtime in which an Alertmanager could page for an alert that tocsin
+    /// never saw firing. With default timers, that takes `group_wait`.
+    #[must_use]
+    pub fn may_hide_a_firing(&self) -> bool {
+        matches!(self, Self::Downtime(since, end) if end.since(*since).as_secs() >= 30)
+    }
+
     /// Returns true if the gap overlaps the given period.
     #[must_use]
     pub fn touches(&self, from: Timestamp, until: Timestamp) -> bool {

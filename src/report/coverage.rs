@@ -211,7 +211,13 @@ fn span(gap: &Gap, until: Timestamp) -> Option<Range<Timestamp>> {
 /// Describes the longest gaps.
 fn gap_notes(request: &Request, gaps: &[Gap]) -> Vec<String> {
     let gaps = gaps.iter().filter(|gap| gap.touches(request.previous_since(), request.until));
-    let mut gaps: Vec<_> = gaps.filter_map(|gap| Some((span(gap, request.until)?, gap))).collect();
+    let notable = |gap: &Gap| match gap {
+        Gap::Downtime(since, end) if request.confirms && gap.may_hide_a_firing() => {
+            Some(*since..*end)
+        }
+        _ => span(gap, request.until),
+    };
+    let mut gaps: Vec<_> = gaps.filter_map(|gap| Some((notable(gap)?, gap))).collect();
     gaps.sort_by_key(|(span, _)| Reverse(span.end.since(span.start)));
     let more = gaps.len().saturating_sub(MAX_GAP_NOTES);
     let notes = gaps.iter().map(|(_, gap)| format!("The history has a gap: {gap}."));

@@ -74,7 +74,8 @@ fn find(
         "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
     });
     let is_unconfirmed = found.is_unconfirmed && found.counts.is_empty();
-    body["notes"] = json!(notes(&gaps, &search, has_peers, is_unconfirmed));
+    let confirms = !alertmanager_plans.is_empty();
+    body["notes"] = json!(notes(&gaps, &search, has_peers, confirms, is_unconfirmed));
     if let Some(from) = search.hours_from {
         let hour = |hour| {
             let entries = found.hours.get(&u64::from(hour)).copied().unwrap_or_default();
@@ -86,12 +87,20 @@ fn find(
 }
 
 /// Returns notes on what the list omits and how it could be misread.
-fn notes(gaps: &[Gap], search: &Search, has_peers: bool, is_unconfirmed: bool) -> Vec<String> {
+fn notes(
+    gaps: &[Gap],
+    search: &Search,
+    has_peers: bool,
+    confirms: bool,
+    is_unconfirmed: bool,
+) -> Vec<String> {
     let since = search.since.unwrap_or(Timestamp::ZERO);
     let until = search.until.unwrap_or_else(clock::now);
-    // tocsin sends nothing while it is down, so downtime is a gap only if peers may have notified.
-    let is_relevant =
-        |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Downtime(..)));
+    // tocsin sends nothing while it is down, so downtime is a gap only if others may have notified.
+    let is_relevant = |gap: &&Gap| {
+        let is_hiding = has_peers || (confirms && gap.may_hide_a_firing());
+        gap.touches(since, until) && (is_hiding || !matches!(gap, Gap::Downtime(..)))
+    };
     let mut notes = gap_notes(gaps.iter().filter(is_relevant), Gap::to_string);
     if has_peers {
         let peers = "Notifications sent by cluster peers may be missing: each has its own history.";
@@ -173,8 +182,12 @@ mod tests {
         let locked = Gap::Queued(Timestamp::from_unix(10, 0), "database is locked".to_owned());
         let search = Search::default();
         assert!(
-            notes(&[locked], &search, false, false)[0].starts_with("The history has nothing after")
+            notes(&[locked], &search, false, false, false)[0]
+                .starts_with("The history has nothing after")
         );
-        assert!(notes(&[], &search, true, false)[0].contains("each has its own history"));
+        assert!(notes(&[], &search, true, false, false)[0].contains("each has its own history"));
+        let down = [Gap::Downtime(Timestamp::from_unix(60, 0), Timestamp::from_unix(100, 0))];
+        let count = |confirms| notes(&down, &Search::default(), false, confirms, false).len();
+        assert_eq!([count(false), count(true)], [0, 1]);
     }
 }
