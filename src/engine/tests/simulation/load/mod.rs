@@ -31,9 +31,11 @@ fn allowance(scenario: &Scenario, due: u64) -> Duration {
     match scenario.page_service.unwrap_or(scenario.service) {
         // Any peer may be the one that gets a token, and each waits 15s longer.
         Service::Bucket { .. } => secs(15) * scenario.peers,
-        // The storm may have used up the minute.
-        Service::Windows { per_minute, .. } if scenario.groups >= per_minute as usize => secs(75),
-        Service::Windows { .. } => secs(15),
+        // The storm and the other pages may have used up the minute.
+        Service::Windows { per_minute, .. } => {
+            let minutes = (scenario.groups + scenario.pages.len() - 1) as u32 / per_minute;
+            secs(15) + secs(60) * minutes.min(1)
+        }
         Service::LimitsUntil { end, .. } | Service::FailsUntil(end) => {
             end.since(START + secs(due)) + secs(15)
         }
@@ -189,7 +191,7 @@ fn standalone() {
 
 #[test]
 fn limits_per_second_and_per_destination() {
-    simulate(random_limits, 1, 0..20);
+    simulate(random_limits, 1, (0..20).chain([909]));
 }
 
 #[test]
