@@ -27,14 +27,16 @@ fn count(requests: &Requests) -> usize {
 }
 
 /// How long a page may take from coming due, which is as soon as the service has capacity for it.
-fn allowance(scenario: &Scenario, due: u64) -> Duration {
+fn allowance(scenario: &Scenario, page: &Page) -> Duration {
+    let due = page.at + GROUP_WAIT;
     match scenario.page_service.unwrap_or(scenario.service) {
         // Any peer may be the one that gets a token, and each waits 15s longer.
         Service::Bucket { .. } => secs(15) * scenario.peers,
         // The storm and the other pages may have used up the minute.
         Service::Windows { per_minute, .. } => {
             let minutes = (scenario.groups + scenario.pages.len() - 1) as u32 / per_minute;
-            secs(15) + secs(60) * minutes.min(1)
+            // No lane pauses for another, so the storm may use up the next minute too.
+            secs(15) + secs(60) * minutes.min(if page.receiver == "team" { 1 } else { 2 })
         }
         Service::LimitsUntil { end, .. } | Service::FailsUntil(end) => {
             end.since(START + secs(due)) + secs(15)
@@ -53,7 +55,7 @@ fn violations(scenario: &Scenario, requests: &Requests) -> Vec<String> {
     let mut found = Vec::new();
     for (number, page) in scenario.pages.iter().enumerate() {
         let due = page.at + GROUP_WAIT;
-        let deadline = secs(due) + allowance(scenario, due);
+        let deadline = secs(due) + allowance(scenario, page);
         // A reload ends the flush, and the next one may find the alert resolved.
         let mut ends = scenario.reloads.iter().copied().chain([due + scenario.group_interval]);
         let is_excused = ends.any(|end| end >= page.at + page.lasts && secs(end) <= deadline);
@@ -191,7 +193,7 @@ fn standalone() {
 
 #[test]
 fn limits_per_second_and_per_destination() {
-    simulate(random_limits, 1, (0..20).chain([909]));
+    simulate(random_limits, 1, (0..20).chain([909, 4599]));
 }
 
 #[test]
