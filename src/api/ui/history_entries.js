@@ -45,7 +45,7 @@ export const OUTCOMES = {
   alertmanager_notified: 'Alertmanager notified',
   alertmanager_resolved: 'Alertmanager resolved',
   alertmanager_overdue: 'Overdue',
-  alertmanager_excluded: 'Overdue, excluded',
+  alertmanager_excluded: 'Overdue, not a pager',
   alertmanager_misrouted: 'Misrouted',
   alertmanager_silenced: 'Alertmanager silenced',
   alertmanager_inhibited: 'Alertmanager inhibited',

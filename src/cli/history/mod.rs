@@ -219,6 +219,7 @@ fn row(event: &Value) -> [String; 6] {
 fn outcome_name(outcome: &str) -> String {
     match outcome.strip_prefix("alertmanager_") {
         Some(sent @ ("notified" | "resolved")) => format!("{sent} by Alertmanager"),
+        Some("excluded") => "overdue at Alertmanager (not a pager)".to_owned(),
         Some(state) => format!("{} at Alertmanager", state.replace('_', " ")),
         None => outcome.to_owned(),
     }

@@ -704,3 +704,27 @@ fn a_deadline_that_was_brought_forward_says_so() {
     let text = "passed at 12:06:00 UTC. The failed requests brought it forward from 12:07:30 UTC.";
     assert_verdict(&tocsin.explain("Disk"), "overdue", 1, text);
 }
+
+#[test]
+fn a_resend_after_a_downtime_is_not_a_delay() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    for _ in 0..2 {
+        let Accepted { id, sequence, change, .. } =
+            tocsin.push("Disk", at(0), tocsin.now + Duration::from_mins(4));
+        let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
+        tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
+        tocsin.restart(Duration::from_secs(400));
+    }
+    let events = tocsin.explain("Disk")["events"].to_string();
+    assert!(events.contains("Accepted again") && !events.contains("after tocsin rec"), "{events}");
+}
+
+#[test]
+fn a_second_page_in_an_outage_has_its_reason() {
+    let (mut tocsin, alert) = fallback();
+    tocsin.run_until(at(40));
+    notify(&mut tocsin, &alert, "oncall", 30);
+    tocsin.run_until(at(700));
+    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
+    assert!(text.contains("It paged again at"), "{text}");
+}

@@ -130,11 +130,26 @@ impl Sentences<'_> {
         let logged = self.evidence.confirmations.notified.last();
         if logged.is_some_and(|(_, at)| *at < first.at) {
             let why = Vec::from_iter(why.map(|why| format!("Later, {why}")));
-            [others, why, own].concat()
+            [others, why, own, Vec::from_iter(self.why_paged_again(first))].concat()
         } else {
             let why = Vec::from_iter(why.map(|why| capitalize(&why)));
             [why, own, others].concat()
         }
+    }
+
+    /// Says why the fallback sent `page` in an outage, although a pager had been notified before.
+    fn why_paged_again(&self, page: &NotificationRecord) -> Option<String> {
+        let Evidence { confirmations, following, fallback_trigger, .. } = self.evidence;
+        let mut notified = confirmations.notified.iter();
+        let was_paged = notified.any(|(id, _)| following.pagers.contains(&id.receiver, &id.kind));
+        let is_outage = confirmations.overdue_at.is_none() && fallback_trigger.is_none();
+        if !(page.fallback && was_paged && is_outage) {
+            return None;
+        }
+        Some(format!(
+            "It paged again at {}, because an Alertmanager that is cut off closes its incident.",
+            self.time(page.at)
+        ))
     }
 
     /// Says why the fallback sent `page`, if it did and the evidence shows why.

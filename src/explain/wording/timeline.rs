@@ -356,7 +356,13 @@ fn forwarded(evidence: &Evidence, record: &ForwardRecord) -> Event {
     let received_at =
         evidence.firing().map(|firing| firing.received_at[usize::from(!record.firing)]);
     let pending = received_at.filter(|at| !at.is_zero()).map(|at| record.at.since(at));
+    let is_repeat = evidence.past.forwards.iter().any(|other| {
+        (&other.url, other.firing, other.outcome)
+            == (&record.url, record.firing, Outcome::Delivered)
+            && other.at < record.at
+    });
     let accepted = match pending.filter(|pending| *pending >= MIN_FORWARD_DELAY) {
+        _ if is_repeat => "Accepted again".to_owned(),
         Some(pending) => format!("Accepted {} after tocsin received it", seconds(pending)),
         None => "Accepted".to_owned(),
     };
