@@ -1,7 +1,8 @@
-//! When a failed request is queued again, and the jitter that spreads requests over time.
+//! When a failed request is queued again.
 
 use std::time::Duration;
 
+use super::jitter::jitter;
 use super::pace::{INITIAL_GAP, MAX_RETRY_AFTER};
 use crate::engine::dispatch::flush::IntegrationRun;
 use crate::model::{DeliveryId, DeliveryOutcome, FailureReason, Timestamp};
@@ -47,27 +48,7 @@ fn backoff(delivery: DeliveryId, attempt: u32) -> Duration {
             break;
         }
     }
-    let jitter_millionths = mix(delivery.0 ^ (u64::from(attempt) << 48)) % 1_000_001;
-    let nanos = interval.as_nanos() * (500_000 + u128::from(jitter_millionths)) / 1_000_000;
-    Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
-}
-
-/// SplitMix64's output function, which maps similar numbers far apart. It stands in for randomness,
-/// so that a replay computes the same times.
-fn mix(number: u64) -> u64 {
-    let mut z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
-}
-
-/// All peers have the same groups, so those after the first order them with an offset per group.
-/// Otherwise they would all send the same notifications at the same time.
-pub(in crate::engine::dispatch) fn shuffle(serial: u64, position: u32) -> Duration {
-    match u64::from(position) {
-        0 => Duration::ZERO,
-        position => Duration::from_millis(mix(serial ^ (position << 48)) % 60_000),
-    }
+    jitter(interval, delivery.0 ^ (u64::from(attempt) << 48))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 
 mod backoff;
 mod hangs;
+mod jitter;
 mod lane;
 mod pace;
 pub(super) mod ticket;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::backoff::shuffle;
+pub(super) use self::jitter::shuffle;
 use self::lane::{IntegrationLane, LaneState, RunRef};
 pub(crate) use self::ticket::Ticket;
 use super::flush::{Flush, IntegrationRun};

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::jitter::jitter;
 use crate::model::{DeliveryOutcome, Timestamp};
 
 /// The first gap, the shortest after a rejection, and the longest before an urgent page.
@@ -45,14 +46,17 @@ impl Pace {
     }
 
     pub(super) fn next_start(&self, is_urgent: bool) -> Timestamp {
-        let gap = if is_urgent {
-            self.gap.min(INITIAL_GAP).max(self.retry_after)
-        } else if self.retry_after.is_zero() {
-            self.gap
+        if is_urgent {
+            return self.last_at + self.gap.min(INITIAL_GAP).max(self.retry_after);
+        }
+        // At a steady pace, a backlog can fall into step with a shared limit and take each of its
+        // tokens just before another lane's page asks for it.
+        let gap = jitter(self.gap, self.last_at.unix_millis().cast_unsigned());
+        if self.retry_after.is_zero() {
+            self.last_at + gap
         } else {
-            self.gap.max(self.retry_after + BACKLOG_MARGIN)
-        };
-        self.last_at + gap
+            self.last_at + gap.max(self.retry_after + BACKLOG_MARGIN)
+        }
     }
 
     pub(super) fn started(&mut self, now: Timestamp) {

@@ -189,6 +189,8 @@ fn simulate(
 fn standalone() {
     // In the last seeds, a page competes with another receiver's backlog for each token.
     simulate(random, 1, (0..30).chain([46, 53, 82, 101, 121, 297, 444, 478, 5192]));
+    // In these, the limit refills as often as a backlog without jitter would ask.
+    simulate(random, 1, [6065, 6745, 9629]);
 }
 
 #[test]
