@@ -8,6 +8,7 @@ use super::context::FlushContext;
 use super::decisions::{is_after_acknowledgement, report_sent};
 use super::escalation::{count_escalated, mark_attempted};
 use super::set_notifies::set_notifies;
+use super::wait::peer_wait;
 use crate::engine::action::{Action, Notice};
 use crate::engine::counts::LastFailure;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
@@ -67,7 +68,9 @@ fn begin_ticket(run: &mut IntegrationRun, batch: &FlushBatch, context: &FlushCon
             Some(_) => due.iter().map(|alert| alert.alert.starts_at).max(),
             None => None,
         };
-        run.ticket.begin_page(starts_at.unwrap_or_default(), context.now);
+        // Otherwise a later peer's old storm would be as urgent as an earlier peer's new page.
+        let waited = peer_wait(context.cluster, context.plan.options().peer_timeout);
+        run.ticket.begin_page(starts_at.unwrap_or_default(), context.now - waited);
     }
     run.ticket.begin_flush();
 }

@@ -35,9 +35,9 @@ impl Ticket {
         self.known.binary_search(&hash).is_err()
     }
 
-    /// Gives the ticket the rank of a page that comes due `now`.
-    pub(in crate::engine) fn begin_page(&mut self, starts_at: Timestamp, now: Timestamp) {
-        self.due_at = Some(now);
+    /// Gives the ticket the rank of a page that came due at `due_at`.
+    pub(in crate::engine) fn begin_page(&mut self, starts_at: Timestamp, due_at: Timestamp) {
+        self.due_at = Some(due_at);
         self.starts_at = starts_at;
         self.place = None;
         self.is_new = true;

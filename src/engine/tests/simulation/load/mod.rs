@@ -203,6 +203,8 @@ fn a_cluster_of_three() {
     assert_eq!(simulate(random, 3, 0..4), 0, "duplicates");
     // A short page competes with the backlogs of two peers.
     simulate(random, 3, [379, 669, 3402, 4668, 4828]);
+    // It comes due just as the last peer begins to send the storm.
+    simulate(random, 3, [1262, 6125]);
 }
 
 mod long_runs {
