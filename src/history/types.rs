@@ -46,6 +46,14 @@ impl RecordedFiring {
     pub fn began(&self) -> Timestamp {
         self.starts_at.min(self.accepted_at)
     }
+
+    /// Returns true if this firing claims to have started before the `previous` one ended, so that
+    /// the alert has fired once. A rule engine keeps the `startsAt` of an alert that has timed out.
+    pub(crate) fn resumes(&self, previous: &Self) -> bool {
+        let is_end_recorded = !previous.received_at[1].is_zero();
+        let overlaps = previous.resolved_at.is_some_and(|end| self.starts_at < end);
+        self.starts_at <= previous.starts_at || (is_end_recorded && overlaps)
+    }
 }
 
 /// A period for which events are missing. A notification may have been sent in it without being

@@ -10,7 +10,7 @@ use super::problems::{self, Problem};
 use super::{Request, unnotified};
 use crate::engine::Pagers;
 use crate::history::{
-    Activity, ActivityRecord, FLAP_WINDOW, Outage, integration_name, one_per_page,
+    Activity, ActivityRecord, FLAP_WINDOW, Outage, RecordedFiring, integration_name, one_per_page,
 };
 use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
 
@@ -189,21 +189,20 @@ fn problem(request: &Request, activity: &Activity, problem: &Problem<'_>) -> Val
 }
 
 fn add_firings(report: &mut Value, activity: &Activity, periods: &Periods) {
-    let mut resolved: HashedMap<Option<Timestamp>> = HashedMap::default();
-    let mut flaps = Tally::default();
+    let mut latest: HashedMap<&RecordedFiring> = HashedMap::default();
+    let (mut firings, mut flaps) = (Counts::default(), Tally::default());
     for (alert, firing) in &activity.firings {
-        // An alert that timed out and returns with its old `startsAt` has never stopped firing.
-        let is_flap = (resolved.insert(*alert, firing.resolved_at).flatten())
-            .is_some_and(|end| firing.starts_at >= end && firing.began().since(end) <= FLAP_WINDOW);
-        if is_flap && let Some(period) = periods.of(firing.accepted_at) {
+        let previous = latest.insert(*alert, firing);
+        let Some(period) = periods.of(firing.accepted_at) else { continue };
+        if previous.is_some_and(|previous| firing.resumes(previous)) {
+            continue;
+        }
+        firings[period] += 1;
+        let ended_at = previous.and_then(|previous| previous.resolved_at);
+        if ended_at.is_some_and(|end| firing.began().since(end) <= FLAP_WINDOW) {
             flaps.add(*alert, period);
         }
     }
-    let mut starts: HashedMap<Timestamp> = HashedMap::default();
-    let begun = activity.firings.iter().filter(|(alert, firing)| {
-        starts.insert(*alert, firing.starts_at) != Some(firing.starts_at)
-    });
-    let firings = periods.count(begun.map(|(_, firing)| firing.accepted_at));
     report["totals"]["firings"] = periods.json(firings);
     report["totals"]["flaps"] = periods.json(flaps.total());
     add_list(report, "flapping", MAX_ALERTS, flaps.ranked(), |(alert, counts)| {

@@ -63,8 +63,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
   const texts = others.filter(entry => !links.includes(entry));
   const [summary, description] = KNOWN.map(name => annotations[name]).filter(Boolean);
   const timeline = [...next.map(item => nextItem(item, time)), ...events.map(item => eventItem(item, time))];
-  // An alert that timed out and returned with its old start has fired once.
-  const earlier = firings.slice(1).filter(item => item.from !== firings[0].from).map(item => firingItem(item, address));
+  const earlier = firings.slice(1).map(item => firingItem(item, address));
   return html`
     <h2>${icon(labels.severity, labels.severity)}<span>${labels.alertname ?? 'Unnamed alert'}</span></h2>
     <p class="summary" dir="auto">${linkify(summary ?? '')}</p>

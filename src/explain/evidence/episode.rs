@@ -53,13 +53,10 @@ pub(super) fn reconcile(
     }
 }
 
-/// Returns the previous firing if the latest one claims to have started before its end. This
-/// happens when an alert times out and the rule engine resumes it with the same `startsAt`.
+/// Returns the previous firing if the latest one resumes it.
 pub(super) fn interrupted(firings: &[RecordedFiring]) -> Option<&RecordedFiring> {
     let [last, previous, ..] = firings else { return None };
-    let recorded_end = previous.resolved_at.filter(|_| !previous.received_at[1].is_zero());
-    let overlaps = recorded_end.is_some_and(|end| last.starts_at < end);
-    (last.starts_at <= previous.starts_at || overlaps).then_some(previous)
+    last.resumes(previous).then_some(previous)
 }
 
 /// Removes and returns the notifications from before an interruption. A delivery stays unless its

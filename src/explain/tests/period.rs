@@ -178,6 +178,7 @@ fn a_page_from_before_a_timeout_comes_first() {
     let response = tocsin.explain("Disk");
     assert_verdict(&response, "notified", 0, "paged pager at 12:00:30 UTC, and then timed out");
     assert_eq!(response["verdict"]["pages"], 2);
+    assert_eq!(response["firings"].as_array().unwrap().len(), 1, "{response:#}");
 }
 
 #[test]

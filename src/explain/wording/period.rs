@@ -30,27 +30,18 @@ pub(super) fn pages(evidence: &Evidence) -> usize {
 
 /// Renders the firings, the earlier ones with their pages.
 pub(super) fn firings(evidence: &Evidence) -> Vec<Value> {
-    let all = Vec::from_iter(
-        evidence
-            .past
-            .firings
-            .iter()
-            .enumerate()
-            .map(|(index, firing)| (firing, evidence.earlier_pages(index))),
-    );
-    // An alert that timed out and returned with its old `startsAt` has fired once.
-    let firings = all.chunk_by(|(later, pages), (earlier, more)| {
-        later.starts_at == earlier.starts_at && pages.is_some() && more.is_some()
-    });
-    let render = |parts: &[(&RecordedFiring, Option<Vec<Page>>)]| {
-        let (firing, known) = parts.first()?;
-        let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
-        let mut json = json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to });
-        json["timedOut"] = json!(firing.timed_out);
-        if known.is_none() {
-            return Some(json);
+    let all = Vec::from_iter(evidence.past.firings.iter().enumerate());
+    let firings = all.chunk_by(|(_, later), (_, earlier)| later.resumes(earlier));
+    let render = |parts: &[(usize, &RecordedFiring)]| {
+        let ((_, newest), (_, oldest)) = (parts.first()?, parts.last()?);
+        let to = newest.resolved_at.map(Timestamp::to_rfc3339_millis);
+        let mut json = json!({ "from": oldest.starts_at.to_rfc3339_millis(), "to": to });
+        json["timedOut"] = json!(newest.timed_out);
+        let mut pages = Vec::new();
+        for (index, _) in parts {
+            let Some(known) = evidence.earlier_pages(*index) else { return Some(json) };
+            pages.extend(known);
         }
-        let pages = Vec::from_iter(parts.iter().filter_map(|(_, pages)| pages.clone()).flatten());
         let counts = counts(&pages);
         json["pages"] = json!(counts.values().max().unwrap_or(&0));
         if let Some(first) = pages.last() {

@@ -11,13 +11,15 @@ use smol_str::SmolStr;
 use super::muted_periods;
 use crate::engine::Pagers;
 use crate::history::error::HistoryError;
+use crate::history::format::blocks::{self, Span};
+use crate::history::format::details;
 use crate::history::format::lists::Alerts;
 use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{self, millis, timestamp};
-use crate::history::format::{blocks, details};
 use crate::history::handle::History;
 use crate::history::pages::{PagePart, Sender, one_per_page};
 use crate::history::records::NotificationOutcome;
+use crate::history::types::RecordedFiring;
 use crate::model::{EscalateWhen, HashedMap, Timestamp};
 
 /// The most firings that one timeline reads, and the most notifications and mutes.
@@ -202,17 +204,18 @@ fn firings(
         return Err(HistoryError::TooManyEvents);
     }
     let mut firings: HashedMap<Vec<Range<Timestamp>>> = HashedMap::default();
-    for span in spans {
-        let periods = firings.entry(span.alert).or_default();
-        let end = span.times.resolved_at.unwrap_or(request.now);
+    let mut latest: HashedMap<RecordedFiring> = HashedMap::default();
+    for Span { alert, times, .. } in spans {
+        let is_resumed = latest.insert(alert, times).is_some_and(|last| times.resumes(&last));
+        let periods = firings.entry(alert).or_default();
+        let end = times.resolved_at.unwrap_or(request.now);
         let start = match periods.last_mut() {
-            // An alert that timed out and returns with its old `startsAt` has never stopped firing.
-            Some(previous) if span.times.began() <= previous.start => {
+            Some(previous) if is_resumed => {
                 previous.end = end.max(previous.end);
                 continue;
             }
-            Some(previous) if span.times.began() < previous.end => span.times.accepted_at,
-            _ => span.times.began(),
+            Some(previous) => times.began().max(previous.end),
+            None => times.began(),
         };
         periods.push(start..end.max(start));
     }
