@@ -23,7 +23,7 @@ pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};
 pub(crate) use format::upstream::integration_name;
 pub use handle::History;
-pub(crate) use pages::{FLAP_WINDOW, one_per_page};
+pub(crate) use pages::one_per_page;
 pub use pages::{Page, Sender};
 pub use query::activity::{Activity, ActivityRecord, Scope};
 pub use query::alert_history::AlertHistory;

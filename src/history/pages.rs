@@ -12,8 +12,6 @@ use crate::model::Timestamp;
 
 /// A log has a separate time for each integration. Entries this close belong to one flush.
 const MAX_SPREAD: Duration = Duration::from_secs(10);
-/// An alert flaps if it fires again this soon after it resolved.
-pub(crate) const FLAP_WINDOW: Duration = Duration::from_mins(30);
 
 /// One integration's part of a page.
 #[derive(Debug, Clone)]

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use crate::model::Timestamp;
 
+/// An alert flaps if it fires again this soon after it resolved.
+const FLAP_WINDOW: Duration = Duration::from_mins(30);
+
 /// The location and retention of the history.
 #[derive(Debug, Clone)]
 pub struct Settings {
@@ -53,6 +56,12 @@ impl RecordedFiring {
         let is_end_recorded = !previous.received_at[1].is_zero();
         let overlaps = previous.resolved_at.is_some_and(|end| self.starts_at < end);
         self.starts_at <= previous.starts_at || (is_end_recorded && overlaps)
+    }
+
+    /// Returns true if a firing that began at `next` makes the alert flap. A timeout shows only that
+    /// the rule engine went silent, and not that the condition ended.
+    pub(crate) fn flaps_at(&self, next: Timestamp) -> bool {
+        !self.timed_out && self.resolved_at.is_some_and(|end| next.since(end) <= FLAP_WINDOW)
     }
 }
 

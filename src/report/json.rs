@@ -10,7 +10,7 @@ use super::problems::{self, Problem};
 use super::{Request, unnotified};
 use crate::engine::Pagers;
 use crate::history::{
-    Activity, ActivityRecord, FLAP_WINDOW, Outage, RecordedFiring, integration_name, one_per_page,
+    Activity, ActivityRecord, Outage, RecordedFiring, integration_name, one_per_page,
 };
 use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
 
@@ -198,8 +198,7 @@ fn add_firings(report: &mut Value, activity: &Activity, periods: &Periods) {
             continue;
         }
         firings[period] += 1;
-        let ended_at = previous.and_then(|previous| previous.resolved_at);
-        if ended_at.is_some_and(|end| firing.began().since(end) <= FLAP_WINDOW) {
+        if previous.is_some_and(|previous| previous.flaps_at(firing.began())) {
             flaps.add(*alert, period);
         }
     }

@@ -274,6 +274,19 @@ fn a_lost_response_may_have_arrived_and_a_failed_resolve_is_no_lost_page() {
 }
 
 #[test]
+fn an_alert_that_timed_out_does_not_flap() {
+    let mut tocsin = Instance::new(BY_NAME);
+    for name in ["Resumed", "Restarted"] {
+        tocsin.push(name, at(0), at(240));
+    }
+    tocsin.run_until(at(900));
+    tocsin.push("Resumed", at(0), at(HOUR));
+    tocsin.push("Restarted", at(900), at(HOUR));
+    let totals = &report(&tocsin, 0)["totals"];
+    assert_eq!([&totals["firings"]["current"], &totals["flaps"]["current"]], [3, 0]);
+}
+
+#[test]
 fn lists_are_bounded() {
     let mut tocsin = Instance::new(BY_NAME);
     (0..12).for_each(|number| drop(tocsin.fire(&format!("Disk{number}"))));

@@ -11,7 +11,7 @@ use super::sentences::Sentences;
 use super::text::{Event, Zone, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, NearMiss};
 use crate::explain::verdict::Cause;
-use crate::history::{FLAP_WINDOW, Outage, Page, RecordedFiring, one_per_page};
+use crate::history::{Outage, Page, RecordedFiring, one_per_page};
 use crate::model::{Timestamp, quote, truncate_for_display};
 
 /// How often each receiver was paged.
@@ -100,7 +100,7 @@ impl Sentences<'_> {
     fn flapping(&self) -> String {
         let firings = self.evidence.past.firings.iter().enumerate();
         let paged = firings.filter(|(index, firing)| {
-            firing.resolved_at.is_some_and(|at| self.evidence.began.since(at) <= FLAP_WINDOW)
+            firing.flaps_at(self.evidence.began)
                 && self.evidence.earlier_pages(*index).is_some_and(|pages| !pages.is_empty())
         });
         match paged.count() {
