@@ -116,6 +116,16 @@ impl NotificationOutcome {
         matches!(self, Self::UpstreamOverdue | Self::UpstreamExcluded | Self::UpstreamMisrouted)
     }
 
+    /// Returns true if a notification failed, or is overdue at an Alertmanager.
+    pub(crate) const fn is_missed(self) -> bool {
+        matches!(self, Self::Failed) || self.is_overdue()
+    }
+
+    /// Returns true if a notification was delivered with a firing alert, or was missed.
+    pub(crate) const fn is_page(self) -> bool {
+        matches!(self, Self::Notified | Self::UpstreamNotified) || self.is_missed()
+    }
+
     /// Returns true if this is the state of an alert at an Alertmanager.
     #[must_use]
     pub const fn is_confirmation(self) -> bool {

@@ -175,7 +175,6 @@ impl Activity {
         scope: &Scope,
         limit: usize,
     ) -> rusqlite::Result<bool> {
-        use NotificationOutcome::{Failed, Notified, UpstreamNotified, UpstreamUnknown};
         let mut query = connection.prepare(
             "SELECT why, escalated_when, answered_at, receiver, integration, omitted \
              FROM notifications WHERE id = ?",
@@ -184,7 +183,7 @@ impl Activity {
         let receiver = scope.receiver.as_deref().map(notified::receiver_hash);
         notified::visit(connection, millis(*period.start() - MARGIN), |entry, alerts| {
             let (at, outcome) = (timestamp(entry.at), entry.outcome);
-            if outcome == UpstreamUnknown {
+            if outcome == NotificationOutcome::UpstreamUnknown {
                 self.has_unconfirmed |= period.contains(&at);
             } else if outcome.is_confirmation() {
                 self.confirmed_since = Some(at);
@@ -195,9 +194,7 @@ impl Activity {
             if outcome.is_upstream() {
                 bytes += self.observe(entry, &alerts);
             }
-            let is_wanted =
-                matches!(outcome, Notified | Failed | UpstreamNotified) || outcome.is_overdue();
-            if !is_wanted || at > *period.end() + MARGIN {
+            if !outcome.is_page() || at > *period.end() + MARGIN {
                 return;
             }
             let read = |row: &Row<'_>| record(connection, row, entry, alerts, slow);
@@ -325,7 +322,7 @@ fn record(
         return Ok(None);
     }
     let is_resolve = why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str();
-    let has_failed = entry.outcome == NotificationOutcome::Failed || entry.outcome.is_overdue();
+    let has_failed = entry.outcome.is_missed();
     let answered_at = row.get::<_, Option<i64>>(2)?.unwrap_or(entry.at);
     let mut record = ActivityRecord {
         at: timestamp(entry.at),

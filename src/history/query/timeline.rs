@@ -1,6 +1,6 @@
 //! Divides a period into slots, and counts what happened to some alerts in each of them.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -13,7 +13,6 @@ use crate::engine::Pagers;
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, Span};
 use crate::history::format::details;
-use crate::history::format::lists::Alerts;
 use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{self, millis, timestamp};
 use crate::history::handle::History;
@@ -112,41 +111,26 @@ impl Mark {
 /// The marks of each strip, by its index and whether the page was missed.
 type Marks = BTreeMap<(usize, bool), Vec<Mark>>;
 
-/// The failures that only repeat an earlier one. A page is retried at each flush, and an overdue one
-/// gets a row for each new reason, but it is missed once.
-struct Repeats(HashSet<(u64, u32)>);
+/// A page that was delivered or missed, with its firing alerts that are in a strip.
+type Notification = (IndexEntry, Vec<u64>);
 
-impl Repeats {
-    fn read(
-        connection: &Connection,
-        since: Timestamp,
-        firings: &HashedMap<Vec<Range<Timestamp>>>,
-    ) -> rusqlite::Result<Self> {
-        let mut repeats = HashSet::new();
-        // The rows are newest first. By alert, firing, receiver and outcome: the last row seen.
-        let mut later: HashMap<(u64, usize, u32, u8), IndexEntry> = HashMap::new();
-        notified::visit(connection, millis(since), |entry, alerts| {
-            let is_delivery = entry.outcome == NotificationOutcome::Notified;
-            let outcome = if is_delivery { NotificationOutcome::Failed } else { entry.outcome };
-            if outcome != NotificationOutcome::Failed && !outcome.is_overdue() {
-                return;
-            }
-            for (alert, _) in alerts.iter() {
-                let Some(periods) = firings.get(&alert) else { continue };
-                let number = periods.partition_point(|period| millis(period.start) <= entry.at);
-                let key = (alert, number, entry.receiver, outcome as u8);
-                if is_delivery {
-                    later.remove(&key);
-                } else if let Some(repeat) = later.insert(key, entry) {
-                    repeats.insert((alert, repeat.id));
-                }
-            }
-        })?;
-        Ok(Self(repeats))
-    }
+/// The pages that have been missed and not delivered since, by alert, firing, receiver and outcome.
+/// A page is retried at each flush, and an overdue one gets a row for each new reason, but it is
+/// missed once.
+#[derive(Default)]
+struct Missed(HashSet<(u64, usize, u32, NotificationOutcome)>);
 
-    fn contains(&self, entry: IndexEntry, alert: u64) -> bool {
-        self.0.contains(&(alert, entry.id))
+impl Missed {
+    /// Takes the rows oldest first. Returns true if this one only repeats a miss.
+    fn is_repeat(&mut self, entry: IndexEntry, alert: u64, firings: &[Range<Timestamp>]) -> bool {
+        let firing = firings.partition_point(|period| millis(period.start) <= entry.at);
+        if entry.outcome.is_missed() {
+            return !self.0.insert((alert, firing, entry.receiver, entry.outcome));
+        }
+        if entry.outcome == NotificationOutcome::Notified {
+            self.0.remove(&(alert, firing, entry.receiver, NotificationOutcome::Failed));
+        }
+        false
     }
 }
 
@@ -229,47 +213,58 @@ fn marks(
     firings: &HashedMap<Vec<Range<Timestamp>>>,
     limit: usize,
 ) -> Result<Marks, HistoryError> {
-    use NotificationOutcome::{Failed, Notified, UpstreamNotified};
-    let mut marks = Marks::new();
-    let repeats = Repeats::read(connection, request.slots.since, firings)?;
-    let (mut count, mut result) = (0, Ok(()));
-    notified::visit(connection, millis(request.slots.since), |entry, alerts| {
-        let is_page = matches!(entry.outcome, Notified | Failed | UpstreamNotified)
-            || entry.outcome.is_overdue();
-        if !is_page || count > limit || result.is_err() {
-            return;
-        }
-        if !alerts.iter().any(|(alert, firing)| firing && strips_of.contains_key(&alert)) {
-            return;
-        }
-        match marks_of(connection, entry, alerts, strips_of, &repeats) {
-            Ok(found) => {
-                for (key, mark) in found {
-                    if mark.part().is_to(&request.pagers) {
-                        marks.entry(key).or_default().push(mark);
-                        count += 1;
-                    }
-                }
+    let (mut marks, mut missed, mut count) = (Marks::new(), Missed::default(), 0);
+    for (entry, mut alerts) in notifications(connection, request.slots.since, strips_of, limit)? {
+        alerts.retain(|alert| {
+            !missed.is_repeat(entry, *alert, firings.get(alert).map_or(&[], Vec::as_slice))
+        });
+        for (key, mark) in marks_of(connection, entry, &alerts, strips_of)? {
+            if mark.part().is_to(&request.pagers) {
+                marks.entry(key).or_default().push(mark);
+                count += 1;
             }
-            Err(error) => result = Err(error),
+        }
+        if count.max(missed.0.len()) > limit {
+            return Err(HistoryError::TooManyEvents);
+        }
+    }
+    Ok(marks)
+}
+
+/// Returns the notifications of the strips' alerts, oldest first.
+fn notifications(
+    connection: &Connection,
+    since: Timestamp,
+    strips_of: &HashedMap<Vec<usize>>,
+    limit: usize,
+) -> Result<Vec<Notification>, HistoryError> {
+    let (mut found, mut bytes, max_bytes) = (Vec::new(), 0, limit * EVENT_BYTES);
+    notified::visit(connection, millis(since), |entry, alerts| {
+        if !entry.outcome.is_page() || bytes > max_bytes {
+            return;
+        }
+        let wanted =
+            alerts.iter().filter(|(alert, firing)| *firing && strips_of.contains_key(alert));
+        let wanted = Vec::from_iter(wanted.map(|(alert, _)| alert));
+        if !wanted.is_empty() {
+            bytes += size_of::<Notification>() + wanted.capacity() * size_of::<u64>();
+            found.push((entry, wanted));
         }
     })?;
-    result?;
-    if count > limit { Err(HistoryError::TooManyEvents) } else { Ok(marks) }
+    found.reverse();
+    if bytes > max_bytes { Err(HistoryError::TooManyEvents) } else { Ok(found) }
 }
 
 /// Splits a notification by strip.
 fn marks_of(
     connection: &Connection,
     entry: IndexEntry,
-    alerts: Alerts<'_>,
+    alerts: &[u64],
     strips_of: &HashedMap<Vec<usize>>,
-    repeats: &Repeats,
 ) -> rusqlite::Result<BTreeMap<(usize, bool), Mark>> {
     let mut query = connection.prepare_cached(
         "SELECT why, receiver, integration, escalated_when, omitted FROM notifications WHERE id = ?",
     )?;
-    let has_failed = entry.outcome == NotificationOutcome::Failed || entry.outcome.is_overdue();
     let marks = query.query_row([entry.id], |row| {
         let mut marks = BTreeMap::new();
         if row.get_ref(3)?.as_str_or_null()? == Some(EscalateWhen::Acknowledged.as_str()) {
@@ -278,11 +273,8 @@ fn marks_of(
         let sender = Sender::of(entry.outcome, row.get_ref(0)?.as_str()?);
         let (receiver, integration) = (row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
         let omitted = details::omitted(row)?;
-        for (alert, _) in alerts.iter().filter(|(_, firing)| *firing) {
-            if repeats.contains(entry, alert) {
-                continue;
-            }
-            let is_missed = has_failed || omitted.contains(&alert);
+        for &alert in alerts {
+            let is_missed = entry.outcome.is_missed() || omitted.contains(&alert);
             for strip in strips_of.get(&alert).into_iter().flatten() {
                 let mark = marks.entry((*strip, is_missed)).or_insert_with(|| Mark {
                     at: timestamp(entry.at),
