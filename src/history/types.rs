@@ -4,6 +4,8 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use jiff::tz::TimeZone;
+
 use crate::model::Timestamp;
 
 /// An alert flaps if it fires again this soon after it resolved.
@@ -96,41 +98,45 @@ impl Gap {
             Self::Queued(since, _) => *since < until,
         }
     }
-}
 
-impl fmt::Display for Gap {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = |at: &Timestamp| at.to_rfc3339_millis();
-        match self {
+    /// Returns a phrase with times in `zone`.
+    pub(crate) fn describe(&self, zone: &TimeZone) -> String {
+        let format = |at: Timestamp, format: &str| {
+            let at = jiff::Timestamp::from_millisecond(at.unix_millis()).unwrap_or_default();
+            at.to_zoned(zone.clone()).strftime(format).to_string()
+        };
+        let shown = |at: Timestamp| format(at, "%F %T %Z");
+        let period = |since: Timestamp, end: Timestamp| {
+            let is_one_day = format(since, "%F") == format(end, "%F");
+            (shown(since), if is_one_day { format(end, "%T %Z") } else { shown(end) })
+        };
+        match *self {
             Self::Removed(before) => {
-                write!(
-                    f,
+                format!(
                     "notifications before {} have expired (--history.retention.*)",
                     shown(before)
                 )
             }
             Self::Dropped(since, end) => {
-                write!(
-                    f,
-                    "some events between {} and {} were not recorded",
-                    shown(since),
-                    shown(end)
-                )
+                let (since, end) = period(since, end);
+                format!("some events between {since} and {end} were not recorded")
             }
             Self::Downtime(since, end) => {
-                write!(
-                    f,
-                    "tocsin stopped at {} or later and restarted at {}",
-                    shown(since),
-                    shown(end)
-                )
+                let (since, end) = period(since, end);
+                format!("tocsin stopped at {since} or later and restarted at {end}")
             }
-            Self::Queued(since, why) if since.is_zero() => {
-                write!(f, "the history has not been written yet ({why})")
+            Self::Queued(since, ref why) if since.is_zero() => {
+                format!("the history has not been written yet ({why})")
             }
-            Self::Queued(since, why) => {
-                write!(f, "the history has nothing after {} ({why})", shown(since))
+            Self::Queued(since, ref why) => {
+                format!("the history has nothing after {} ({why})", shown(since))
             }
         }
+    }
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.describe(&TimeZone::UTC))
     }
 }

@@ -220,7 +220,8 @@ fn gap_notes(request: &Request, gaps: &[Gap]) -> Vec<String> {
     let mut gaps: Vec<_> = gaps.filter_map(|gap| Some((notable(gap)?, gap))).collect();
     gaps.sort_by_key(|(span, _)| Reverse(span.end.since(span.start)));
     let more = gaps.len().saturating_sub(MAX_GAP_NOTES);
-    let notes = gaps.iter().map(|(_, gap)| format!("The history has a gap: {gap}."));
+    let note = |gap: &Gap| format!("The history has a gap: {}.", gap.describe(&request.zone));
+    let notes = gaps.iter().map(|(_, gap)| note(gap));
     let more = (more > 0).then(|| format!("Shorter gaps that are not listed: {more}."));
     notes.take(MAX_GAP_NOTES).chain(more).collect()
 }

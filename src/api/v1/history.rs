@@ -13,13 +13,23 @@ use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
 use crate::engine::{Plan, StatusView};
-use crate::explain::{add_rule, check_receiver, gap_notes};
+use crate::explain::{Zone, add_rule, check_receiver, gap_notes};
 use crate::history::{AlertName, Gap, History, Search, SearchEntry};
 use crate::model::{LabelSet, MatcherMode, Timestamp};
 
 const HOUR: Duration = Duration::from_hours(1);
 /// The longest histogram: one week.
 const MAX_HOURS: u32 = 7 * 24;
+const UNCONFIRMED: &str = "Alertmanager accepted matching alerts, but its log has shown no \
+    notification of them. tocsin explain says whether one was due.";
+
+/// Whose notifications the history lists, besides tocsin's own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OtherSenders {
+    None,
+    Alertmanagers,
+    Peers,
+}
 
 pub(crate) async fn list(
     daemon: &Handle,
@@ -73,9 +83,16 @@ fn find(
     let mut body = json!({
         "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
     });
-    let is_unconfirmed = found.is_unconfirmed && found.counts.is_empty();
-    let confirms = !alertmanager_plans.is_empty();
-    body["notes"] = json!(notes(&gaps, &search, has_peers, confirms, is_unconfirmed));
+    let others = match alertmanager_plans {
+        _ if has_peers => OtherSenders::Peers,
+        [] => OtherSenders::None,
+        _ => OtherSenders::Alertmanagers,
+    };
+    let mut notes = notes(&gaps, &search, others);
+    if found.is_unconfirmed && found.counts.is_empty() {
+        notes.push(UNCONFIRMED.to_owned());
+    }
+    body["notes"] = json!(notes);
     if let Some(from) = search.hours_from {
         let hour = |hour| {
             let entries = found.hours.get(&u64::from(hour)).copied().unwrap_or_default();
@@ -86,30 +103,21 @@ fn find(
     Ok(body)
 }
 
-/// Returns notes on what the list omits and how it could be misread.
-fn notes(
-    gaps: &[Gap],
-    search: &Search,
-    has_peers: bool,
-    confirms: bool,
-    is_unconfirmed: bool,
-) -> Vec<String> {
+/// Returns notes on what the list omits.
+fn notes(gaps: &[Gap], search: &Search, others: OtherSenders) -> Vec<String> {
     let since = search.since.unwrap_or(Timestamp::ZERO);
     let until = search.until.unwrap_or_else(clock::now);
     // tocsin sends nothing while it is down, so downtime is a gap only if others may have notified.
-    let is_relevant = |gap: &&Gap| {
-        let is_hiding = has_peers || (confirms && gap.may_hide_a_firing());
-        gap.touches(since, until) && (is_hiding || !matches!(gap, Gap::Downtime(..)))
+    let is_relevant = |gap: &&Gap| match (gap, others) {
+        (Gap::Downtime(..), OtherSenders::None) => false,
+        (Gap::Downtime(..), OtherSenders::Alertmanagers) => gap.may_hide_a_firing(),
+        _ => true,
     };
-    let mut notes = gap_notes(gaps.iter().filter(is_relevant), Gap::to_string);
-    if has_peers {
+    let gaps = gaps.iter().filter(|gap| gap.touches(since, until)).filter(is_relevant);
+    let mut notes = gap_notes(gaps, &Zone::named(None));
+    if others == OtherSenders::Peers {
         let peers = "Notifications sent by cluster peers may be missing: each has its own history.";
         notes.push(peers.to_owned());
-    }
-    if is_unconfirmed {
-        let unconfirmed = "Alertmanager accepted matching alerts, but its log has shown no \
-            notification of them. tocsin explain says whether one was due.";
-        notes.push(unconfirmed.to_owned());
     }
     notes
 }
@@ -182,12 +190,12 @@ mod tests {
         let locked = Gap::Queued(Timestamp::from_unix(10, 0), "database is locked".to_owned());
         let search = Search::default();
         assert!(
-            notes(&[locked], &search, false, false, false)[0]
+            notes(&[locked], &search, OtherSenders::None)[0]
                 .starts_with("The history has nothing after")
         );
-        assert!(notes(&[], &search, true, false, false)[0].contains("each has its own history"));
+        assert!(notes(&[], &search, OtherSenders::Peers)[0].contains("each has its own history"));
         let down = [Gap::Downtime(Timestamp::from_unix(60, 0), Timestamp::from_unix(100, 0))];
-        let count = |confirms| notes(&down, &Search::default(), false, confirms, false).len();
-        assert_eq!([count(false), count(true)], [0, 1]);
+        let count = |others| notes(&down, &Search::default(), others).len();
+        assert_eq!([count(OtherSenders::None), count(OtherSenders::Alertmanagers)], [0, 1]);
     }
 }

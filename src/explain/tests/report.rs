@@ -91,13 +91,13 @@ fn a_period_that_the_history_does_not_cover_is_unknown() {
     tocsin.run_until(at(14 * HOUR));
     let after_downtime = report(&tocsin, 12 * HOUR);
     assert_eq!(after_downtime["totals"]["pages"], pair(0, Value::Null));
-    assert_note(&after_downtime, "restarted at 2026-01-07T01:00");
+    assert_note(&after_downtime, "restarted at 2026-01-07 01:00:00 UTC");
 
     // In a shorter one, only an Alertmanager can have paged.
     tocsin.restart(Duration::from_secs(40));
     let confirming = report_with(&tocsin, 12 * HOUR, |request| request.confirms = true);
-    assert_note(&confirming, "restarted at 2026-01-07T02:00:40");
-    assert!(!report(&tocsin, 12 * HOUR)["notes"].to_string().contains("T02:00:40"));
+    assert_note(&confirming, "restarted at 02:00:40 UTC");
+    assert!(!report(&tocsin, 12 * HOUR)["notes"].to_string().contains("02:00:40"));
 }
 
 #[test]

@@ -81,7 +81,7 @@ fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone)
     let arrived = arrived.as_deref().unwrap_or("has arrived");
     let mut parts = vec![match gap {
         Some(gap) => {
-            let gap = super::text::gap(gap, zone);
+            let gap = zone.gap(gap);
             sentence(&format!("It is unknown whether an alert {selector} {arrived}: {gap}"))
         }
         None => format!("No alert {selector} {arrived}, or its history has expired."),

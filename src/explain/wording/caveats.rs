@@ -3,7 +3,7 @@
 use super::period::outage;
 use super::reasons::{phrase, withheld};
 use super::sentences::{Sentences, failure, muted_now, name, not_accepted};
-use super::text::{capitalize, gap, host, list, seconds, sentence, subject};
+use super::text::{capitalize, host, list, seconds, sentence, subject};
 use crate::explain::evidence::{Mode, Mute};
 use crate::explain::verdict::{Cause, Caveat, MuteEffect, UnsentResolve};
 use crate::history::{Gap, NotificationRecord};
@@ -109,7 +109,7 @@ impl Sentences<'_> {
                 muted_now(self.evidence, mute),
                 host(url)
             ),
-            Caveat::Downtime(found) => sentence(&capitalize(&gap(found, self.zone))),
+            Caveat::Downtime(found) => sentence(&capitalize(&self.zone.gap(found))),
         }
     }
 

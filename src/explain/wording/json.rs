@@ -213,7 +213,7 @@ fn notes(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String>
         Gap::Downtime(since, until) => Some(Reverse(until.since(*since))),
         _ => None,
     });
-    let mut notes = gap_notes(gaps.into_iter(), |gap| super::text::gap(gap, zone));
+    let mut notes = gap_notes(gaps.into_iter(), zone);
     let is_silenced = matches!(verdict.kind(), Kind::Silenced);
     let near_misses = evidence.near_misses.iter().filter(|_| !is_silenced);
     notes.extend(near_misses.map(|miss| period::near_miss(evidence, miss, zone)));

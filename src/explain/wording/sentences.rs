@@ -440,7 +440,7 @@ impl Sentences<'_> {
     fn doubt(&self, doubt: &Doubt<'_>) -> String {
         let unknown = |why: &str| sentence(&format!("The history is incomplete: {why}"));
         match doubt {
-            Doubt::Gap(gap) => unknown(&gap.to_string()),
+            Doubt::Gap(gap) => unknown(&self.zone.gap(gap)),
             Doubt::BeforeHistory => unknown("the alert was already firing when it began"),
             Doubt::ConfigNotRecorded => unknown("it lacks the configuration of that time"),
             Doubt::SkippedRecords => {

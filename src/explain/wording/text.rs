@@ -39,6 +39,10 @@ impl Zone {
         if is_today { self.time(at) } else { self.date_time(at) }
     }
 
+    pub(super) fn gap(&self, gap: &Gap) -> String {
+        gap.describe(&self.0)
+    }
+
     fn format(&self, at: Timestamp, format: &str) -> String {
         match jiff::Timestamp::from_millisecond(at.unix_millis()) {
             Ok(at) => at.to_zoned(self.0.clone()).strftime(format).to_string(),
@@ -118,21 +122,11 @@ pub(super) fn sentence(text: &str) -> String {
     if text.ends_with(['?', '!', '…']) { text.to_owned() } else { format!("{text}.") }
 }
 
-/// Describes a gap. Downtime is common, so it has the reader's times.
-pub(super) fn gap(gap: &Gap, zone: &Zone) -> String {
-    let Gap::Downtime(since, end) = gap else { return gap.to_string() };
-    let (since, end) = (zone.date_time(*since), zone.time_from(*end, *since));
-    format!("tocsin stopped at {since} or later and restarted at {end}")
-}
-
 /// Returns a sentence for each gap. Of several in a row of the same kind, only the first is named.
-pub(crate) fn gap_notes<'a>(
-    gaps: impl Iterator<Item = &'a Gap>,
-    describe: impl Fn(&Gap) -> String,
-) -> Vec<String> {
+pub(crate) fn gap_notes<'a>(gaps: impl Iterator<Item = &'a Gap>, zone: &Zone) -> Vec<String> {
     let mut gaps: Vec<&Gap> = gaps.collect();
     gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
-    gaps.into_iter().map(|gap| sentence(&capitalize(&describe(gap)))).collect()
+    gaps.into_iter().map(|gap| sentence(&capitalize(&zone.gap(gap)))).collect()
 }
 
 /// An item of the timeline, with its time.
