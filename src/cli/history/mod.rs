@@ -187,17 +187,10 @@ fn events(response: &Value) -> impl Iterator<Item = &Value> {
 
 fn row(event: &Value) -> [String; 6] {
     let outcome = text(&event["outcome"]);
-    // Name the integration that had trouble, because the receiver's others may have had none. An
-    // Alertmanager logs each integration separately.
-    let had_trouble = outcome == "failed"
-        || event["alertmanager"].is_string() && list(&event["integrations"]).next().is_some()
-        || event["lastError"].is_string()
-        || list(&event["warnings"]).next().is_some();
-    let receivers = list(&event[if had_trouble { "integrations" } else { "receivers" }]).map(text);
     let cells = [
         event["id"].to_string(),
         format_local(shown_time(event)),
-        receivers.collect::<Vec<_>>().join(", "),
+        targets(event),
         names(event),
         match text(&event["why"]) {
             "" => outcome_name(outcome),
@@ -207,12 +200,27 @@ fn row(event: &Value) -> [String; 6] {
             "first notification" | "new alerts added" if is_announcement(event) => {
                 "acknowledged".to_owned()
             }
+            history::RECEIVER_TEST if outcome == "resolved" => "receiver test resolved".to_owned(),
             why if event["fallback"] == true => format!("{why} (fallback)"),
             why => why.to_owned(),
         },
         short_result(event),
     ];
     cells.map(|cell| printable_line(&cell))
+}
+
+/// Names the receivers. Names their integrations instead if the result may hold for only some of
+/// them, or if the total counts several.
+fn targets(event: &Value) -> String {
+    let [receivers, integrations] =
+        ["receivers", "integrations"].map(|field| Vec::from_iter(list(&event[field]).map(text)));
+    let had_trouble = event["outcome"] == "failed"
+        || event["lastError"].is_string()
+        || list(&event["warnings"]).next().is_some();
+    let is_per_integration =
+        event["alertmanager"].is_string() || event["why"] == history::RECEIVER_TEST;
+    let is_needed = had_trouble || is_per_integration || integrations.len() > receivers.len();
+    if is_needed && !integrations.is_empty() { integrations } else { receivers }.join(", ")
 }
 
 /// Turns `alertmanager_notified` into `notified by Alertmanager`.
@@ -305,6 +313,21 @@ mod tests {
             [&row[2], &row[4], &row[5]],
             ["team/slack[0]", "notified by Alertmanager", "sent by Alertmanager (http://am:9093)"]
         );
+    }
+
+    #[test]
+    fn the_rows_name_each_integration_that_the_total_counts() {
+        let cells = |outcome: &str, why: &str, integrations: &[&str]| {
+            let row = row(&json!({
+                "outcome": outcome, "why": why, "receivers": ["db"], "integrations": integrations,
+            }));
+            format!("{} | {}", row[2], row[4])
+        };
+        let both = ["db/slack[0]", "db/email[0]"];
+        assert_eq!(cells("notified", "repeat", &both[..1]), "db | repeat");
+        assert_eq!(cells("notified", "repeat", &both), "db/slack[0], db/email[0] | repeat");
+        let test = cells("resolved", "receiver test", &both[..1]);
+        assert_eq!(test, "db/slack[0] | receiver test resolved");
     }
 
     #[test]
