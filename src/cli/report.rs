@@ -111,6 +111,7 @@ impl Format {
         }
         let problems = ["Late or not delivered", "Result", "Receiver", "Alert", "Error"];
         let outages = ["Outage", "Lasted", "Alertmanager", "Error"];
+        let fallback_pages = ["Paged by the fallback", "Receiver", "Alert"];
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
             self.list(report, "problems", &problems, |row| self.problem(report, row)),
@@ -121,6 +122,7 @@ impl Format {
                 unnotified,
             ),
             self.list(report, "outages", &outages, |row| self.outage(report, row)),
+            self.list(report, "fallbackPages", &fallback_pages, |row| self.page(report, row)),
             self.table(&["Total", "This period", "Previous"], totals(report)),
             notes,
             self.list(paging(report), "receivers", &["Receiver", "Pages", "Previous"], named),
@@ -160,13 +162,24 @@ impl Format {
         };
         let result =
             if problem["pager"] == false { format!("{result} (not a pager)") } else { result };
-        let name = self.quote(text(&problem["alertname"]));
-        let alerts = match problem["alerts"].as_u64() {
+        let (at, alerts) = (local_time(report, &problem["at"]), self.alerts(problem));
+        vec![at, result, self.quote(&target(problem)), alerts, self.quote(text(&problem["error"]))]
+    }
+
+    fn page(self, report: &Value, page: &Value) -> Vec<String> {
+        vec![
+            local_time(report, &page["at"]),
+            self.quote(text(&page["receiver"])),
+            self.alerts(page),
+        ]
+    }
+
+    fn alerts(self, row: &Value) -> String {
+        let name = self.quote(text(&row["alertname"]));
+        match row["alerts"].as_u64() {
             Some(count @ 2..) => format!("{name} and {} more", count - 1),
             _ => name,
-        };
-        let at = local_time(report, &problem["at"]);
-        vec![at, result, self.quote(&target(problem)), alerts, self.quote(text(&problem["error"]))]
+        }
     }
 
     /// Renders one of the report's lists, and says how many rows it leaves out.

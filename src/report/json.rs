@@ -42,6 +42,7 @@ pub(super) fn render(
     let sent = delivered(activity, &Pagers::All);
     add_pages(&mut report, request, activity, &sent, &pages);
     add_escalations(&mut report, &sent, &pages);
+    add_fallback_pages(&mut report, activity, &sent, &pages);
     if request.pagers.regex().is_some() {
         let sent = delivered(activity, &request.pagers);
         add_pages(&mut report["paging"], request, activity, &sent, &pages);
@@ -112,6 +113,31 @@ fn add_escalations(report: &mut Value, sent: &[&ActivityRecord], periods: &Perio
     );
 }
 
+/// In an outage no page becomes overdue, so only this list shows what the fallback took over.
+fn add_fallback_pages(
+    report: &mut Value,
+    activity: &Activity,
+    sent: &[&ActivityRecord],
+    periods: &Periods,
+) {
+    let mut rows = Vec::new();
+    for record in sent.iter().filter(|it| it.is_fallback && !it.is_repeat && !it.is_resolve) {
+        let at = record.delivered_at.unwrap_or(record.at);
+        if periods.of(at) == Some(CURRENT) {
+            rows.push((at, *record));
+        }
+    }
+    rows.sort_by_key(|(at, _)| Reverse(*at));
+    add_list(report, "fallbackPages", MAX_ROWS, rows, |(at, record)| {
+        json!({
+            "at": at.to_rfc3339_millis(),
+            "receiver": truncate_for_display(&record.receiver),
+            "alertname": truncate_for_display(first_name(activity, &record.firing)),
+            "alerts": record.firing.len(),
+        })
+    });
+}
+
 /// An Alertmanager that has left service discovery never recovers, so its outage has no known end,
 /// and belongs only to the period in which it began.
 fn add_outages(report: &mut Value, request: &Request, outages: &[Outage]) {
@@ -171,7 +197,6 @@ fn add_unnotified(report: &mut Value, activity: &Activity, periods: &Periods) {
 
 fn problem(request: &Request, activity: &Activity, problem: &Problem<'_>) -> Value {
     let Problem { record, alerts, delay, may_have_arrived, instead } = problem;
-    let name = alerts.iter().map(|alert| alertname(activity, *alert)).min().unwrap_or_default();
     json!({
         "kind": if delay.is_some() { "late" } else { "undelivered" },
         "at": record.at.to_rfc3339_millis(),
@@ -179,7 +204,7 @@ fn problem(request: &Request, activity: &Activity, problem: &Problem<'_>) -> Val
         "receiver": truncate_for_display(&record.receiver),
         "integration": integration_name(&record.integration),
         "pager": record.part().is_to(&request.pagers),
-        "alertname": truncate_for_display(name),
+        "alertname": truncate_for_display(first_name(activity, alerts)),
         "alerts": alerts.len(),
         "delaySeconds": delay.map(|delay| delay.as_secs()),
         "error": record.trouble.as_ref().map(|trouble| truncate_for_display(&trouble.error)),
@@ -232,6 +257,10 @@ fn add_acknowledgements(report: &mut Value, activity: &Activity, periods: &Perio
 
 fn alertname(activity: &Activity, alert: u64) -> &str {
     activity.labels.get(&alert).and_then(|labels| labels.get("alertname")).unwrap_or_default()
+}
+
+fn first_name<'a>(activity: &'a Activity, alerts: &[u64]) -> &'a str {
+    alerts.iter().map(|alert| alertname(activity, *alert)).min().unwrap_or_default()
 }
 
 /// Adds the first `limit` rows, and the number of the others.

@@ -30,11 +30,13 @@ import { timeField } from './time_field.js';
  * @property {boolean} [pager] False if pagers are named and this integration is not one.
  *
  * @typedef {{ kind: string, alertname: string, firings: number, lastAt: string }} Unnotified
+ * @typedef {{ at: string, receiver: string, alertname: string, alerts: number }} FallbackPage
  * @typedef {{ alertmanager: string, since: string, until: string | null, ongoing: boolean, error: string }} Outage
  *
  * @typedef {object} Report
  * @property {Pick<Report, 'totals' | 'hours' | 'receivers' | 'alerts' | 'more'>} [paging] Only the pagers and the fallback.
  * @property {Outage[]} [outages]
+ * @property {FallbackPage[]} fallbackPages
  * @property {string} since
  * @property {string} until
  * @property {string} timeZone
@@ -238,12 +240,13 @@ function content(data, isWaiting, params) {
  * What was not delivered, which a review starts with.
  * @param {Report} data
  */
-function failures({ problems, unnotified, outages = [], totals, more }) {
+function failures({ problems, unnotified, outages = [], fallbackPages, totals, more }) {
   const problemList = problems.length > 0 && html`<ol>${problems.map(problemRow)}</ol>`;
   return html`
     ${card('Late or not delivered', problemList, totals.undelivered, more.problems)}
     ${unnotified.length > 0 && card('No page seen', html`<ol>${unnotified.map(unnotifiedRow)}</ol>`, totals.pages, more.unnotified)}
     ${outages.length > 0 && card('Alertmanager outages', html`<ol>${outages.map(outageRow)}</ol>`, totals.pages, more.outages)}
+    ${fallbackPages.length > 0 && card('Paged by the fallback', html`<ol>${fallbackPages.map(fallbackRow)}</ol>`, totals.pages, more.fallbackPages)}
   `;
 }
 
@@ -258,6 +261,28 @@ function outageRow({ alertmanager, since, until, ongoing, error }) {
       <time class="faint" datetime=${since}>${dayAndTime(since)}</time>
     </li>
   `;
+}
+
+/** @param {FallbackPage} page */
+function fallbackRow(page) {
+  return html`
+    <li>
+      ${icon('notified')}
+      ${alertCell(page)}
+      <p class="outcome">Sent to <b>${page.receiver}</b></p>
+      <time class="faint" datetime=${page.at}>${dayAndTime(page.at)}</time>
+    </li>
+  `;
+}
+
+/**
+ * Names a row's alerts, with a link to their history at that time.
+ * @param {{ at: string, alertname: string, alerts: number }} row
+ */
+function alertCell({ at, alertname, alerts }) {
+  const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
+  const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname }) }));
+  return html`<p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, 'alert')}</small>`}</p>`;
 }
 
 /** @param {string} time */
@@ -331,14 +356,12 @@ function unnotifiedRow({ kind, alertname, firings, lastAt }) {
 
 /** @param {Problem} problem */
 function problemRow({ kind, at, sender, receiver, integration, alertname, alerts, delaySeconds, error, mayHaveArrived, pagedInstead, pager }) {
-  const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
-  const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname }) }));
   const failure = mayHaveArrived ? 'May not have been delivered' : 'Not delivered';
   const outcome = kind === 'late' ? `${seconds(delaySeconds ?? 0)} late` : failure;
   return html`
     <li>
       ${icon(kind === 'late' ? 'warning' : 'failed')}
-      <p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, 'alert')}</small>`}</p>
+      ${alertCell({ at, alertname, alerts })}
       <p class="outcome">
         ${outcome}: <b>${[receiver, integration].filter(Boolean).join('/') || 'no receiver'}</b>${sender === 'alertmanager' && ', by Alertmanager'}${pager === false && ' (not a pager)'}
         <small>${error}${pagedInstead.length > 0 && `; ${pagedInstead.join(', ')} paged instead`}</small>

@@ -596,6 +596,21 @@ fn stranded() -> (Instance, Arc<Alert>) {
 }
 
 #[test]
+fn the_fallbacks_first_page_is_listed_and_its_repeats_are_not() {
+    let (mut tocsin, _) = stranded();
+    tocsin.run_until(at(5 * HOUR));
+    let report = report(&tocsin, 0);
+    assert!(report["totals"]["pages"]["current"].as_u64() > Some(1), "{report:#}");
+    let pages = report["fallbackPages"].as_array().unwrap().iter();
+    let rows = Vec::from_iter(pages.map(|page| [&page["receiver"], &page["alertname"]]));
+    assert_eq!(json!(rows), json!([["pager", "Disk"]]));
+
+    let mut standalone = Instance::new(BY_NAME);
+    blip(&mut standalone, "Disk", 0);
+    assert_eq!(self::report(&standalone, 0)["fallbackPages"], json!([]));
+}
+
+#[test]
 fn only_named_pagers_and_the_fallback_count_as_paging() {
     let (mut tocsin, alert) = stranded();
     log(&mut tocsin, 300, &[&alert], &[]);

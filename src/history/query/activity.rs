@@ -92,6 +92,8 @@ pub struct ActivityRecord {
     /// True if it was sent only because alerts resolved.
     pub is_resolve: bool,
     pub is_repeat: bool,
+    /// True if tocsin notified as the fallback for the Alertmanagers.
+    pub is_fallback: bool,
     /// The firing alerts that the message had.
     pub firing: Box<[u64]>,
     pub escalation: Option<Box<Escalation>>,
@@ -176,7 +178,7 @@ impl Activity {
         limit: usize,
     ) -> rusqlite::Result<bool> {
         let mut query = connection.prepare(
-            "SELECT why, escalated_when, answered_at, receiver, integration, omitted \
+            "SELECT why, escalated_when, answered_at, receiver, integration, omitted, fallback \
              FROM notifications WHERE id = ?",
         )?;
         let (mut bytes, mut error) = (self.bytes, None);
@@ -332,6 +334,7 @@ fn record(
         integration: row.get_ref(4)?.as_str()?.into(),
         is_resolve,
         is_repeat: why == RepeatIntervalElapsed.as_str(),
+        is_fallback: row.get(6)?,
         firing: firing(&alerts).collect(),
         escalation: None,
         trouble: None,
