@@ -726,5 +726,6 @@ fn a_second_page_in_an_outage_has_its_reason() {
     notify(&mut tocsin, &alert, "oncall", 30);
     tocsin.run_until(at(700));
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
-    assert!(text.contains("It paged again at"), "{text}");
+    assert!(text.contains("notified by the fallback at 12:"), "{text}");
+    assert!(text.contains("The fallback pages again because"), "{text}");
 }

@@ -17,6 +17,8 @@ const MAX_FAILURES: usize = 3;
 const MAX_DELAYS: usize = 4;
 /// The fallback may notify of an overdue alert before the history receives that state.
 const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
+const PAGED_AGAIN: &str =
+    "The fallback pages again because an Alertmanager that is cut off closes its incident.";
 
 pub(super) struct Sentences<'a> {
     pub(super) evidence: &'a Evidence,
@@ -130,26 +132,21 @@ impl Sentences<'_> {
         let logged = self.evidence.confirmations.notified.last();
         if logged.is_some_and(|(_, at)| *at < first.at) {
             let why = Vec::from_iter(why.map(|why| format!("Later, {why}")));
-            [others, why, own, Vec::from_iter(self.why_paged_again(first))].concat()
+            let again = Vec::from_iter(self.is_second_page(first).then(|| PAGED_AGAIN.to_owned()));
+            [others, why, own, again].concat()
         } else {
             let why = Vec::from_iter(why.map(|why| capitalize(&why)));
             [why, own, others].concat()
         }
     }
 
-    /// Says why the fallback sent `page` in an outage, although a pager had been notified before.
-    fn why_paged_again(&self, page: &NotificationRecord) -> Option<String> {
+    /// Returns true if the fallback sent `page` in an outage, after Alertmanager had paged.
+    fn is_second_page(&self, page: &NotificationRecord) -> bool {
         let Evidence { confirmations, following, fallback_trigger, .. } = self.evidence;
-        let mut notified = confirmations.notified.iter();
-        let was_paged = notified.any(|(id, _)| following.pagers.contains(&id.receiver, &id.kind));
+        let mut earlier = confirmations.notified.iter().filter(|(_, at)| *at < page.at);
+        let was_paged = earlier.any(|(id, _)| following.pagers.contains(&id.receiver, &id.kind));
         let is_outage = confirmations.overdue_at.is_none() && fallback_trigger.is_none();
-        if !(page.fallback && was_paged && is_outage) {
-            return None;
-        }
-        Some(format!(
-            "It paged again at {}, because an Alertmanager that is cut off closes its incident.",
-            self.time(page.at)
-        ))
+        page.fallback && was_paged && is_outage
     }
 
     /// Says why the fallback sent `page`, if it did and the evidence shows why.
@@ -385,14 +382,19 @@ impl Sentences<'_> {
             None if first.fallback => " by the fallback",
             None => "",
         };
-        let after = seconds(first.at.since(self.evidence.began));
+        // The time since the alert began is not the delay of a second page.
+        let when = if self.is_second_page(first) {
+            format!("at {}", self.time(first.at))
+        } else {
+            format!("after {}", seconds(first.at.since(self.evidence.began)))
+        };
         let records = self.evidence.while_firing().filter(|record| {
             record.has_same_target(first) && record.at <= first.at && !record.omitted
         });
         let attempts =
             attempts(Attempts::of(self.evidence, records)).filter(|_| !first.is_by_peer());
         let attempts = attempts.map(|attempts| format!(" and {attempts}")).unwrap_or_default();
-        format!("{by} after {after}{attempts}")
+        format!("{by} {when}{attempts}")
     }
 
     fn forwarded(&self, urls: &[&str], mute: Option<&(&str, UpstreamMute)>) -> String {
