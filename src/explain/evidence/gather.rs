@@ -8,7 +8,7 @@ use super::confirmation::Confirmations;
 use super::current::CurrentState;
 use super::episode::{reconcile, take_earlier};
 use super::following::Following;
-use super::lookup::{absence, find, last_dropped};
+use super::lookup::{absence, during_downtime, find, last_dropped};
 use super::near_misses;
 use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
 use super::routing::Routing;
@@ -52,6 +52,11 @@ pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evide
     let Some(mut evidence) = found.next().transpose()?.flatten() else {
         return Err(absence(sources, question, &gaps)?.into());
     };
+    if let Some(next) = evidence.past.next_firing
+        && let Some(absence) = during_downtime(sources, &gaps, next, evidence.at)
+    {
+        return Err(absence.into());
+    }
     evidence.other_evidence = found.filter_map(Result::transpose).collect::<Result<_, _>>()?;
     evidence.others = others;
     let silences = sources.live.delivery.iter().flat_map(|view| view.silences().iter());

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::near_misses::is_similar;
 use super::question::{Absence, ExplainError, NotRecorded, Question, Sources};
-use crate::history::{Dropped, Gap, History, HistoryError};
+use crate::history::{Dropped, Gap, History, HistoryError, RecordedFiring};
 use crate::model::{
     ConfirmationState, Fingerprint, LabelSet, Matcher, Matchers, Timestamp, truncate_for_display,
 };
@@ -146,11 +146,15 @@ pub(super) fn absence(
     let Some(history) = &sources.history else { return Ok(Absence::HistoryDisabled { selector }) };
     let at = question.at.unwrap_or(sources.now);
     let gap = gaps.iter().find(|gap| gap.touches(at, at)).cloned();
-    if gap.is_none()
-        && question.at.is_some()
-        && let Some((labels, arrived)) = first_after(sources, history, question, at)?
+    if question.at.is_some()
+        && let Some((labels, next)) = first_after(sources, history, question, at)?
     {
-        return Ok(Absence::TooEarly { asked: at, labels, arrived });
+        if let Some(absence) = during_downtime(sources, gaps, next, at) {
+            return Ok(absence);
+        }
+        if gap.is_none() {
+            return Ok(Absence::TooEarly { asked: at, labels, arrived: next.accepted_at });
+        }
     }
     if gap.is_none()
         && let Some(labels) = nearest_labels(history, question)?
@@ -169,6 +173,19 @@ pub(super) fn absence(
         last_push: last_push.map(|last| at.since(last)),
         has_peers: sources.has_peers,
     }))
+}
+
+/// Describes a `firing` that arrived after `at`, if it had started by then while tocsin was down.
+pub(super) fn during_downtime(
+    sources: &Sources,
+    gaps: &[Gap],
+    firing: RecordedFiring,
+    at: Timestamp,
+) -> Option<Absence> {
+    let started = firing.starts_at;
+    let mut downtimes = gaps.iter().filter(|gap| matches!(gap, Gap::Downtime(..)));
+    let downtime = downtimes.find(|gap| started <= at && gap.touches(started, started))?.clone();
+    Some(Absence::DuringDowntime { firing, downtime, has_alertmanagers: sources.rules.forwards() })
 }
 
 /// Returns the names of recent alerts that resemble the requested name, the closest in length first.
@@ -194,13 +211,13 @@ fn similar_names(
     Ok(names.iter().take(MAX_SIMILAR).map(|name| truncate_for_display(name).into_owned()).collect())
 }
 
-/// Returns a matching alert that first arrived after `at`, with the time of its arrival.
+/// Returns a matching alert that first arrived after `at`, with that firing.
 fn first_after(
     sources: &Sources,
     history: &History,
     question: &Question<'_>,
     at: Timestamp,
-) -> Result<Option<(LabelSet, Timestamp)>, HistoryError> {
+) -> Result<Option<(LabelSet, RecordedFiring)>, HistoryError> {
     let labels = match question.fingerprint {
         Some(fingerprint) => by_fingerprint(sources, fingerprint)?,
         None => {
@@ -210,7 +227,7 @@ fn first_after(
     };
     let Some(labels) = labels else { return Ok(None) };
     let next = history.alert_history(&labels, Some(at))?.next_firing;
-    Ok(next.map(|firing| (labels, firing.accepted_at)))
+    Ok(next.map(|firing| (labels, firing)))
 }
 
 /// Returns the firing alert with the requested name whose labels come closest.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::routing::distinct;
 use crate::engine::{ConfirmationStates, Paging, Plan, StatusView};
 use crate::explain::relabel_drops::RelabelDrop;
-use crate::history::{Dropped, Gap, History, HistoryError, Rules};
+use crate::history::{Dropped, Gap, History, HistoryError, RecordedFiring, Rules};
 use crate::model::{LabelSet, Matchers, Timestamp};
 
 /// Which alert to explain.
@@ -85,6 +85,14 @@ pub(crate) enum Absence {
         asked: Timestamp,
         labels: LabelSet,
         arrived: Timestamp,
+    },
+    /// The alert started firing while tocsin was down, and arrived after the time that was asked
+    /// about.
+    DuringDowntime {
+        firing: RecordedFiring,
+        downtime: Gap,
+        /// Whether the rule engine may also push to the Alertmanagers.
+        has_alertmanagers: bool,
     },
     /// An alert with the same name has fired, but its labels do not match.
     OtherLabels {

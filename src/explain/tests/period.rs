@@ -182,6 +182,25 @@ fn a_page_from_before_a_timeout_comes_first() {
 }
 
 #[test]
+fn a_firing_during_a_downtime_is_shown_at_its_own_time() {
+    let mut tocsin = Instance::new(PAGER);
+    tocsin.fire("Again");
+    tocsin.run_until(at(10));
+    tocsin.resolve("Again", 0);
+    tocsin.run_until(at(100));
+    tocsin.restart(Duration::from_secs(500));
+    tocsin.push("Short", at(200), at(300));
+    tocsin.push("Again", at(200), at(5000));
+    let started = "started firing at 2026-01-06 12:03:20 UTC, while tocsin was down.";
+    for (alert, course) in [("Short", "ended at 12:05:00"), ("Again", "arrived at 12:10:00")] {
+        let response = tocsin.explain_at(alert, 250);
+        assert_verdict(&response, "unknown", 3, started);
+        assert_verdict(&response, "unknown", 3, course);
+        assert!(!tocsin.explain_at(alert, 150).to_string().contains(started));
+    }
+}
+
+#[test]
 fn the_delay_and_the_downtime_that_matter_are_named() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::text::{Zone, seconds, sentence, verdict_text};
 use crate::explain::evidence::{Absence, NotRecorded, RuleEvidence, RuleStatus};
 use crate::explain::verdict::Kind;
-use crate::history::Dropped;
+use crate::history::{Dropped, Gap, RecordedFiring};
 use crate::model::{format_duration, format_label_set};
 
 /// A more recent read of the rules counts as the present.
@@ -57,6 +57,13 @@ fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec
             seconds(arrived.since(*asked)),
             zone.date_time(*arrived),
         )],
+        Absence::DuringDowntime { firing, downtime, has_alertmanagers } => {
+            let mut parts = during_downtime(firing, downtime, zone);
+            if *has_alertmanagers {
+                parts.push("Prometheus may have sent it to an Alertmanager directly.".to_owned());
+            }
+            parts
+        }
         Absence::OtherLabels { selector, labels, is_firing } => vec![format!(
             "No alert {selector} has arrived, but {} {}. external_labels and \
              alert_relabel_configs may have changed its labels.",
@@ -73,6 +80,23 @@ fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec
         }
         Absence::NotRecorded(missing) => not_recorded(missing, rule, zone),
     }
+}
+
+fn during_downtime(firing: &RecordedFiring, downtime: &Gap, zone: &Zone) -> Vec<String> {
+    let started = zone.date_time(firing.starts_at);
+    let time = |at| zone.time_from(at, firing.starts_at);
+    let arrived = time(firing.accepted_at);
+    let course = match firing.resolved_at {
+        Some(end) if end <= firing.accepted_at => {
+            format!("The alert ended at {}, and only its resolve arrived, at {arrived}.", time(end))
+        }
+        _ => format!("The alert arrived at {arrived}; explain a later time to see its pages."),
+    };
+    vec![
+        format!("The alert started firing at {started}, while tocsin was down."),
+        sentence(&zone.gap(downtime)),
+        course,
+    ]
 }
 
 fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec<String> {
