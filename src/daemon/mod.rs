@@ -7,6 +7,7 @@ pub mod clock;
 mod cluster;
 mod confirm;
 mod features;
+mod flag_parsers;
 mod handle;
 mod heartbeat;
 mod host;

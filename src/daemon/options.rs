@@ -6,12 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::{ArgPredicate, OsStringValueParser, TypedValueParser};
-use clap::error::ErrorKind;
 use clap::{Args, FromArgMatches as _};
 use url::Url;
 
 use super::clock;
 use super::features::Features;
+use super::flag_parsers::{
+    HeartbeatUrl, PrometheusUrl, negative_is_zero, parse_exception, parse_grace, parse_mode,
+    parse_one_selector, parse_poll_interval, parse_trigger,
+};
 use super::host::{memory, open_files};
 use super::storage::fallback_name;
 use super::telemetry::log::{LogFormat, LogLevel};
@@ -20,7 +23,7 @@ use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::model::{
     MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
-    parse_positive_duration as parse_positive, parse_selector, parse_size,
+    parse_positive_duration as parse_positive, parse_size,
 };
 use crate::net::{ListenAddress, UserSource};
 use crate::{history, journal};
@@ -613,118 +616,4 @@ impl std::str::FromStr for UiMode {
             _ => Err(format!("unknown web UI mode {text:?}: expected full or read-only")),
         }
     }
-}
-
-/// Wraps the parser of a limit for which Alertmanager reads a negative value as 0.
-fn negative_is_zero<T: Default, E>(
-    parse: fn(&str) -> Result<T, E>,
-) -> impl Fn(&str) -> Result<T, E> + Clone {
-    move |text| match text.strip_prefix('-') {
-        Some(magnitude) => parse(magnitude).map(|_| T::default()),
-        None => parse(text),
-    }
-}
-
-/// Parses `--prometheus.url`. The usual error would repeat a password in the value.
-#[derive(Clone)]
-struct PrometheusUrl;
-
-impl TypedValueParser for PrometheusUrl {
-    type Value = Url;
-
-    fn parse_ref(
-        &self,
-        _command: &clap::Command,
-        _flag: Option<&clap::Arg>,
-        value: &std::ffi::OsStr,
-    ) -> Result<Url, clap::Error> {
-        let url = Url::parse(&value.to_string_lossy()).ok().filter(|url| {
-            matches!(url.scheme(), "http" | "https")
-                && (url.username(), url.password()) == ("", None)
-                && (url.query(), url.fragment()) == (None, None)
-        });
-        let message = "--prometheus.url must be like http://localhost:9090, with an optional path. \
-                       Credentials go in --prometheus.http.config.file\n";
-        url.ok_or_else(|| clap::Error::raw(ErrorKind::ValueValidation, message))
-    }
-}
-
-/// Parses `--heartbeat.url`. The usual error would repeat the secret.
-#[derive(Clone)]
-struct HeartbeatUrl;
-
-impl TypedValueParser for HeartbeatUrl {
-    type Value = SecretUrl;
-
-    fn parse_ref(
-        &self,
-        _command: &clap::Command,
-        _flag: Option<&clap::Arg>,
-        value: &std::ffi::OsStr,
-    ) -> Result<SecretUrl, clap::Error> {
-        let message = "--heartbeat.url must be an HTTP or HTTPS URL, without quotes around it\n";
-        SecretUrl::new(&value.to_string_lossy())
-            .map_err(|_invalid| clap::Error::raw(ErrorKind::ValueValidation, message))
-    }
-}
-
-fn parse_poll_interval(text: &str) -> Result<Duration, String> {
-    let interval = parse_positive(text)?;
-    if interval > Duration::from_mins(1) {
-        Err("the maximum is 1m".to_owned())
-    } else {
-        Ok(interval)
-    }
-}
-
-fn parse_grace(text: &str) -> Result<Duration, String> {
-    let grace = parse_duration(text).map_err(|error| error.to_string())?;
-    if grace > Duration::from_hours(24) {
-        return Err("the maximum is 1d; 15m suits Prometheus's defaults".to_owned());
-    }
-    Ok(grace)
-}
-
-const SELECTOR_HINT: &str = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
-
-fn parse_one_selector(text: &str) -> Result<Matchers, String> {
-    let matchers = parse_selector(text.trim(), true, MatcherMode::default())
-        .map_err(|error| format!("{error}; {}", selector_advice(text)))?;
-    if text.contains(',') && !text.contains('{') {
-        return Err(format!(
-            "a comma does not separate selectors; repeat the flag, or {SELECTOR_HINT}"
-        ));
-    }
-    Ok(Matchers::from(matchers))
-}
-
-fn selector_advice(text: &str) -> String {
-    if text.starts_with(['\'', '"']) || !text.matches('"').count().is_multiple_of(2) {
-        format!("the value has a stray quote; {SELECTOR_HINT}")
-    } else {
-        SELECTOR_HINT.to_owned()
-    }
-}
-
-/// An empty value only removes the default.
-fn parse_exception(text: &str) -> Result<Matchers, String> {
-    if text.is_empty() { Ok(Matchers::default()) } else { parse_one_selector(text) }
-}
-
-fn parse_trigger(text: &str) -> Result<Matchers, String> {
-    let matchers = parse_one_selector(text)?;
-    if matchers.iter().all(|matcher| matcher.matches_value("")) {
-        return Err(format!(
-            "it matches alerts without any of its labels, so the fallback might never end; \
-             {SELECTOR_HINT}"
-        ));
-    }
-    Ok(matchers)
-}
-
-fn parse_mode(text: &str) -> Result<u32, String> {
-    u32::from_str_radix(text, 8)
-        .ok()
-        .filter(|mode| *mode <= 0o777)
-        .ok_or_else(|| format!("{text:?} is not a file mode: expected octal digits such as 0660"))
 }
