@@ -216,6 +216,20 @@ fn without_a_copy_an_outage_pages_for_must_page_or_else_for_everything() {
 }
 
 #[test]
+fn must_page_also_matches_the_labels_that_an_entry_adds() {
+    let (target_label, replacement) = ("site".to_owned(), "eu".to_owned());
+    let rule = RelabelConfig { target_label, replacement, ..RelabelConfig::default() };
+    for (relabel, is_matched) in [(vec![rule], true), (Vec::new(), false)] {
+        let mut world = unread(&usual());
+        must_page(&mut world, "site=eu");
+        world.relabel = relabel;
+        world.start_without_data();
+        world.run(1);
+        assert_eq!(world.confirmer.paging().must_page(&labels_of("warning")), is_matched);
+    }
+}
+
+#[test]
 fn the_copy_follows_a_reload_and_needs_no_cluster_port() {
     let mut world = protected(&usual());
     for alertmanager in &mut world.alertmanagers {
