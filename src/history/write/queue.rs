@@ -167,6 +167,7 @@ impl Queue {
         state.taken = state.since;
         state.batches_taken += 1;
         state.is_flush_wanted = false;
+        state.is_file_missing = false;
         (state.count, state.bytes, state.since) = (0, 0, None);
         Some((std::mem::take(&mut state.waiting), std::mem::take(&mut state.dropped)))
     }
@@ -186,7 +187,11 @@ impl Queue {
         let mut state = self.lock();
         state.is_file_missing = true;
         self.changed.notify_all();
-        let is_pending = |state: &mut State| state.is_file_missing && !state.has_stopped;
+        // A write that is under way has checked the file already, so only the next one counts.
+        let wanted = state.batches_taken + 1;
+        let is_pending = |state: &mut State| {
+            state.batches_written < wanted && state.health.error.is_none() && !state.has_stopped
+        };
         drop(self.wait_while(state, RECREATE_TIMEOUT, is_pending));
     }
 
@@ -197,7 +202,6 @@ impl Queue {
             state.taken = None;
             state.batches_written = state.batches_taken;
         }
-        state.is_file_missing = false;
         self.changed.notify_all();
         std::mem::replace(&mut state.health.error, error.clone()).is_some() != error.is_some()
     }
@@ -205,5 +209,26 @@ impl Queue {
     pub(crate) fn set_stopped(&self) {
         self.lock().has_stopped = true;
         self.changed.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_an_earlier_write_does_not_cancel_a_request_to_recreate() {
+        let queue = Queue::default();
+        queue.next_batch(Duration::ZERO);
+        std::thread::scope(|scope| {
+            scope.spawn(|| queue.request_recreate());
+            while !queue.lock().is_file_missing {
+                std::thread::yield_now();
+            }
+            queue.set_error(None);
+            assert!(queue.lock().is_file_missing);
+            queue.next_batch(Duration::ZERO);
+            queue.set_error(None);
+        });
     }
 }
