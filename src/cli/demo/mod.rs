@@ -92,12 +92,14 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let directory = TemporaryDirectory::new()?;
     files::write(directory.path(), address)?;
     let (bound, alertmanager_address) = oneshot::channel();
+    // The Alertmanager stops last, or the sidecar would log that it is unreachable.
+    let sidecar_stopped = CancellationToken::new();
     let alertmanager = async {
         let _stops_all = stop.drop_guard_ref();
-        alertmanager::run(directory.path(), bound, stop.clone()).await
+        alertmanager::run(directory.path(), bound, sidecar_stopped.clone()).await
     };
     let sidecar = async {
-        let _stops_all = stop.drop_guard_ref();
+        let _stops_alertmanager = sidecar_stopped.drop_guard_ref();
         files::write_sidecar(directory.path(), alertmanager_address.await?, address)?;
         run_sidecar(options(directory.path())?, address, &stand_ins, &stop).await
     };
@@ -140,8 +142,6 @@ fn options(directory: &Path) -> anyhow::Result<Options> {
         fallback_after: Duration::from_secs(3),
         // Also how long a drill waits before its resolve.
         prometheus_interval: Duration::from_secs(1),
-        // The Alertmanager stops at the same time.
-        drain_deadline: Duration::from_millis(100),
         // Failures already show in the mocks' output.
         log_level: LogLevel::ERROR,
         ..Options::default()
