@@ -7,8 +7,8 @@ use tokio::time::Instant;
 
 use super::classify::Class;
 use super::trial::{self, Finding, Unrendered};
-use crate::explain::{ExplainError, Question, Sources, Zone, gather, render};
-use crate::history::{History, HistoryError};
+use crate::explain::{ExplainError, Question, Sources, gather, render};
+use crate::history::{History, HistoryError, Zone};
 use crate::model::{Fingerprint, LabelSet, Timestamp, Unreceived};
 
 /// How many of the newest differences, and how many errors, are listed.

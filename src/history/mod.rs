@@ -16,6 +16,7 @@ mod records;
 mod rules;
 mod types;
 mod write;
+mod zone;
 
 pub use error::HistoryError;
 pub use event::{HistoryEvent, PushOrigin};
@@ -50,6 +51,7 @@ pub use types::{Gap, RecordedFiring, Settings};
 pub use write::muted::mute_reason;
 pub use write::queue::Health;
 pub use write::receiver_tests::RECEIVER_TEST;
+pub(crate) use zone::Zone;
 
 #[cfg(test)]
 mod tests;

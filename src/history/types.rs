@@ -4,8 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use jiff::tz::TimeZone;
-
+use super::Zone;
 use crate::model::Timestamp;
 
 /// An alert flaps if it fires again this soon after it resolved.
@@ -100,21 +99,13 @@ impl Gap {
     }
 
     /// Returns a phrase with times in `zone`.
-    pub(crate) fn describe(&self, zone: &TimeZone) -> String {
-        let format = |at: Timestamp, format: &str| {
-            let at = jiff::Timestamp::from_millisecond(at.unix_millis()).unwrap_or_default();
-            at.to_zoned(zone.clone()).strftime(format).to_string()
-        };
-        let shown = |at: Timestamp| format(at, "%F %T %Z");
-        let period = |since: Timestamp, end: Timestamp| {
-            let is_one_day = format(since, "%F") == format(end, "%F");
-            (shown(since), if is_one_day { format(end, "%T %Z") } else { shown(end) })
-        };
+    pub(crate) fn describe(&self, zone: &Zone) -> String {
+        let period = |since, end| (zone.date_time(since), zone.time_from(end, since));
         match *self {
             Self::Removed(before) => {
                 format!(
                     "notifications before {} have expired (--history.retention.*)",
-                    shown(before)
+                    zone.date_time(before)
                 )
             }
             Self::Dropped(since, end) => {
@@ -129,7 +120,7 @@ impl Gap {
                 format!("the history has not been written yet ({why})")
             }
             Self::Queued(since, ref why) => {
-                format!("the history has nothing after {} ({why})", shown(since))
+                format!("the history has nothing after {} ({why})", zone.date_time(since))
             }
         }
     }
@@ -137,6 +128,6 @@ impl Gap {
 
 impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.describe(&TimeZone::UTC))
+        f.write_str(&self.describe(&Zone::named(None)))
     }
 }

@@ -163,9 +163,7 @@ fn start_note(request: &Request, text: &str, at: Timestamp) -> String {
     } else {
         "so the previous period is unknown"
     };
-    let at = jiff::Timestamp::from_millisecond(at.unix_millis()).unwrap_or_default();
-    let at = at.to_zoned(request.zone.clone());
-    format!("{text} {}, {effect}.", at.strftime("%Y-%m-%d %H:%M %Z"))
+    format!("{text} {}, {effect}.", request.zone.format(at, "%Y-%m-%d %H:%M %Z"))
 }
 
 fn deployment_notes(request: &Request, activity: &Activity) -> impl Iterator<Item = String> {

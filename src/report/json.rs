@@ -36,7 +36,7 @@ pub(super) fn render(
         "since": request.since.to_rfc3339_millis(),
         "until": request.until.to_rfc3339_millis(),
         "previousSince": request.previous_since().to_rfc3339_millis(),
-        "timeZone": request.zone.iana_name().unwrap_or("UTC"),
+        "timeZone": request.zone.name(),
         "notes": notes,
     });
     let sent = delivered(activity, &Pagers::All);
@@ -79,8 +79,7 @@ fn add_pages(
     for record in sent {
         let at = record.delivered_at.unwrap_or(record.at);
         let Some(period) = periods.of(at) else { continue };
-        let at = jiff::Timestamp::from_second(at.unix_seconds()).unwrap_or_default();
-        hours[usize::from(request.zone.to_datetime(at).hour().unsigned_abs())][period] += 1;
+        hours[request.zone.hour(at)][period] += 1;
         receivers.add(record.receiver.as_str(), period);
         listed.extend(record.firing.iter().map(|alert| alertname(activity, *alert)));
         listed.sort_unstable();

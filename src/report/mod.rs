@@ -11,11 +11,10 @@ mod unnotified;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use jiff::tz::TimeZone;
 use serde_json::Value;
 
 use crate::engine::Pagers;
-use crate::history::{History, HistoryError, Rules, Scope};
+use crate::history::{History, HistoryError, Rules, Scope, Zone};
 use crate::model::Timestamp;
 
 /// How many outages are read. Each move of an Alertmanager can cause one.
@@ -28,7 +27,7 @@ pub(crate) struct Request {
     /// Inclusive.
     pub(crate) until: Timestamp,
     pub(crate) scope: Scope,
-    pub(crate) zone: TimeZone,
+    pub(crate) zone: Zone,
     pub(crate) rules: Rules,
     /// `--delivery.confirm`
     pub(crate) confirms: bool,

@@ -13,7 +13,8 @@ use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
 use crate::compare::report;
 use crate::daemon::{Handle, clock};
-use crate::explain::{Sources, Zone};
+use crate::explain::Sources;
+use crate::history::Zone;
 
 const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
 

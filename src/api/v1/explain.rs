@@ -13,9 +13,9 @@ use crate::api::http::response::{self, Response};
 use crate::blocking::run_blocking;
 use crate::daemon::{Handle, clock};
 use crate::explain::{
-    ExplainError, Question, RelabelDrop, RuleEvidence, Sources, Zone, gather, render,
-    render_absence,
+    ExplainError, Question, RelabelDrop, RuleEvidence, Sources, gather, render, render_absence,
 };
+use crate::history::Zone;
 use crate::model::{MatcherMode, Matchers, Timestamp};
 
 /// How far the client's clock may be ahead of the server's.

@@ -13,8 +13,8 @@ use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
 use crate::engine::{Plan, StatusView};
-use crate::explain::{Zone, add_rule, check_receiver, gap_notes};
-use crate::history::{AlertName, Gap, History, Search, SearchEntry};
+use crate::explain::{add_rule, check_receiver, gap_notes};
+use crate::history::{AlertName, Gap, History, Search, SearchEntry, Zone};
 use crate::model::{LabelSet, MatcherMode, Timestamp};
 
 const HOUR: Duration = Duration::from_hours(1);

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use http::StatusCode;
-use jiff::tz::TimeZone;
 
 use super::error::{error_response, history_disabled, history_error, shutting_down};
 use super::params::{filter, has_peers, pagers, time};
@@ -11,7 +10,7 @@ use crate::api::http::query::{Query, SUMMARIES, run_with_permit};
 use crate::api::http::response::{self, Response};
 use crate::daemon::{Handle, clock};
 use crate::explain::check_receiver;
-use crate::history::Scope;
+use crate::history::{Scope, Zone};
 use crate::model::{MatcherMode, Matchers, Timestamp};
 use crate::report::{Request, report};
 
@@ -40,8 +39,7 @@ pub(crate) async fn get(
             return Err(error_response(StatusCode::BAD_REQUEST, why));
         }
         // The response names the zone, so a client sees if its own was unknown.
-        let zone = query.last("tz").and_then(|name| TimeZone::get(name).ok());
-        let zone = zone.unwrap_or(TimeZone::UTC);
+        let zone = Zone::named(query.last("tz"));
         let receiver = query.last("receiver").filter(|name| !name.is_empty());
         let scope = Scope {
             matchers: filter(&query, mode)?,

@@ -14,8 +14,8 @@ use crate::engine::{
     PlanDefinition, Report, ReportLevel, RequestStatus, Scheduled, StoreLimits, VirtualRun,
 };
 use crate::explain::evidence::Evidence;
-use crate::explain::{ExplainError, Question, Sources, Zone, gather, render, render_absence};
-use crate::history::{History, HistoryEvent, Rules, Settings};
+use crate::explain::{ExplainError, Question, Sources, gather, render, render_absence};
+use crate::history::{History, HistoryEvent, Rules, Settings, Zone};
 use crate::model::{
     ACKNOWLEDGEMENT, Accepted, Alert, DeliveryId, DeliveryOutcome, Destination, EscalateWhen,
     FailureReason, LabelSet, MatchType, MatcherMode, Notification, Receipt, Silence,

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
 use super::instance::{Instance, Reply, at, destination, labels};
 use crate::engine::{Engine, Event, Options, Pagers, Report, Scheduled, VirtualRun};
-use crate::history::{Scope, Search};
+use crate::history::{Scope, Search, Zone};
 use crate::model::{
     Accepted, Alert, Confirmation, ConfirmationState, ConfirmationSubject, EscalateWhen,
     ForwardOutcome, IntegrationId, LabelSet, Matchers, Notification, NotificationReason as Reason,
@@ -26,7 +25,7 @@ fn report_with(tocsin: &Instance, since: u64, change: impl FnOnce(&mut Request))
         since: at(since),
         until: tocsin.now,
         scope: Scope::default(),
-        zone: TimeZone::UTC,
+        zone: Zone::named(None),
         rules: sources.rules,
         confirms: false,
         pagers: Pagers::All,
@@ -67,7 +66,7 @@ fn hours_follow_daylight_saving_time() {
     blip(&mut tocsin, "Disk", saturday);
     blip(&mut tocsin, "Disk", saturday + 24 * HOUR);
     let report = report_with(&tocsin, saturday, |request| {
-        request.zone = TimeZone::get("Europe/Berlin").unwrap();
+        request.zone = Zone::named(Some("Europe/Berlin"));
     });
     let hours = [5, 6, 7].map(|hour| report["hours"][hour]["current"].clone());
     assert_eq!(hours, [0, 1, 1], "{report:#}");

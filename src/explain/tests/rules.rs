@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::instance::{Instance, at, question};
 use crate::daemon::{PolledRules, Rule, RuleHealth, RuleState};
-use crate::explain::{ExplainError, RuleEvidence, Zone, gather, render_absence};
+use crate::explain::{ExplainError, RuleEvidence, gather, render_absence};
+use crate::history::Zone;
 
 fn polled(rules: Vec<Rule>) -> PolledRules {
     PolledRules {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::text::{Zone, seconds, sentence, verdict_text};
+use super::text::{seconds, sentence, verdict_text};
 use crate::explain::evidence::{Absence, NotRecorded, RuleEvidence, RuleStatus};
 use crate::explain::verdict::Kind;
-use crate::history::{Dropped, Gap, RecordedFiring};
+use crate::history::{Dropped, Gap, RecordedFiring, Zone};
 use crate::model::{format_duration, format_label_set};
 
 /// A more recent read of the rules counts as the present.
@@ -94,7 +94,7 @@ fn during_downtime(firing: &RecordedFiring, downtime: &Gap, zone: &Zone) -> Vec<
     };
     vec![
         format!("The alert started firing at {started}, while tocsin was down."),
-        sentence(&zone.gap(downtime)),
+        sentence(&downtime.describe(zone)),
         course,
     ]
 }
@@ -105,7 +105,7 @@ fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone)
     let arrived = arrived.as_deref().unwrap_or("has arrived");
     let mut parts = vec![match gap {
         Some(gap) => {
-            let gap = zone.gap(gap);
+            let gap = gap.describe(zone);
             sentence(&format!("It is unknown whether an alert {selector} {arrived}: {gap}"))
         }
         None => format!("No alert {selector} {arrived}, or its history has expired."),

@@ -109,7 +109,7 @@ impl Sentences<'_> {
                 muted_now(self.evidence, mute),
                 host(url)
             ),
-            Caveat::Downtime(found) => sentence(&capitalize(&self.zone.gap(found))),
+            Caveat::Downtime(found) => sentence(&capitalize(&found.describe(self.zone))),
         }
     }
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::sentences::Sentences;
-use super::text::{Event, Zone, capitalize, event, host, list, seconds, sentence};
+use super::text::{Event, capitalize, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, Mode, distinct, receiver_of};
 use crate::explain::verdict::Cause;
-use crate::history::AlertHistory;
+use crate::history::{AlertHistory, Zone};
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
     Timestamp, UpstreamMute, format_duration, truncate_for_display,

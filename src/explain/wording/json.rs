@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use super::absence::dropped_sentence;
 use super::caveats::warning;
 use super::sentences::Sentences;
-use super::text::{Zone, add_rule, gap_notes, list, route_name, seconds, verdict_text};
+use super::text::{add_rule, gap_notes, list, route_name, seconds, verdict_text};
 use super::{confirmation, period, timeline};
 use crate::explain::evidence::{
     Evidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
 };
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
-use crate::history::{Gap, NotificationRecord, Rule};
+use crate::history::{Gap, NotificationRecord, Rule, Zone};
 use crate::model::{
     Fingerprint, LabelSet, Timestamp, format_duration, quote, truncate_for_display,
 };

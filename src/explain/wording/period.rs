@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::confirmation::why_sent;
 use super::reasons;
 use super::sentences::Sentences;
-use super::text::{Event, Zone, event, host, list, seconds, sentence};
+use super::text::{Event, event, host, list, seconds, sentence};
 use crate::explain::evidence::{Evidence, NearMiss};
 use crate::explain::verdict::Cause;
-use crate::history::{Outage, Page, RecordedFiring, one_per_page};
+use crate::history::{Outage, Page, RecordedFiring, Zone, one_per_page};
 use crate::model::{Timestamp, quote, truncate_for_display};
 
 /// How often each receiver was paged.

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::confirmation::{Upstream, muted};
-use super::text::{Zone, capitalize, host, list, seconds, sentence, subject, ui_url};
+use super::text::{capitalize, host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{Evidence, Mode, Mute};
 use crate::explain::verdict::{
     Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, Verdict,
 };
-use crate::history::NotificationRecord;
+use crate::history::{NotificationRecord, Zone};
 use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display};
 
 /// Further failures are only counted.
@@ -442,7 +442,7 @@ impl Sentences<'_> {
     fn doubt(&self, doubt: &Doubt<'_>) -> String {
         let unknown = |why: &str| sentence(&format!("The history is incomplete: {why}"));
         match doubt {
-            Doubt::Gap(gap) => unknown(&self.zone.gap(gap)),
+            Doubt::Gap(gap) => unknown(&gap.describe(self.zone)),
             Doubt::BeforeHistory => unknown("the alert was already firing when it began"),
             Doubt::ConfigNotRecorded => unknown("it lacks the configuration of that time"),
             Doubt::SkippedRecords => {

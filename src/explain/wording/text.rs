@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
 use crate::explain::verdict::{Cause, Kind, Verdict};
-use crate::history::{Gap, Rule};
+use crate::history::{Gap, Rule, Zone};
 use crate::model::{Timestamp, format_duration};
 
 /// Longer lists of names are cut off.
@@ -14,42 +13,6 @@ const MAX_NAMES: usize = 4;
 
 /// The length of a verdict's summary, which is read in ten seconds.
 const MAX_SUMMARY_WORDS: usize = 25;
-
-/// The time zone of the times in sentences.
-#[derive(Debug, Clone)]
-pub(crate) struct Zone(TimeZone);
-
-impl Zone {
-    /// Looks up an IANA name. An unknown one gives UTC, which the formatted times then show.
-    pub(crate) fn named(name: Option<&str>) -> Self {
-        Self(name.and_then(|name| TimeZone::get(name).ok()).unwrap_or(TimeZone::UTC))
-    }
-
-    pub(super) fn date_time(&self, at: Timestamp) -> String {
-        self.format(at, "%Y-%m-%d %H:%M:%S %Z")
-    }
-
-    pub(super) fn time(&self, at: Timestamp) -> String {
-        self.format(at, "%H:%M:%S %Z")
-    }
-
-    /// Formats a time, with its date unless that is the date of `now`.
-    pub(super) fn time_from(&self, at: Timestamp, now: Timestamp) -> String {
-        let is_today = self.format(at, "%F") == self.format(now, "%F");
-        if is_today { self.time(at) } else { self.date_time(at) }
-    }
-
-    pub(super) fn gap(&self, gap: &Gap) -> String {
-        gap.describe(&self.0)
-    }
-
-    fn format(&self, at: Timestamp, format: &str) -> String {
-        match jiff::Timestamp::from_millisecond(at.unix_millis()) {
-            Ok(at) => at.to_zoned(self.0.clone()).strftime(format).to_string(),
-            Err(_) => at.to_rfc3339_millis(),
-        }
-    }
-}
 
 /// Returns the headline of a verdict.
 fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
@@ -126,7 +89,7 @@ pub(super) fn sentence(text: &str) -> String {
 pub(crate) fn gap_notes<'a>(gaps: impl Iterator<Item = &'a Gap>, zone: &Zone) -> Vec<String> {
     let mut gaps: Vec<&Gap> = gaps.collect();
     gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
-    gaps.into_iter().map(|gap| sentence(&capitalize(&zone.gap(gap)))).collect()
+    gaps.into_iter().map(|gap| sentence(&capitalize(&gap.describe(zone)))).collect()
 }
 
 /// An item of the timeline, with its time.

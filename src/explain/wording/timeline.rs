@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::text::{Event, Zone, add_rule, capitalize, event, host, list, seconds};
+use super::text::{Event, add_rule, capitalize, event, host, list, seconds};
 use super::{confirmation, period, reasons};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{Evidence, Mode, Routing};
 use crate::history::{
     AlertContent, ForwardRecord, NotificationOutcome, NotificationRecord, Origin, RecordedFiring,
-    describe_attempts,
+    Zone, describe_attempts,
 };
 use crate::model::{EscalateWhen, Escalation, Outcome, Silence, Suppression, Timestamp, quote};
 
