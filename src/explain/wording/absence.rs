@@ -12,6 +12,7 @@ use crate::model::{format_duration, format_label_set};
 
 /// A more recent read of the rules counts as the present.
 const MAX_RULE_AGE: Duration = Duration::from_secs(10);
+const SENT_DIRECTLY: &str = "Prometheus may have sent it to an Alertmanager directly.";
 
 /// `rule` is `None` unless Prometheus was asked about it.
 pub(crate) fn render_absence(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Value {
@@ -40,7 +41,7 @@ fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec
         Absence::Dropped { dropped, fired_until, has_alertmanagers } => {
             let mut parts = vec![dropped_sentence(dropped, zone)];
             if *has_alertmanagers && dropped.status.is_some() {
-                parts.push("Prometheus may have sent it to an Alertmanager directly.".to_owned());
+                parts.push(SENT_DIRECTLY.to_owned());
             }
             if let Some(end) = fired_until {
                 let end = zone.date_time(*end);
@@ -60,7 +61,7 @@ fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec
         Absence::DuringDowntime { firing, downtime, has_alertmanagers } => {
             let mut parts = during_downtime(firing, downtime, zone);
             if *has_alertmanagers {
-                parts.push("Prometheus may have sent it to an Alertmanager directly.".to_owned());
+                parts.push(SENT_DIRECTLY.to_owned());
             }
             parts
         }
