@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
+use super::instance::{
+    Instance, Reply, assert_verdict, at, destination, question, rendered, timeline,
+};
 use crate::engine::{
     ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, Report, Spared,
     VirtualRun as _, alert_hash,
@@ -728,4 +730,17 @@ fn a_second_page_in_an_outage_has_its_reason() {
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
     assert!(text.contains("notified by the fallback at 12:"), "{text}");
     assert!(text.contains("The fallback pages again because"), "{text}");
+}
+
+#[test]
+fn a_second_page_that_was_retried_has_its_attempts() {
+    let (mut tocsin, alert) = fallback();
+    tocsin.replies.insert(("pager", 0), Reply::Unavailable);
+    tocsin.run_until(at(40));
+    notify(&mut tocsin, &alert, "oncall", 30);
+    tocsin.run_until(at(700));
+    tocsin.replies.clear();
+    tocsin.run_until(at(1000));
+    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
+    assert!(text.contains(" UTC after ") && text.contains(" attempts."), "{text}");
 }

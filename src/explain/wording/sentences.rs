@@ -18,7 +18,7 @@ const MAX_DELAYS: usize = 4;
 /// The fallback may notify of an overdue alert before the history receives that state.
 const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
 const PAGED_AGAIN: &str =
-    "The fallback pages again because an Alertmanager that is cut off closes its incident.";
+    "The fallback pages again because an Alertmanager that is cut off may close its incident.";
 
 pub(super) struct Sentences<'a> {
     pub(super) evidence: &'a Evidence,
@@ -132,8 +132,11 @@ impl Sentences<'_> {
         let logged = self.evidence.confirmations.notified.last();
         if logged.is_some_and(|(_, at)| *at < first.at) {
             let why = Vec::from_iter(why.map(|why| format!("Later, {why}")));
-            let again = Vec::from_iter(self.is_second_page(first).then(|| PAGED_AGAIN.to_owned()));
-            [others, why, own, again].concat()
+            let mut parts = [others, why, own].concat();
+            if self.is_second_page(first) {
+                parts.push(PAGED_AGAIN.to_owned());
+            }
+            parts
         } else {
             let why = Vec::from_iter(why.map(|why| capitalize(&why)));
             [why, own, others].concat()
@@ -383,17 +386,17 @@ impl Sentences<'_> {
             None => "",
         };
         // The time since the alert began is not the delay of a second page.
-        let when = if self.is_second_page(first) {
-            format!("at {}", self.time(first.at))
+        let (when, conjunction) = if self.is_second_page(first) {
+            (format!("at {}", self.time(first.at)), "after")
         } else {
-            format!("after {}", seconds(first.at.since(self.evidence.began)))
+            (format!("after {}", seconds(first.at.since(self.evidence.began))), "and")
         };
         let records = self.evidence.while_firing().filter(|record| {
             record.has_same_target(first) && record.at <= first.at && !record.omitted
         });
         let attempts =
             attempts(Attempts::of(self.evidence, records)).filter(|_| !first.is_by_peer());
-        let attempts = attempts.map(|attempts| format!(" and {attempts}")).unwrap_or_default();
+        let attempts = attempts.map(|text| format!(" {conjunction} {text}")).unwrap_or_default();
         format!("{by} {when}{attempts}")
     }
 
