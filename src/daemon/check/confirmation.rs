@@ -21,12 +21,14 @@ const LONG_DEADLINE: Duration = Duration::from_mins(15);
 /// A lone Alertmanager keeps restarting if it has started this often within the window.
 const MAX_STARTUPS: usize = 3;
 const STARTUP_WINDOW: Duration = Duration::from_hours(1);
+/// The key of the gaps that belong to no single Alertmanager.
+const ALERTS: &str = "alerts";
 
 /// What is remembered from one check to the next.
 #[derive(Debug, Default)]
 pub(super) struct Confirmation {
     has_passed: bool,
-    /// When each gap in the evidence was first seen, by push URL or by what it affects.
+    /// When each gap that fails the link was first seen, by [`Gap::key`].
     gap_since: BTreeMap<String, Timestamp>,
     /// The recent startups of each Alertmanager that has no replica, by push URL.
     startups: BTreeMap<Arc<str>, BTreeSet<Timestamp>>,
@@ -34,8 +36,15 @@ pub(super) struct Confirmation {
 
 /// A reason why alerts cannot be confirmed at present.
 struct Gap {
+    /// The push URL, or [`ALERTS`]. It omits the reason, which may differ at each read.
     key: String,
     finding: Finding,
+}
+
+impl Gap {
+    fn fails(&self) -> bool {
+        self.finding.status > LinkStatus::Warning
+    }
 }
 
 impl Confirmation {
@@ -82,15 +91,20 @@ impl Confirmation {
     /// Logs are read periodically. So once the link has passed, an Alertmanager that is new, has
     /// restarted or has reloaded gets time for the next reads.
     fn after_grace(&mut self, gaps: Vec<Gap>, grace: Duration, now: Timestamp) -> Vec<Finding> {
-        let old = std::mem::take(&mut self.gap_since);
+        // Otherwise two gaps that alternate would renew each other's grace.
+        if !gaps.iter().any(Gap::fails) {
+            self.gap_since.clear();
+        }
         let mut findings = Vec::new();
-        for Gap { key, mut finding } in gaps {
-            let since = old.get(&key).copied().unwrap_or(now).min(now);
-            self.gap_since.insert(key, since);
-            if self.has_passed && now.since(since) < grace && finding.status > LinkStatus::Warning {
-                finding = Finding::warning(finding.message, "");
+        for mut gap in gaps {
+            if gap.fails() {
+                let since = self.gap_since.entry(gap.key).or_insert(now);
+                *since = now.min(*since);
+                if self.has_passed && now.since(*since) < grace {
+                    gap.finding = Finding::warning(gap.finding.message, "");
+                }
             }
-            findings.push(finding);
+            findings.push(gap.finding);
         }
         findings
     }
@@ -164,9 +178,7 @@ fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
         } else {
             Finding::warning(message, "")
         };
-        // The reason may differ at each read, and must not restart the grace.
-        let key = if affects_a_page { "pages" } else { "other alerts" };
-        gaps.push(Gap { key: key.to_owned(), finding });
+        gaps.push(Gap { key: ALERTS.to_owned(), finding });
     }
     gaps
 }
@@ -249,5 +261,41 @@ impl WatchedRoutes<'_> {
             ),
             "Shorten its group_interval and group_wait, or --delivery.fallback-after.",
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use LinkStatus::{Failed, Warning};
+
+    /// Runs a check every 20s, each with one gap, and returns the gaps' statuses. The grace is 30s.
+    fn statuses(checks: &[(&str, LinkStatus)]) -> Vec<LinkStatus> {
+        let mut link = Confirmation { has_passed: true, ..Confirmation::default() };
+        let mut now = Timestamp::ZERO;
+        let mut statuses = Vec::new();
+        for (key, status) in checks {
+            now = now + Duration::from_secs(20);
+            let mut finding = Finding::failed(format!("an error at {now}"), "");
+            finding.status = *status;
+            let gaps = vec![Gap { key: (*key).to_owned(), finding }];
+            statuses.push(link.after_grace(gaps, Duration::from_secs(30), now)[0].status);
+        }
+        statuses
+    }
+
+    #[test]
+    fn a_gap_fails_after_its_grace_even_if_it_alternates_with_another() {
+        let (log, alerts) = (("http://am", Failed), (ALERTS, Failed));
+        assert_eq!(statuses(&[log, log, log]), [Warning, Warning, Failed]);
+        assert_eq!(statuses(&[log, alerts, log, alerts]), [Warning, Warning, Failed, Failed]);
+    }
+
+    #[test]
+    fn each_restart_has_its_own_grace() {
+        let (first, second) = (("http://am-1", Failed), ("http://am-2", Failed));
+        assert_eq!(statuses(&[first, first, second, second]), [Warning; 4]);
+        let passes = (ALERTS, Warning);
+        assert_eq!(statuses(&[first, passes, first, passes, (ALERTS, Failed)]), [Warning; 5]);
     }
 }
