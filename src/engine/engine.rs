@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::action::Action;
-use super::confirm::acceptances::Acceptances;
 use super::dispatch::local_delivery::LocalDelivery;
-use super::fallback::stranding::Followed;
 use super::mute::budget::WorkBudget;
+use super::protection::confirm::acceptances::Acceptances;
+use super::protection::fallback::stranding::Followed;
 use super::report::{Report, ReportLevel};
 use super::stopwatch::Stopwatch;
 use super::store::alertname_limit::AlertnameLimit;

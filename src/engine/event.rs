@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::cluster::Cluster;
-use super::fallback::evidence::EvidenceChanges;
-use super::fallback::overdue::OverdueChanges;
 use super::mute::silence::{SilenceChange, SilenceError};
+use super::protection::fallback::evidence::EvidenceChanges;
+use super::protection::fallback::overdue::OverdueChanges;
 use super::routing::plan::Plan;
 use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::model::{

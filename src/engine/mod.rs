@@ -12,7 +12,6 @@
 
 mod action;
 mod cluster;
-mod confirm;
 mod counts;
 mod decision;
 mod dispatch;
@@ -20,15 +19,14 @@ mod dispatch;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
 mod event;
-mod fallback;
 mod forwarding;
 mod handle;
 mod intake;
 mod invariants;
 mod mute;
-mod pagers;
 mod persist;
 mod poll;
+mod protection;
 mod report;
 mod routing;
 mod stopwatch;
@@ -38,7 +36,6 @@ mod virtual_run;
 
 pub use action::{Action, Notice};
 pub use cluster::Cluster;
-pub use confirm::*;
 pub use counts::{FailureStreak, IntegrationCounts, LastFailure, PipelineCounts};
 pub use decision::{DecisionReason, FiringDecision};
 pub use dispatch::batch::sort_alerts;
@@ -48,16 +45,17 @@ pub use dispatch::marker::AlertState;
 pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
 pub use event::{DeliveryEvent, Event, Handled, LateResend};
-pub use fallback::policy::probe_interval;
-pub use fallback::spared::Spared;
 pub use mute::budget::WorkBudget;
 pub use mute::inhibit::Target;
 pub use mute::silence::SilenceError;
 pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
-pub use pagers::flags::{Pagers, PagingFlags};
-pub use pagers::paging::{NoPage, Pages, Paging};
 pub use persist::codec::DecodeError;
 pub use persist::loader::Loader;
+pub use protection::confirm::*;
+pub use protection::fallback::policy::probe_interval;
+pub use protection::fallback::spared::Spared;
+pub use protection::pagers::flags::{Pagers, PagingFlags};
+pub use protection::pagers::paging::{NoPage, Pages, Paging};
 pub use report::{
     GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, Report, ReportLevel,
     RequestStatus,

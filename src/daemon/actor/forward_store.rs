@@ -9,8 +9,8 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::mailbox::EngineHandle;
+use crate::daemon::protection::alertmanagers::Upstream;
 use crate::daemon::storage::known_targets;
-use crate::daemon::upstream::Upstream;
 use crate::engine::Event;
 use crate::forward::{BoxFuture, KnownTargets, Store};
 use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, PendingAlerts, Timestamp};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::Handle;
-use crate::daemon::upstream::UpstreamStatus;
+use crate::daemon::protection::alertmanagers::UpstreamStatus;
 use crate::engine::DeliveryRole;
 use crate::model::{LabelSet, Silence};
 

@@ -11,7 +11,7 @@ use super::template_files::load_templates;
 use super::warnings;
 use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, TocsinFile, Warning};
 use crate::daemon::options::DeliveryMode;
-use crate::daemon::prometheus::{is_implied, unproven_entry};
+use crate::daemon::protection::prometheus::{is_implied, unproven_entry};
 use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
 use crate::engine::{self, EntryDefinition, Plan, PlanDefinition};

@@ -14,9 +14,10 @@ use super::intake_rules::{self, IntakeRules};
 use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
 use crate::daemon::actor::forward_store::ForwardStore;
 use crate::daemon::actor::mailbox::EngineHandle;
-use crate::daemon::prometheus::implied_config;
-use crate::daemon::upstream::Upstream;
-use crate::daemon::{Options, clock, confirm};
+use crate::daemon::protection::alertmanagers::Upstream;
+use crate::daemon::protection::alertmanagers::logs;
+use crate::daemon::protection::prometheus::implied_config;
+use crate::daemon::{Options, clock};
 use crate::discovery::{self, DiscoverySet, TargetSets};
 use crate::forward::{self, HttpPost, Post, SetConfig, alertmanagers_from_group, is_own};
 use crate::model::LabelSet;
@@ -65,7 +66,7 @@ impl Wiring {
                 Ok(Box::new(|| {}))
             });
         }
-        confirm::subscribe(&mut coordinator, options);
+        logs::subscribe(&mut coordinator, options);
         let id: Arc<str> = Arc::from(uuid::Uuid::new_v4().to_string());
         let rules = intake_rules::subscribe(
             &mut coordinator,

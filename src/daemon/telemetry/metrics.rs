@@ -7,7 +7,7 @@ use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Regist
 use super::log_queue;
 use super::stats::EngineStats;
 use crate::config::ReloadStatus;
-use crate::daemon::heartbeat::monitor::States;
+use crate::daemon::expected_alerts::monitor::States;
 use crate::daemon::storage::unreadable::UnreadableFiles;
 use crate::engine::SilentRuleEngine;
 use crate::history::Health;

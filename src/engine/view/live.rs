@@ -12,9 +12,9 @@ use super::live_alert::LiveAlert;
 use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
-use crate::engine::fallback::spared::Spared;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
+use crate::engine::protection::fallback::spared::Spared;
 use crate::engine::store::disagreements::Disagreement;
 use crate::model::{Alert, AlertId, Change, Silence, Timestamp};
 

@@ -19,14 +19,14 @@ use tokio::time::Instant;
 use super::mailbox::{Command, Mailbox, PushResult, ReadState};
 use super::stepped_clock::SteppedClock;
 use crate::daemon::cluster::Broadcaster;
-use crate::daemon::heartbeat::monitor::{Monitor, States};
+use crate::daemon::expected_alerts::monitor::{Monitor, States};
+use crate::daemon::protection::alertmanagers::Upstream;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::reload::intake_rules::IntakeRules;
 use crate::daemon::storage::state_files::SharedState;
 use crate::daemon::telemetry::debug_log;
 use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
-use crate::daemon::upstream::Upstream;
 use crate::engine::{
     Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, Report, ReportLevel,
     SilentRuleEngine,

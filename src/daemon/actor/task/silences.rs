@@ -7,8 +7,8 @@ use smol_str::SmolStr;
 
 use super::EngineTask;
 use crate::daemon::actor::mailbox::SilenceResult;
+use crate::daemon::protection::alertmanagers::{self};
 use crate::daemon::telemetry::notices;
-use crate::daemon::upstream::{self};
 use crate::engine::{DeliveryEvent, Event, SilenceError};
 use crate::model::{Silence, SilenceState, Timestamp};
 
@@ -31,8 +31,11 @@ impl EngineTask {
         // An edit creates a new silence, because the old one may expire upstream before the
         // handover.
         silence.id = SmolStr::default();
-        let new_id =
-            if silence.is_acknowledgement() { random_id() } else { upstream::new_silence_id() };
+        let new_id = if silence.is_acknowledgement() {
+            random_id()
+        } else {
+            alertmanagers::new_silence_id()
+        };
         let mut result = self.change_silence(now, Event::SilenceSet { silence, new_id }, message);
         let Ok(id) = &result.id else { return result };
         self.deps.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
@@ -40,7 +43,7 @@ impl EngineTask {
             result.position = self.change_silence(now, event, message).position.or(result.position);
         }
         if let Some(old) = old.filter(|old| old.state_at(now) != SilenceState::Expired) {
-            let silence = Box::new(upstream::superseded(&old, now));
+            let silence = Box::new(alertmanagers::superseded(&old, now));
             let expires_at = now
                 + self
                     .deps
@@ -74,7 +77,7 @@ impl EngineTask {
 
     /// The IDs of the unexpired copies of a silence that this tocsin has handed over.
     fn copies(&self, id: &str, now: Timestamp) -> Vec<SmolStr> {
-        if !upstream::is_handover_id(id) {
+        if !alertmanagers::is_handover_id(id) {
             return Vec::new();
         }
         let is_copy = |silence: &Silence| {

@@ -12,7 +12,7 @@ use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::nflog::Nflog;
-use crate::engine::fallback::coverage::Coverage;
+use crate::engine::protection::fallback::coverage::Coverage;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::{Alert, LogEntry, Timestamp};
 

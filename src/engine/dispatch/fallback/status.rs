@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::engine::dispatch::local_delivery::LocalDelivery;
-use crate::engine::pagers::reports_missed_pages;
+use crate::engine::protection::pagers::reports_missed_pages;
 use crate::model::AlertId;
 
 /// Whether tocsin itself sends notifications.

@@ -6,9 +6,11 @@ use serde_json::json;
 
 use super::values::{self, at};
 use crate::engine::Spared;
-use crate::engine::fallback::evidence::{Ends, Evidence, EvidenceChanges, Mark, Pauses};
-use crate::engine::fallback::spared::SparedAlerts;
-use crate::engine::pagers::copies::{ConfigCopy, Copies};
+use crate::engine::protection::fallback::evidence::{
+    Ends, Evidence, EvidenceChanges, Mark, Pauses,
+};
+use crate::engine::protection::fallback::spared::SparedAlerts;
+use crate::engine::protection::pagers::copies::{ConfigCopy, Copies};
 use crate::model::AlertId;
 
 fn pauses() -> Pauses {

@@ -1,0 +1,60 @@
+//! `--delivery.confirm`: reads the Alertmanagers' notification logs, and passes them to the engine's
+//! [`Confirmer`](crate::engine::Confirmer), which decides.
+//!
+//! It has its own task, and decodes and decides on blocking threads. Forwarding never waits for it.
+
+mod failed_requests;
+mod listing;
+mod metrics;
+mod port;
+mod source;
+mod status;
+mod summary;
+mod task;
+
+use std::sync::Arc;
+
+pub use self::status::DeliveryStatus;
+pub(crate) use self::summary::Summary;
+pub(crate) use self::task::ConfirmTask;
+use crate::config::{Config, Coordinator};
+use crate::daemon::Options;
+use crate::engine::UnknownReason;
+
+/// Rejects flags that cannot work with the configuration.
+pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
+    let is_enabled = options.confirm;
+    let pagers_flag = options.paging_flags().pagers.flag();
+    let is_followed = options.pagers.is_some();
+    let has_must_page = !options.must_page.is_empty();
+    coordinator.subscribe(move |config: &Arc<Config>| {
+        if let Some(flag) = pagers_flag
+            && !is_enabled
+        {
+            return Err(format!("{flag} needs --delivery.confirm").into());
+        }
+        if has_must_page && !is_enabled {
+            return Err("--delivery.must-page needs --delivery.confirm".into());
+        }
+        if is_enabled && config.prometheus.is_none() {
+            let flag = if is_followed { "--delivery.pagers" } else { "--delivery.confirm" };
+            return Err(format!(
+                "{flag} has no Alertmanager to read: pass a prometheus.yml with --config.file, set \
+                 --prometheus.url, or remove the flag"
+            )
+            .into());
+        }
+        Ok(Box::new(|| {}))
+    });
+}
+
+/// Runs `work` on a blocking thread. Fails if it panics.
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, UnknownReason> {
+    tokio::task::spawn_blocking(work).await.map_err(internal_error)
+}
+
+fn internal_error(error: tokio::task::JoinError) -> UnknownReason {
+    UnknownReason::new(format!("internal error ({error})"), "please report it")
+}

@@ -1,0 +1,97 @@
+//! Everything that tocsin requests from Alertmanagers besides forwarding alerts: copying their
+//! silences, handing over silences edited during a fallback, and asking what mutes an alert.
+
+mod alert_status;
+mod client;
+mod edit_log;
+mod handover;
+pub(in crate::daemon) mod logs;
+mod plan;
+mod poll;
+mod rounds;
+mod silenced;
+mod targets;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::watch;
+
+pub use self::alert_status::UpstreamStatus;
+use self::client::Clients;
+pub(crate) use self::client::{Client, MAX_RESPONSE_BYTES};
+use self::edit_log::EditLog;
+pub(crate) use self::plan::{is_handover_id, new_silence_id, superseded};
+use self::rounds::RoundRequests;
+use self::silenced::SilencedCache;
+pub use self::silenced::UpstreamSilences;
+use crate::config::Coordinator;
+use crate::daemon::Options;
+use crate::daemon::actor::mailbox::EngineHandle;
+use crate::model::{Destination, printable_line};
+
+/// How many failed handovers readiness names.
+const MAX_HANDOVER_WARNINGS: usize = 20;
+
+/// The Alertmanagers' silence and alert APIs, shared by the daemon's tasks.
+#[derive(Debug)]
+pub(crate) struct Upstream {
+    engine: EngineHandle,
+    clients: watch::Receiver<Arc<Clients>>,
+    /// This tocsin's ID in `Tocsin-Path`.
+    id: Arc<str>,
+    pub(crate) edits: EditLog,
+    /// Why the last poll of an Alertmanager failed, by push URL.
+    poll_errors: Mutex<BTreeMap<Arc<str>, String>>,
+    /// What the last handover to an Alertmanager left undone, by push URL.
+    handover_errors: Mutex<BTreeMap<Arc<str>, Vec<String>>>,
+    silenced: SilencedCache,
+    pub(crate) rounds: RoundRequests,
+}
+
+impl Upstream {
+    /// Subscribes to the configuration. Sends no request and reads no file.
+    pub(crate) fn new(
+        options: &Options,
+        engine: EngineHandle,
+        id: Arc<str>,
+        coordinator: &mut Coordinator,
+    ) -> Self {
+        let clients = client::subscribe(coordinator);
+        let edits = EditLog::new(&options.storage_path);
+        Self {
+            engine,
+            clients,
+            id,
+            edits,
+            poll_errors: Mutex::default(),
+            handover_errors: Mutex::default(),
+            silenced: SilencedCache::default(),
+            rounds: RoundRequests::default(),
+        }
+    }
+
+    /// Returns `None` if a reload has just removed the Alertmanager's entry.
+    pub(crate) fn client(&self, destination: &Destination) -> Option<Client> {
+        self.clients.borrow().get(destination, &self.id)
+    }
+
+    fn poll_errors(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, String>> {
+        self.poll_errors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn handover_errors(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, Vec<String>>> {
+        self.handover_errors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The lines of `/-/ready?verbose` about silences that cannot be read or handed over.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let describe =
+            |(url, error)| format!("cannot be read from {url} ({error}); the last copy applies");
+        let mut lines: Vec<String> = self.poll_errors().iter().map(describe).collect();
+        let errors = self.handover_errors();
+        let failed = errors.values().flatten().take(MAX_HANDOVER_WARNINGS);
+        lines.extend(failed.map(|line| printable_line(line)));
+        lines
+    }
+}

@@ -1,0 +1,187 @@
+//! Takes each alerting rule through the Alertmanagers' routes and the fallback's.
+
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
+
+use super::fate::{Fate, Judge, RuleJudge};
+use super::routes::Class;
+use crate::config::Config;
+use crate::daemon::protection::prometheus::{Rule, RuleLabels};
+use crate::engine::{Pages, Paging};
+use crate::model::{LabelSet, Matchers};
+
+/// How the names of the rules that tocsin ships begin.
+const OWN_RULES: &str = "Tocsin";
+const CHAT: [&str; 8] =
+    ["slack", "discord", "msteams", "msteamsv2", "mattermost", "rocketchat", "webex", "hipchat"];
+
+/// The result for all rules. Sets hold rule names unless noted.
+#[derive(Debug, Default)]
+pub(super) struct Audit {
+    pub(super) rules: usize,
+    /// How many rules page.
+    pub(super) paging: usize,
+    pub(super) undetermined: usize,
+    pub(super) unprotected: BTreeSet<String>,
+    /// Undetermined, and unprotected unless a series or a template adds a label.
+    pub(super) doubtful: BTreeSet<String>,
+    pub(super) timed: BTreeSet<String>,
+    /// Rules that must page, as in `DiskFull only to chat (slack)`.
+    pub(super) misrouted: BTreeSet<String>,
+    /// Rules that page and cannot be evaluated, each with Prometheus's error.
+    pub(super) failing: BTreeSet<(String, String)>,
+    /// They must page as written, but Prometheus's relabeling drops them.
+    pub(super) dropped: BTreeSet<String>,
+    /// They would have to page if their label values were in lower case.
+    pub(super) miscased: BTreeSet<String>,
+    /// The chat receivers of the rules that must page.
+    pub(super) chats: BTreeSet<String>,
+    /// The IDs of the Alertmanagers' routes that the rules that must page take.
+    pub(super) required_routes: HashSet<Arc<str>>,
+    pub(super) users: UserRules,
+}
+
+/// What the rules other than tocsin's own show. Only they are evidence that the setup is right.
+#[derive(Debug, Default)]
+pub(super) struct UserRules {
+    pub(super) protected: usize,
+    /// How many of the protected ones Prometheus can evaluate.
+    pub(super) working: usize,
+    /// The undetermined ones, as in `DiskFull (its severity is a template)`.
+    pub(super) undetermined: BTreeSet<String>,
+    pub(super) must_page: usize,
+    /// How many of those that must page may reach a pager.
+    pub(super) routed: usize,
+    /// The best match for each `--delivery.must-page`.
+    pub(super) selected: Vec<Selected>,
+}
+
+/// Whether a selector matches a rule, from worst to best.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Selected {
+    Never,
+    /// Only if a series has the label.
+    BySeries,
+    ByTemplate,
+    AsWritten,
+}
+
+impl Audit {
+    /// `relabels` tells whether tocsin applies the `config`'s `prometheus.yml` to pushed alerts.
+    pub(super) fn new(judge: Judge<'_>, rules: &[Rule], config: &Config, relabels: bool) -> Self {
+        let rule_judge = RuleJudge::new(judge, entry_inputs(config));
+        let mut audit = Self { rules: rules.len(), ..Self::default() };
+        audit.users.selected = vec![Selected::Never; judge.paging.flags().must_page.len()];
+        for rule in rules {
+            let stored = match (rule.labels.clone(), &config.prometheus) {
+                (Some(sent), Some(file)) if relabels => sent.relabel(file),
+                (sent, _) => sent,
+            };
+            if let Some(labels) = stored {
+                audit.add(judge, &rule_judge, rule, &labels);
+            } else if rule.labels.is_none() && judge.paging.must_page(&rule.written) {
+                audit.dropped.insert(rule.name.clone());
+            }
+        }
+        audit
+    }
+
+    fn add(&mut self, judge: Judge<'_>, rules: &RuleJudge<'_>, rule: &Rule, labels: &RuleLabels) {
+        let (name, known) = (&rule.name, &labels.known);
+        let fate = judge.fate(known);
+        let spread = rules.spread(known);
+        let is_determined = rules.is_determined(known, fate, &spread);
+        let pages = matches!(fate, Fate::Protected | Fate::Timed | Fate::Unprotected);
+        if !is_determined {
+            self.undetermined += 1;
+        } else if pages {
+            self.paging += 1;
+        }
+        let must_page = judge.paging.must_page(known);
+        match fate {
+            Fate::Unprotected if is_determined => self.unprotected.extend([name.clone()]),
+            Fate::Unprotected => self.doubtful.extend([name.clone()]),
+            // Each `--delivery.must-page` has its own warning.
+            Fate::Timed if !must_page => self.timed.extend([name.clone()]),
+            _ => {}
+        }
+        let error = rule.repeated_error();
+        if pages && let Some(error) = error {
+            self.failing.insert((name.clone(), error.to_owned()));
+        }
+        if must_page {
+            self.add_must_page(judge, name, known, spread.may_reach_pager);
+        } else if judge.paging.must_page(&lower_case(known)) {
+            self.miscased.insert(name.clone());
+        }
+        if name.starts_with(OWN_RULES) {
+            return;
+        }
+        if matches!(fate, Fate::Protected | Fate::Timed) {
+            self.users.protected += 1;
+            self.users.working += usize::from(error.is_none());
+        }
+        if !is_determined {
+            self.users.undetermined.insert(match labels.templated.first() {
+                Some(label) => format!("{name} (its {label} is a template)"),
+                None => name.clone(),
+            });
+        }
+        self.users.must_page += usize::from(must_page);
+        self.users.routed += usize::from(must_page && spread.may_reach_pager);
+        for (best, selector) in self.users.selected.iter_mut().zip(&judge.paging.flags().must_page)
+        {
+            *best = selects(selector, labels).max(*best);
+        }
+    }
+
+    fn add_must_page(&mut self, judge: Judge<'_>, name: &str, known: &LabelSet, is_routed: bool) {
+        let paging = judge.paging;
+        if !is_routed && paging.of(known) == Pages::Misrouted {
+            let receivers = Vec::from_iter(paging.receivers(known)).join(" and ");
+            self.misrouted.insert(format!("{name} only to {receivers}"));
+        }
+        for entry in paging.entries() {
+            let Some(received) = entry.receives(known) else { continue };
+            for plan in entry.plans() {
+                for index in plan.routes.matching(&received) {
+                    self.required_routes
+                        .extend(plan.routes.get(index).map(|it| Arc::clone(&it.id)));
+                    let chats = plan.integrations_of(index).filter(|id| CHAT.contains(&&*id.kind));
+                    self.chats.extend(chats.map(|id| format!("{} ({})", id.receiver, id.kind)));
+                }
+            }
+        }
+    }
+}
+
+fn selects(selector: &Matchers, labels: &RuleLabels) -> Selected {
+    let is_exempt = Paging::is_exempt(&labels.known);
+    if is_exempt || Class::of(&labels.known).matches(selector) == Some(false) {
+        Selected::Never
+    } else if selector.matches(&labels.known) {
+        Selected::AsWritten
+    } else if selector.iter().any(|matcher| labels.templated.contains(matcher.name())) {
+        Selected::ByTemplate
+    } else {
+        Selected::BySeries
+    }
+}
+
+fn lower_case(labels: &LabelSet) -> LabelSet {
+    labels.iter().map(|(name, value)| (name, value.to_lowercase())).collect()
+}
+
+/// The labels that the `alert_relabel_configs` of the entries read and do not write first.
+fn entry_inputs(config: &Config) -> BTreeSet<&str> {
+    let mut inputs = BTreeSet::new();
+    for entry in config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers) {
+        let mut written = BTreeSet::new();
+        for rule in entry.alert_relabel_configs.configured().0 {
+            let sources = rule.source_labels.iter().flatten().map(|name| name.as_str());
+            inputs.extend(sources.filter(|name| !written.contains(name)));
+            written.insert(rule.target_label.as_str());
+        }
+    }
+    inputs
+}

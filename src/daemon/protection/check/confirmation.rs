@@ -1,0 +1,301 @@
+//! The Confirmation link: whether tocsin would notice, and soon, that a pager has not delivered.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::facts::Facts;
+use super::fate::is_timed;
+use super::routes::describe;
+use super::verdict::{Finding, LinkStatus, list};
+use crate::daemon::Options;
+use crate::daemon::protection::alertmanagers::logs::Summary;
+use crate::engine::{Pagers, Paging, Plan, flush_within};
+use crate::model::{
+    self, ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, format_duration,
+};
+
+/// Added to two confirmation intervals: the time until a restarted Alertmanager is probed.
+const READ_GRACE: Duration = Duration::from_secs(10);
+const LONG_DEADLINE: Duration = Duration::from_mins(15);
+/// A lone Alertmanager keeps restarting if it has started this often within the window.
+const MAX_STARTUPS: usize = 3;
+const STARTUP_WINDOW: Duration = Duration::from_hours(1);
+/// The key of the gaps that belong to no single Alertmanager.
+const ALERTS: &str = "alerts";
+
+/// What is remembered from one check to the next.
+#[derive(Debug, Default)]
+pub(super) struct Confirmation {
+    has_passed: bool,
+    /// When each gap that fails the link was first seen, by [`Gap::key`].
+    gap_since: BTreeMap<String, Timestamp>,
+    /// The recent startups of each Alertmanager that has no replica, by push URL.
+    startups: BTreeMap<Arc<str>, BTreeSet<Timestamp>>,
+}
+
+/// A reason why alerts cannot be confirmed at present.
+struct Gap {
+    /// The push URL, or [`ALERTS`]. It omits the reason, which may differ at each read.
+    key: String,
+    finding: Finding,
+}
+
+impl Gap {
+    fn fails(&self) -> bool {
+        self.finding.status > LinkStatus::Warning
+    }
+}
+
+impl Confirmation {
+    /// `required_routes` has the IDs of the routes that must-page rules take.
+    pub(super) fn findings(
+        &mut self,
+        facts: &Facts,
+        options: &Options,
+        required_routes: &HashSet<Arc<str>>,
+    ) -> Vec<Finding> {
+        let Some(summary) = &facts.confirmation else {
+            let message =
+                "off, so tocsin does not notice an alert that Alertmanager fails to deliver";
+            return vec![Finding::failed(message, "Set --delivery.confirm.")];
+        };
+        let routes = WatchedRoutes { paging: &facts.paging, required: required_routes };
+        let mut findings = Vec::from_iter(unmatched_flag(&facts.paging));
+        findings.extend(routes.unconfirmable(summary));
+
+        let mut gaps = unread_logs(&facts.up, summary);
+        let (up, read) = (facts.up.len(), facts.up.len() - gaps.len());
+        self.has_passed |= up > 0 && read == up;
+        gaps.extend(unknown_alerts(summary, &facts.paging));
+        findings.extend(self.after_grace(
+            gaps,
+            options.confirm_interval * 2 + READ_GRACE,
+            facts.now,
+        ));
+
+        if let overdue @ 1.. = summary.counts.overdue {
+            let message = format!("Alertmanager has not paged for {overdue} of the firing alerts");
+            findings.push(Finding::warning(message, "See `tocsin history --failed`."));
+        }
+        findings.extend(routes.slow(options.fallback_after));
+        findings.extend(self.restarting(summary, facts.now));
+        if up == 0 {
+            findings.push(Finding::unknown("no Alertmanager is up", ""));
+        } else if read > 0 {
+            findings.push(Finding::ok(format!("{read} of {up} notification logs are readable")));
+        }
+        findings
+    }
+
+    /// Logs are read periodically. So once the link has passed, an Alertmanager that is new, has
+    /// restarted or has reloaded gets time for the next reads.
+    fn after_grace(&mut self, gaps: Vec<Gap>, grace: Duration, now: Timestamp) -> Vec<Finding> {
+        // Otherwise two gaps that alternate would renew each other's grace.
+        if !gaps.iter().any(Gap::fails) {
+            self.gap_since.clear();
+        }
+        let mut findings = Vec::new();
+        for mut gap in gaps {
+            if gap.fails() {
+                let since = self.gap_since.entry(gap.key).or_insert(now);
+                *since = now.min(*since);
+                if self.has_passed && now.since(*since) < grace {
+                    gap.finding = Finding::warning(gap.finding.message, "");
+                }
+            }
+            findings.push(gap.finding);
+        }
+        findings
+    }
+
+    /// Each startup begins the deadlines again, unless a replica keeps running.
+    fn restarting(&mut self, summary: &Summary, now: Timestamp) -> Vec<Finding> {
+        let all = &summary.alertmanagers;
+        for one in all {
+            let replicas = all.iter().filter(|other| other.destination.set == one.destination.set);
+            if replicas.count() == 1 {
+                let startups = self.startups.entry(Arc::clone(&one.destination.url)).or_default();
+                startups.insert(one.started_at);
+            }
+        }
+        self.startups.retain(|_, startups| {
+            startups.retain(|at| now.since(*at) < STARTUP_WINDOW);
+            !startups.is_empty()
+        });
+        let restarting = self.startups.iter().filter(|(_, all)| all.len() >= MAX_STARTUPS);
+        let findings = restarting.map(|(url, startups)| {
+            Finding::warning(
+                format!("{url} has started {} times within an hour", startups.len()),
+                "Each restart delays the fallback. Find the cause in its log, or add a replica.",
+            )
+        });
+        findings.collect()
+    }
+}
+
+/// The Alertmanagers that are `up` and whose log was not read.
+fn unread_logs(up: &[String], summary: &Summary) -> Vec<Gap> {
+    let mut gaps = Vec::new();
+    for url in up {
+        let finding = match summary.logs.get(url.as_str()) {
+            Some(None) => continue,
+            Some(Some(reason)) => {
+                Finding::failed(format!("{url}: {}", reason.cause()), reason.fix())
+            }
+            None => Finding::unknown(
+                format!("{url}: its log has not been read yet"),
+                "Wait for --delivery.confirm-interval.",
+            ),
+        };
+        gaps.push(Gap { key: url.clone(), finding });
+    }
+    gaps
+}
+
+/// Why firing alerts are unknown although a log is readable. That fails the check if they are known
+/// to page.
+fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
+    let is_promised = |labels: &LabelSet| {
+        (paging.flags().pagers.flag().is_some() || paging.must_page(labels))
+            && !Paging::is_exempt(labels)
+    };
+    let mut gaps = Vec::new();
+    for reason in &summary.other_reasons {
+        let is_affected = |known: &model::Confirmation| {
+            let is_pager = match &known.subject {
+                ConfirmationSubject::Integration(id) => paging.is_pager(id),
+                _ => true,
+            };
+            matches!(&known.state, ConfirmationState::Unknown(why) if why == reason) && is_pager
+        };
+        let mut alerts = summary.states.iter();
+        let affects_a_page =
+            alerts.any(|(labels, states)| states.iter().any(is_affected) && is_promised(labels));
+        let message = format!("firing alerts cannot be confirmed: {reason}");
+        let finding = if affects_a_page {
+            Finding::failed(message, "")
+        } else {
+            Finding::warning(message, "")
+        };
+        gaps.push(Gap { key: ALERTS.to_owned(), finding });
+    }
+    gaps
+}
+
+fn unmatched_flag(paging: &Paging) -> Option<Finding> {
+    if !paging.matches_nothing() {
+        return None;
+    }
+    let pagers = &paging.flags().pagers;
+    let mut pairs = BTreeSet::new();
+    for receiver in paging.plans().flat_map(|plan| &plan.definition().receivers) {
+        pairs.extend(
+            receiver.integrations.iter().map(|it| format!("{}/{}", receiver.name, it.kind)),
+        );
+    }
+    let fix = match pagers {
+        _ if pairs.is_empty() => "They have no integrations. Give a receiver a pager.".to_owned(),
+        Pagers::Followed(_) => format!("Name a type or a pair among these: {}.", list(pairs)),
+        _ => format!("It must match the whole of one of these: {}.", list(pairs)),
+    };
+    let message = format!("{} matches no integration of the Alertmanagers", pagers.flag()?);
+    Some(Finding::failed(message, &fix))
+}
+
+/// The Alertmanagers' routes that lead to a named pager, or that a must-page rule takes to one.
+struct WatchedRoutes<'a> {
+    paging: &'a Paging,
+    required: &'a HashSet<Arc<str>>,
+}
+
+impl WatchedRoutes<'_> {
+    fn contains(&self, plan: &Plan, index: usize) -> bool {
+        let is_named = self.paging.flags().pagers.flag().is_some();
+        let is_required = plan.routes.get(index).is_some_and(|it| self.required.contains(&it.id));
+        (is_named || is_required) && self.paging.has_pager(plan, index)
+    }
+
+    fn unconfirmable(&self, summary: &Summary) -> Option<Finding> {
+        let mut routes = BTreeSet::new();
+        for old in summary.alertmanagers.iter().filter(|it| !it.reports_time_mutes) {
+            for index in 0..old.plan.routes.iter().len() {
+                if is_timed(&old.plan, index) && self.contains(&old.plan, index) {
+                    routes.insert(describe(&old.plan, index));
+                }
+            }
+        }
+        if routes.is_empty() {
+            return None;
+        }
+        Some(Finding::failed(
+            format!(
+                "Alertmanager does not report whether time intervals mute its {}, so a missed page \
+                 goes unnoticed",
+                list(routes)
+            ),
+            "Upgrade Alertmanager to 0.28 or later, or remove the time intervals.",
+        ))
+    }
+
+    /// Names the route with the longest deadline, if that is long.
+    fn slow(&self, fallback_after: Duration) -> Option<Finding> {
+        let mut slow = BTreeSet::new();
+        for plan in self.paging.plans() {
+            for (index, route) in plan.routes.iter().enumerate() {
+                let deadline = flush_within(&route.options).saturating_add(fallback_after);
+                if deadline > LONG_DEADLINE && self.contains(plan, index) {
+                    slow.insert((deadline, describe(plan, index)));
+                }
+            }
+        }
+        let (deadline, route) = slow.pop_last()?;
+        let others = match slow.len() {
+            0 => String::new(),
+            more => format!(", and over {} for {more} more", format_duration(LONG_DEADLINE)),
+        };
+        Some(Finding::warning(
+            format!(
+                "the fallback would wait {} for Alertmanager's {route}{others}",
+                format_duration(deadline)
+            ),
+            "Shorten its group_interval and group_wait, or --delivery.fallback-after.",
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use LinkStatus::{Failed, Warning};
+
+    /// Runs a check every 20s, each with one gap, and returns the gaps' statuses. The grace is 30s.
+    fn statuses(checks: &[(&str, LinkStatus)]) -> Vec<LinkStatus> {
+        let mut link = Confirmation { has_passed: true, ..Confirmation::default() };
+        let mut now = Timestamp::ZERO;
+        let mut statuses = Vec::new();
+        for (key, status) in checks {
+            now = now + Duration::from_secs(20);
+            let mut finding = Finding::failed(format!("an error at {now}"), "");
+            finding.status = *status;
+            let gaps = vec![Gap { key: (*key).to_owned(), finding }];
+            statuses.push(link.after_grace(gaps, Duration::from_secs(30), now)[0].status);
+        }
+        statuses
+    }
+
+    #[test]
+    fn a_gap_fails_after_its_grace_even_if_it_alternates_with_another() {
+        let (log, alerts) = (("http://am", Failed), (ALERTS, Failed));
+        assert_eq!(statuses(&[log, log, log]), [Warning, Warning, Failed]);
+        assert_eq!(statuses(&[log, alerts, log, alerts]), [Warning, Warning, Failed, Failed]);
+    }
+
+    #[test]
+    fn each_restart_has_its_own_grace() {
+        let (first, second) = (("http://am-1", Failed), ("http://am-2", Failed));
+        assert_eq!(statuses(&[first, first, second, second]), [Warning; 4]);
+        let passes = (ALERTS, Warning);
+        assert_eq!(statuses(&[first, passes, first, passes, (ALERTS, Failed)]), [Warning; 5]);
+    }
+}

@@ -1,0 +1,257 @@
+//! The Coverage link: whether each alert that pages would reach an integration of the fallback.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use super::audit::{Audit, Selected};
+use super::facts::{Facts, Rules};
+use super::fate::{Fate, Judge, is_timed};
+use super::routes::{Class, cases, describe};
+use super::verdict::{Finding, list};
+use crate::daemon::protection::prometheus::SILENT_ALERT;
+use crate::engine::{Pagers, Paging, Plan};
+use crate::model::{LabelSet, Matchers, format_label_set};
+
+/// How many failing rules get a finding of their own.
+const MAX_FAILING: usize = 5;
+
+/// The results for one version of the rules and routes. With 10,000 rules they take seconds.
+pub(super) struct Coverage {
+    paging: Arc<Paging>,
+    fallback: Arc<Plan>,
+    rules_version: Option<u64>,
+    pub(super) audit: Audit,
+    /// The findings that do not depend on what is firing.
+    standing: Vec<Finding>,
+    /// Of the alerts that were firing at the last check.
+    fates: HashMap<LabelSet, Fate>,
+}
+
+impl Coverage {
+    /// Reuses `old` unless the rules or routes have changed. `relabels` is `--alerts.relabel`.
+    pub(super) fn update(
+        old: Option<Self>,
+        facts: &Facts,
+        fallback: &Arc<Plan>,
+        relabels: bool,
+    ) -> Self {
+        let rules_version = facts.rules.known().map(|(version, _)| version);
+        if let Some(old) = old
+            && Arc::ptr_eq(&old.paging, &facts.paging)
+            && Arc::ptr_eq(&old.fallback, fallback)
+            && old.rules_version == rules_version
+        {
+            return old;
+        }
+        let judge = Judge { paging: &facts.paging, fallback };
+        let selectors = &judge.paging.flags().must_page;
+        let mut standing: Vec<_> = selectors.iter().filter_map(|it| gap(judge, it)).collect();
+        let mut audit = Audit::default();
+        if let Some((_, rules)) = facts.rules.known() {
+            audit = Audit::new(judge, rules, &facts.prepared.config, relabels);
+            standing.extend(rule_findings(&audit, judge.paging));
+        }
+        Self {
+            paging: Arc::clone(&facts.paging),
+            fallback: Arc::clone(fallback),
+            rules_version,
+            audit,
+            standing,
+            fates: HashMap::new(),
+        }
+    }
+
+    pub(super) fn findings(&mut self, facts: &Facts) -> Vec<Finding> {
+        let judge = Judge { paging: &self.paging, fallback: &self.fallback };
+        let old = std::mem::take(&mut self.fates);
+        let mut unprotected =
+            BTreeSet::from_iter(self.audit.unprotected.iter().map(String::as_str));
+        for labels in &facts.firing {
+            let fate = old.get(labels).copied().unwrap_or_else(|| judge.fate(labels));
+            self.fates.insert(labels.clone(), fate);
+            if fate == Fate::Unprotected {
+                unprotected.insert(labels.get("alertname").unwrap_or("an unnamed alert"));
+            }
+        }
+        let mut findings = Vec::from_iter(unprotected_finding(&unprotected, judge.paging));
+        findings.extend(self.standing.iter().cloned());
+        if judge.in_fallback(&facts.silent) == Fate::Unprotected {
+            let alert = format_label_set(&facts.silent);
+            findings.push(Finding::failed(
+                format!(
+                    "the fallback does not route {alert}, so a dead Prometheus may page no one"
+                ),
+                &format!("Add a route for alertname=\"{SILENT_ALERT}\" to the fallback's pager."),
+            ));
+        }
+        if let Some(summary) = &facts.confirmation
+            && summary.counts.misrouted > 0
+        {
+            let count = summary.counts.misrouted;
+            let message = format!("Alertmanager routes {count} of the firing alerts to no pager");
+            findings.push(Finding::warning(message, "See `tocsin explain`."));
+        }
+        match &facts.rules {
+            Rules::NotPolled => findings.push(Finding::warning(
+                "the rules are unknown, so only firing alerts are checked",
+                "Set --prometheus.url.",
+            )),
+            Rules::Unreadable(error) => {
+                findings.push(Finding::unknown(format!("the rules are unknown: {error}"), ""));
+            }
+            Rules::Known { .. } => {}
+        }
+        findings
+    }
+}
+
+fn unprotected_finding(names: &BTreeSet<&str>, paging: &Paging) -> Option<Finding> {
+    if names.is_empty() {
+        return None;
+    }
+    let names = list(names.iter().map(|name| (*name).to_owned()));
+    let message = format!("Alertmanager pages for {names}, but the fallback would notify no one");
+    Some(match paging.flags().pagers {
+        Pagers::Followed(_) => Finding::failed(
+            message,
+            "Give the fallback's root route a receiver with an integration. With \
+             --delivery.pagers, it gets only the alerts that page.",
+        ),
+        Pagers::ConfirmOnly(_) => Finding::failed(
+            message,
+            "Route these alerts in the fallback. Or replace --delivery.confirm-only with \
+             --delivery.pagers, and route everything to the backup.",
+        ),
+        Pagers::All => Finding::warning(
+            format!("Alertmanager notifies for {names}, but the fallback would notify no one"),
+            "Name your pagers with --delivery.pagers, so that tocsin knows which alerts page.",
+        ),
+    })
+}
+
+/// Fails if some alert of this selector would reach no integration of the fallback.
+fn gap(judge: Judge<'_>, selector: &Matchers) -> Option<Finding> {
+    let (plan, cases) = (judge.fallback, cases(selector));
+    let find_miss = |is_wanted: &dyn Fn(usize) -> bool| {
+        let class = |known| Class { known, assumed: selector.as_slice() };
+        cases.iter().find_map(|known| class(known).reach(plan, is_wanted).miss)
+    };
+    let Some(miss) = find_miss(&|route| judge.notifies(route)) else {
+        find_miss(&|route| judge.notifies(route) && !is_timed(plan, route))?;
+        let message = format!("time intervals can mute {selector} in the fallback");
+        return Some(Finding::warning(message, ""));
+    };
+    let receiver = &plan.routes.get(miss)?.options.receiver;
+    Some(Finding::failed(
+        format!(
+            "an alert with {selector} can end at the fallback's {}, whose receiver {receiver:?} \
+             has no integrations",
+            describe(plan, miss)
+        ),
+        "Give the fallback a first route with the same matchers as --delivery.must-page.",
+    ))
+}
+
+fn rule_findings(audit: &Audit, paging: &Paging) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(selectors_finding(audit, &paging.flags().must_page));
+    findings.extend(misrouted_finding(audit, paging));
+    findings.extend(failing_findings(audit));
+    findings.extend(evidence_finding(audit));
+    let mut warn = |names: &BTreeSet<String>, what: &str, fix: &str| {
+        if !names.is_empty() {
+            findings.push(Finding::warning(format!("{what} {}", list(names.clone())), fix));
+        }
+    };
+    warn(
+        &audit.doubtful,
+        "depending on their series' labels, the fallback may notify no one of",
+        "Give the fallback's root route a receiver with an integration. With --delivery.pagers, it \
+         gets only the alerts that page.",
+    );
+    warn(&audit.timed, "the fallback's time intervals can mute", "");
+    warn(
+        &audit.dropped,
+        "Prometheus's alert_relabel_configs drop",
+        "Correct them, unless these alerts should reach no one.",
+    );
+    warn(
+        &audit.miscased,
+        "only a label value's case keeps these from paging:",
+        "Write it as in --delivery.must-page.",
+    );
+    if paging.flags().pagers.flag().is_none() {
+        let fix = "Name your pagers with --delivery.pagers, such as pagerduty.";
+        warn(&audit.chats, "chat counts as a pager:", fix);
+    }
+    let total = format!("{} of {} rules page", audit.paging, audit.rules);
+    findings.push(Finding::ok(match audit.undetermined {
+        0 => total,
+        undetermined => format!("{total}, {undetermined} undetermined"),
+    }));
+    findings
+}
+
+/// Shows that each `--delivery.must-page` selects a rule.
+fn selectors_finding(audit: &Audit, selectors: &[Matchers]) -> Option<Finding> {
+    let selected = &audit.users.selected;
+    let unmatched = selectors.iter().zip(selected).filter(|(_, it)| **it <= Selected::BySeries);
+    let unmatched = list(unmatched.map(|(selector, _)| selector.to_string()));
+    if unmatched.is_empty() {
+        return None;
+    }
+    let message = format!("no rule has labels that match {unmatched}");
+    let fix = "Correct --delivery.must-page, or the labels of your rules.";
+    if selected.iter().all(|it| *it == Selected::Never) {
+        Some(Finding::failed(message, fix))
+    } else {
+        Some(Finding::warning(message, fix))
+    }
+}
+
+fn misrouted_finding(audit: &Audit, paging: &Paging) -> Option<Finding> {
+    let sends = format!("Alertmanager sends {}", list(audit.misrouted.clone()));
+    let fix = match paging.flags().pagers.flag() {
+        Some(flag) => format!("Route these rules to a pager, or add their receiver to {flag}."),
+        None => "Route these rules to a pager.".to_owned(),
+    };
+    // A flag that matches nothing is the cause, and has its own finding.
+    if audit.users.must_page > 0 && audit.users.routed == 0 && !paging.matches_nothing() {
+        let cause = if audit.misrouted.is_empty() { "Alertmanager discards them" } else { &sends };
+        return Some(Finding::failed(format!("no must-page rule reaches a pager: {cause}"), &fix));
+    }
+    if audit.misrouted.is_empty() { None } else { Some(Finding::warning(sends, &fix)) }
+}
+
+fn failing_findings(audit: &Audit) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if audit.users.protected > 0 && audit.users.working == 0 {
+        findings.push(Finding::failed("Prometheus cannot evaluate any rule that pages", ""));
+    }
+    for (name, error) in audit.failing.iter().take(MAX_FAILING) {
+        let message = format!("{name} cannot be evaluated: {error}");
+        findings.push(Finding::warning(message, "Correct the rule."));
+    }
+    if let more @ 1.. = audit.failing.len().saturating_sub(MAX_FAILING) {
+        findings.push(Finding::warning(format!("{more} more cannot be evaluated"), ""));
+    }
+    findings
+}
+
+/// Asks for at least one rule that the fallback would page for.
+fn evidence_finding(audit: &Audit) -> Option<Finding> {
+    let users = &audit.users;
+    if users.protected > 0 {
+        return None;
+    }
+    if !users.undetermined.is_empty() {
+        let names = list(users.undetermined.clone());
+        return Some(Finding::warning(
+            format!("no rule is known to page; undetermined: {names}"),
+            "",
+        ));
+    }
+    Some(Finding::failed(
+        "the fallback would page for none of your rules",
+        "Check that Alertmanager routes a rule to a pager, and that the fallback routes it too.",
+    ))
+}

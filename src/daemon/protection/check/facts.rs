@@ -1,0 +1,175 @@
+//! Gathers what a verdict is computed from. All of the check's reading happens here.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, LazyLock};
+
+use super::links::{self, Forwarding};
+use super::receivers::{RoutedIntegration, routed};
+use super::settings::SettingsHasher;
+use super::verdict::Finding;
+use super::{rule_engine, setup, storage};
+use crate::daemon::protection::alertmanagers::logs::Summary;
+use crate::daemon::protection::prometheus::{Observation, Rule, silent_labels};
+use crate::daemon::reload::delivery::PreparedDelivery;
+use crate::daemon::{Handle, Options};
+use crate::engine::{DeliveryRole, IntegrationCounts, Paging, Plan, StatusView};
+use crate::model::{IntegrationId, LabelSet, Timestamp};
+
+/// How many firing alerts Coverage examines.
+const MAX_ALERTS: usize = 10_000;
+
+/// What is known without `--delivery.confirm`. Coverage compares it by address.
+static NOTHING_READ: LazyLock<Arc<Paging>> = LazyLock::new(Arc::default);
+
+/// The server's state at one time.
+#[derive(Debug, Default)]
+pub(super) struct Facts {
+    pub(super) now: Timestamp,
+    pub(super) prepared: Arc<PreparedDelivery>,
+    pub(super) integrations: Vec<RoutedIntegration>,
+    pub(super) counts: BTreeMap<IntegrationId, IntegrationCounts>,
+    /// The push URLs of the Alertmanagers that accept alerts.
+    pub(super) up: Vec<String>,
+    /// `None` without `--delivery.confirm`.
+    pub(super) confirmation: Option<Arc<Summary>>,
+    pub(super) paging: Arc<Paging>,
+    pub(super) rules: Rules,
+    /// The labels of the firing alerts, if tocsin is a fallback.
+    pub(super) firing: Vec<LabelSet>,
+    /// The labels that `RuleEngineSilent` would have.
+    pub(super) silent: LabelSet,
+    /// Only while alerts are overdue or stranded, because the copy is large.
+    pub(super) live: Option<Arc<StatusView>>,
+    pub(super) observed: Observed,
+}
+
+/// Prometheus's alerting rules.
+#[derive(Debug, Default)]
+pub(super) enum Rules {
+    /// `--prometheus.url` is not set.
+    #[default]
+    NotPolled,
+    Unreadable(String),
+    Known {
+        /// Changes with their names, labels and health.
+        version: u64,
+        rules: Arc<[Rule]>,
+    },
+}
+
+impl Rules {
+    fn of(polled: Option<&Observation>) -> Self {
+        let Some(observed) = polled else { return Self::NotPolled };
+        match &observed.rules {
+            Ok(rules) => Self::Known { version: observed.rules_version, rules: Arc::clone(rules) },
+            Err(error) => Self::Unreadable(error.clone()),
+        }
+    }
+
+    pub(super) fn known(&self) -> Option<(u64, &[Rule])> {
+        match self {
+            Self::Known { version, rules } => Some((*version, rules)),
+            Self::NotPolled | Self::Unreadable(_) => None,
+        }
+    }
+}
+
+/// The findings of the links that only report the present state of a component.
+#[derive(Debug, Default)]
+pub(super) struct Observed {
+    pub(super) configuration: Vec<Finding>,
+    pub(super) rule_engine: Vec<Finding>,
+    pub(super) alertmanagers: Vec<Finding>,
+    pub(super) peers: Vec<Finding>,
+    pub(super) storage: Vec<Finding>,
+    pub(super) heartbeat: Vec<Finding>,
+}
+
+impl Facts {
+    /// Asks the other tasks. `address` is where tocsin listens, and `has_pushed` includes earlier
+    /// runs. Returns `None` if the engine has stopped.
+    pub(super) async fn collect(
+        daemon: &Handle,
+        options: &Options,
+        address: Option<SocketAddr>,
+        has_pushed: bool,
+    ) -> Option<Self> {
+        let prepared = Arc::clone(&daemon.prepared.borrow());
+        let is_fallback = fallback_of(&prepared).is_some();
+        let limit = if is_fallback { MAX_ALERTS } else { 0 };
+        let read = daemon.engine.read(move |state| {
+            let alerts = state.engine.alerts().iter().map(|stored| &stored.alert);
+            let firing = alerts.filter(|alert| !alert.is_resolved_at(state.now)).take(limit);
+            let firing = firing.map(|alert| alert.labels.clone()).collect();
+            (state.now, state.engine.delivery().counts().integrations.clone(), firing)
+        });
+        let (now, counts, firing) = read.await?;
+
+        let queues = daemon.manager.queues().await;
+        let up = queues.iter().filter(|queue| !queue.failing);
+        let up = up.map(|queue| queue.alertmanager.clone()).collect();
+        let active = daemon.engine.active().borrow().clone();
+        let forwarding = Forwarding { active, queues, stuck_before: now - options.fallback_after };
+        let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
+        let polled = prometheus.as_ref();
+        let mut alertmanagers =
+            links::alertmanager_findings(polled, &forwarding, &prepared.config, is_fallback);
+        alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
+        let observed = Observed {
+            configuration: setup::configuration(daemon, options),
+            rule_engine: rule_engine::findings(daemon, polled, address, has_pushed, now),
+            alertmanagers,
+            peers: setup::peers(daemon, options),
+            ..Observed::default()
+        };
+
+        let confirmation = daemon.confirmation();
+        let counted = confirmation.as_ref().map(|summary| summary.counts).unwrap_or_default();
+        let has_lapse = counted.overdue + counted.misrouted > 0
+            || daemon.engine.notifying() == DeliveryRole::Fallback;
+        let live = if has_lapse { daemon.live().await } else { None };
+        let name = polled.map_or("…", Observation::name);
+        let silent = silent_labels(name, &daemon.own_rules().borrow());
+        Some(Self {
+            now,
+            prepared,
+            integrations: Vec::new(),
+            counts,
+            up,
+            paging: Arc::clone(confirmation.as_ref().map_or(&*NOTHING_READ, |it| &it.paging)),
+            confirmation,
+            rules: Rules::of(polled),
+            firing,
+            silent,
+            live,
+            observed,
+        })
+    }
+
+    /// Adds what has to be read from a disk. This blocks.
+    pub(super) fn read_files(&mut self, daemon: &Handle, options: &Options) {
+        self.observed.storage = storage::findings(daemon, &options.storage_path);
+        if !self.notifies() {
+            return;
+        }
+        let hasher = SettingsHasher::new(&self.prepared.config);
+        for integration in routed(&self.prepared) {
+            let id = integration.id().clone();
+            self.integrations.push(RoutedIntegration { id, settings: hasher.hash(integration) });
+        }
+    }
+
+    pub(super) fn fallback(&self) -> Option<&Arc<Plan>> {
+        fallback_of(&self.prepared)
+    }
+
+    /// Returns true if tocsin has receivers, and is not a shadow.
+    pub(super) fn notifies(&self) -> bool {
+        self.prepared.plan.is_some() && !self.prepared.is_shadow()
+    }
+}
+
+fn fallback_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
+    prepared.plan.as_ref().filter(|plan| plan.options().fallback_after.is_some())
+}

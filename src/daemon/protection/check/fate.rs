@@ -1,0 +1,172 @@
+//! What becomes of an alert if its pager breaks.
+//!
+//! The fallback's own code answers that for concrete labels. A rule has only some of its alerts'
+//! labels, so for a rule this also finds out whether the others could change the answer.
+
+use std::collections::BTreeSet;
+
+use super::routes::Class;
+use crate::daemon::protection::prometheus::SILENT_ALERT;
+use crate::engine::{Pages, Paging, Plan};
+use crate::model::{LabelSet, Matchers};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// It does not page, or a route of the fallback opts out.
+    Quiet,
+    /// Whether it pages depends on a configuration that tocsin has not read.
+    Unknown,
+    /// It pages, and reaches an integration of the fallback.
+    Protected,
+    /// As `Protected`, except when the fallback's own time intervals mute it.
+    Timed,
+    /// It pages, and reaches no integration of the fallback.
+    Unprotected,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Judge<'a> {
+    pub(super) paging: &'a Paging,
+    pub(super) fallback: &'a Plan,
+}
+
+impl Judge<'_> {
+    pub(super) fn fate(self, labels: &LabelSet) -> Fate {
+        match self.paging.of(labels) {
+            Pages::No(_) => Fate::Quiet,
+            Pages::InOutage if !self.paging.must_page(labels) => Fate::Unknown,
+            _ => self.in_fallback(labels),
+        }
+    }
+
+    /// The fate of an alert that is known to page.
+    pub(super) fn in_fallback(self, labels: &LabelSet) -> Fate {
+        let routes = self.fallback.routes.matching(labels);
+        let notifying: Vec<usize> =
+            routes.iter().copied().filter(|it| self.notifies(*it)).collect();
+        if notifying.iter().any(|route| !is_timed(self.fallback, *route)) {
+            return Fate::Protected;
+        }
+        if !notifying.is_empty() {
+            return Fate::Timed;
+        }
+        let may_opt_out =
+            !self.paging.must_page(labels) && labels.get("alertname") != Some(SILENT_ALERT);
+        if may_opt_out && routes.iter().all(|route| self.fallback.discards(*route)) {
+            Fate::Quiet
+        } else {
+            Fate::Unprotected
+        }
+    }
+
+    /// Returns true if this route of the fallback leads to an integration.
+    pub(super) fn notifies(self, route: usize) -> bool {
+        self.fallback.integrations_of(route).next().is_some()
+    }
+}
+
+/// Returns true if the route has time intervals.
+pub(super) fn is_timed(plan: &Plan, route: usize) -> bool {
+    plan.routes.get(route).is_some_and(|route| {
+        !(route.options.mute_time_intervals.is_empty()
+            && route.options.active_time_intervals.is_empty())
+    })
+}
+
+/// What the alerts of a rule have in common, whatever their unknown labels.
+#[derive(Debug, Default)]
+pub(super) struct Spread {
+    pub(super) may_reach_pager: bool,
+    may_page: bool,
+    always_pages: bool,
+}
+
+/// Examines the rules of one audit.
+pub(super) struct RuleJudge<'a> {
+    judge: Judge<'a>,
+    /// The labels that the entries' `alert_relabel_configs` read.
+    entry_inputs: BTreeSet<&'a str>,
+    /// Whether each route has a pager, by entry and plan. Finding out runs a regex.
+    pagers: Vec<Vec<Vec<bool>>>,
+}
+
+impl<'a> RuleJudge<'a> {
+    pub(super) fn new(judge: Judge<'a>, entry_inputs: BTreeSet<&'a str>) -> Self {
+        let of_plan = |plan: &Plan| -> Vec<bool> {
+            (0..plan.routes.iter().len()).map(|route| judge.paging.has_pager(plan, route)).collect()
+        };
+        let mut pagers = Vec::new();
+        for entry in judge.paging.entries() {
+            pagers.push(entry.plans().iter().map(|plan| of_plan(plan)).collect());
+        }
+        Self { judge, entry_inputs, pagers }
+    }
+
+    pub(super) fn spread(&self, known: &LabelSet) -> Spread {
+        if Paging::is_exempt(known) {
+            return Spread::default();
+        }
+        if self.entry_inputs.iter().any(|name| known.get(name).is_none()) {
+            return Spread { may_reach_pager: true, may_page: true, always_pages: false };
+        }
+        let mut spread = Spread::default();
+        let paging = self.judge.paging;
+        let triggers = if paging.flags().pagers.are_followed() {
+            &paging.flags().fallback_on[..]
+        } else {
+            &[]
+        };
+        for (entry, pagers) in paging.entries().iter().zip(&self.pagers) {
+            let Some(received) = entry.receives(known) else { continue };
+            let is_trigger = matches_any(triggers, known);
+            let must_page = matches_any(&paging.flags().must_page, &received);
+            spread.may_page |= is_trigger != Some(false) || must_page.is_none();
+            spread.always_pages |= is_trigger == Some(true);
+            if entry.plans().is_empty() {
+                spread.may_reach_pager = true;
+                spread.may_page = true;
+                spread.always_pages |= must_page == Some(true);
+            }
+            for (plan, pagers) in entry.plans().iter().zip(pagers) {
+                let pages = |route: usize| {
+                    pagers[route]
+                        || (must_page == Some(true) && !paging.is_discarded(plan, route, &received))
+                };
+                let reach = Class::of(&received).reach(plan, &pages);
+                spread.may_reach_pager |= reach.routes.iter().any(|route| pagers[*route]);
+                spread.may_page |= reach.routes.iter().any(|route| pages(*route));
+                spread.always_pages |= reach.miss.is_none();
+            }
+        }
+        spread
+    }
+
+    /// Returns true if every alert of the rule has the `fate` of its `known` labels.
+    pub(super) fn is_determined(&self, known: &LabelSet, fate: Fate, spread: &Spread) -> bool {
+        let Judge { paging, fallback } = self.judge;
+        if !paging.of(known).may_page() {
+            return !spread.may_page;
+        }
+        let reach = Class::of(known).reach(fallback, &|route| self.judge.notifies(route));
+        let may_notify = reach.routes.iter().any(|route| self.judge.notifies(*route));
+        match fate {
+            Fate::Unknown => false,
+            Fate::Protected | Fate::Timed => spread.always_pages && reach.miss.is_none(),
+            Fate::Unprotected => spread.always_pages && !may_notify,
+            Fate::Quiet => reach.routes.iter().all(|route| fallback.discards(*route)),
+        }
+    }
+}
+
+/// `None` if it depends on an unknown label.
+fn matches_any(selectors: &[Matchers], known: &LabelSet) -> Option<bool> {
+    let mut result = Some(false);
+    for selector in selectors {
+        match Class::of(known).matches(selector) {
+            Some(true) => return Some(true),
+            Some(false) => {}
+            None => result = None,
+        }
+    }
+    result
+}

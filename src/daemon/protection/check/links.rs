@@ -1,0 +1,169 @@
+//! The link from tocsin to the Alertmanagers.
+
+use super::verdict::Finding;
+use crate::config::{AlertmanagerConfig, Config};
+use crate::daemon::protection::prometheus::{List, Observation, is_implied, needs_credentials};
+use crate::forward::QueueView;
+use crate::model::{Destination, Timestamp};
+
+const PASS_A_FILE: &str = "Pass a prometheus.yml that lists the Alertmanagers with --config.file.";
+
+/// The state of forwarding.
+pub(super) struct Forwarding {
+    pub(super) active: Vec<Destination>,
+    pub(super) queues: Vec<QueueView>,
+    /// An alert that was queued before this time is stuck, even if empty requests succeed.
+    pub(super) stuck_before: Timestamp,
+}
+
+pub(super) fn alertmanager_findings(
+    observed: Option<&Observation>,
+    forwarding: &Forwarding,
+    config: &Config,
+    is_fallback: bool,
+) -> Vec<Finding> {
+    let followed = if is_implied(config) { observed } else { None };
+    if let Some(finding) = followed.and_then(unusable_list) {
+        return vec![finding];
+    }
+    let link = Link { forwarding, followed, is_fallback };
+    let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+    let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
+    if let Some(error) = followed.and_then(|observed| observed.settings_error.as_ref()) {
+        findings.push(Finding::warning(
+            format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
+            &format!("Make it readable again. Otherwise: {PASS_A_FILE}"),
+        ));
+    } else if let Some(observed) = observed
+        && observed.list != List::Unsupported
+        && let Some(error) = &observed.settings_error
+    {
+        findings.push(Finding::warning(
+            format!("cannot read Prometheus's {}", error.message),
+            "Make it readable, so that tocsin sees its external labels and alert relabeling.",
+        ));
+    }
+    findings
+}
+
+/// Why Prometheus's list cannot stand in for a `prometheus.yml`.
+fn unusable_list(observed: &Observation) -> Option<Finding> {
+    if observed.list == List::Unsupported {
+        let message = format!("{} does not list its Alertmanagers", observed.url);
+        let fix = format!("Check that this is your rule engine's port. If so: {PASS_A_FILE}");
+        return Some(Finding::failed(message, &fix));
+    }
+    if observed.relabels_per_entry() {
+        return Some(Finding::failed(
+            "an entry in Prometheus's alerting.alertmanagers has its own alert_relabel_configs, so \
+             tocsin cannot tell which Alertmanager should get an alert",
+            "Pass a prometheus.yml with --config.file. Copy each Alertmanager's entry into it, \
+             including its alert_relabel_configs.",
+        ));
+    }
+    if let Some([first, other]) = &observed.separate_pair {
+        return Some(Finding::failed(
+            format!("{first} and {other} are in separate clusters"),
+            "Join them, or pass a prometheus.yml with an entry for each cluster.",
+        ));
+    }
+    match &observed.settings_error {
+        Some(error) if !observed.has_settings() => Some(Finding::unknown(
+            format!("cannot read Prometheus's {}", error.message),
+            PASS_A_FILE,
+        )),
+        _ => None,
+    }
+}
+
+struct Link<'a> {
+    forwarding: &'a Forwarding,
+    /// Set if the Alertmanagers are those that Prometheus lists.
+    followed: Option<&'a Observation>,
+    is_fallback: bool,
+}
+
+impl Link<'_> {
+    fn entry(&self, entry: &AlertmanagerConfig) -> Vec<Finding> {
+        let Forwarding { active, queues, .. } = self.forwarding;
+        let set = *entry.hash().as_bytes();
+        let is_member = |queue: &&QueueView| {
+            active.iter().any(|it| it.set == set && *it.url == *queue.alertmanager)
+        };
+        let members: Vec<&QueueView> = queues.iter().filter(is_member).collect();
+        if members.is_empty() {
+            return vec![self.none_discovered(entry)];
+        }
+        let accepting = members.iter().filter(|queue| self.is_accepting(queue)).count();
+        let mut findings = Vec::new();
+        for queue in &members {
+            if let Some(error) = self.error(queue) {
+                findings.push(self.failing(queue, error, accepting));
+            }
+        }
+        if accepting > 0 {
+            findings.push(Finding::ok(format!("{accepting} of {} accept alerts", members.len())));
+        } else if findings.is_empty() {
+            findings.push(Finding::unknown("none has responded yet", ""));
+        }
+        findings
+    }
+
+    fn none_discovered(&self, entry: &AlertmanagerConfig) -> Finding {
+        match self.followed {
+            Some(_) => Finding::unknown(
+                "tocsin knows none",
+                "Prometheus must be ready, and list its Alertmanagers beside tocsin.",
+            ),
+            None => Finding::failed(
+                format!("the entry at {} has discovered none", entry.position),
+                "See `tocsin queues`.",
+            ),
+        }
+    }
+
+    /// Only a fallback probes idle Alertmanagers, so only it needs a response as evidence.
+    fn is_accepting(&self, queue: &QueueView) -> bool {
+        self.error(queue).is_none() && (!self.is_fallback || queue.last_response.is_some())
+    }
+
+    /// Why an Alertmanager does not accept alerts.
+    fn error<'a>(&self, queue: &'a QueueView) -> Option<&'a str> {
+        let oldest = queue.oldest.as_deref().and_then(|at| Timestamp::parse(at).ok());
+        if !queue.failing && oldest.is_none_or(|at| at >= self.forwarding.stuck_before) {
+            return None;
+        }
+        match &queue.last_response {
+            Some(last) if !last.delivered => Some(&last.error),
+            _ => Some("alerts are stuck in its queue"),
+        }
+    }
+
+    /// `accepting` counts the other Alertmanagers of its entry that accept alerts.
+    fn failing(&self, queue: &QueueView, error: &str, accepting: usize) -> Finding {
+        let message = format!("{} accepts no alerts: {error}", queue.alertmanager);
+        let reason = queue.last_response.as_ref().and_then(|last| last.reason);
+        let is_rejected = reason.is_some_and(needs_credentials);
+        let is_unproven = accepting == 0 && self.followed.is_some_and(|it| !it.is_proven);
+        let fix = if self.followed.is_some() && is_rejected {
+            "Pass a prometheus.yml with its credentials and CA with --config.file."
+        } else if is_unproven {
+            "If it runs, Prometheus may reach it in a way that tocsin cannot. Pass a prometheus.yml \
+             with its address, proxy and credentials with --config.file."
+        } else {
+            "Check that it runs at this address, with this scheme and these credentials."
+        };
+        if accepting > 0 {
+            Finding::warning(message, fix)
+        } else if !self.is_fallback {
+            Finding::failed(message, fix)
+        } else if is_unproven {
+            Finding::failed(
+                format!("the fallback is off until forwarding has worked; {message}"),
+                fix,
+            )
+        } else {
+            Finding::failed(format!("only the fallback can page; {message}"), fix)
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! The link from the rule engines to tocsin.
+
+use std::net::SocketAddr;
+
+use super::verdict::{Finding, ago};
+use crate::daemon::Handle;
+use crate::daemon::protection::prometheus::{
+    List, Observation, OwnTarget, ReadError, ReadErrorKind,
+};
+use crate::model::Timestamp;
+
+const TEMPORARY_RULE: &str = "Route `alertname=\"TocsinProbe\"` to an empty receiver in \
+                              Alertmanager. Then add a rule with that name and `expr: vector(1)`, \
+                              and remove it after its first push.";
+const CANNOT_REACH: &str = "Check that Prometheus can reach tocsin at the listed address, with the \
+                            right scheme, path_prefix and credentials. Its log has the error.";
+const NO_LIST: &str = "Check that it sends alerts to tocsin: -notifier.url in vmalert, or \
+                       --alertmanagers.url in Thanos Ruler.";
+
+/// `address` is where tocsin listens. `has_pushed` includes earlier runs.
+pub(super) fn findings(
+    daemon: &Handle,
+    observed: Option<&Observation>,
+    address: Option<SocketAddr>,
+    has_pushed: bool,
+    now: Timestamp,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for engine in daemon.engine.silent_rule_engines() {
+        let last = ago(now, engine.last_push_at);
+        let message = format!("{} is silent, and last pushed {last}", engine.name);
+        findings.push(Finding::failed(message, "Check that it runs and can reach tocsin."));
+    }
+    let Some(observed) = observed else {
+        findings.push(match daemon.pushes.latest("") {
+            Some(push) => Finding::ok(format!("last pushed {}", ago(now, push.at))),
+            None if has_pushed => Finding::ok("has pushed before"),
+            None => Finding::unknown(
+                "no rule engine has ever pushed",
+                &format!(
+                    "Add tocsin to Prometheus's alerting.alertmanagers. If no alert is firing: \
+                     {TEMPORARY_RULE}"
+                ),
+            ),
+        });
+        return findings;
+    };
+    if observed.stores_no_samples() {
+        findings.push(Finding::failed(
+            "it stores no samples, so its rules see no data: writes to its WAL fail",
+            "Free space on Prometheus's disk, or repair it. Its log has the error.",
+        ));
+    }
+    findings.push(polled(observed, address, now));
+    if let (Ok(()), Some(error)) = (&observed.ready, &observed.metrics_error) {
+        findings.push(Finding::warning(
+            format!("cannot read {}", error.message),
+            "Let tocsin read Prometheus's /metrics, which show whether it stores samples.",
+        ));
+    }
+    findings
+}
+
+fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -> Finding {
+    if let Err(error) = &observed.ready {
+        let message = format!("{} is not ready: {}", observed.url, error.message);
+        return Finding::failed(message, read_fix(observed, error));
+    }
+    if let Some(error) = observed.read_error() {
+        let message = format!("cannot read {}", error.message);
+        return Finding::unknown(message, read_fix(observed, error));
+    }
+    let target = observed.own_target();
+    if observed.lists_tocsin() == Some(false) {
+        return not_listed(observed, address);
+    }
+    if let Some(target) = &target
+        && target.is_api_v1
+    {
+        return Finding::failed(
+            format!("it sends alerts to {} with api_version: v1", target.address),
+            "Give tocsin an entry in alerting.alertmanagers without api_version, and reload Prometheus.",
+        );
+    }
+    let fix = if observed.list == List::Unsupported { NO_LIST } else { CANNOT_REACH };
+    if let Some(expected) = &observed.expected_push
+        && observed.last_push_at < expected.due_since
+    {
+        return Finding::failed(format!("{} is firing, but no push arrives", expected.rule), fix);
+    }
+    if observed.has_pushed() && !observed.has_untried_target() {
+        return Finding::ok(match observed.last_push_at {
+            Some(at) => format!("ready, and last pushed {}", ago(now, at)),
+            None => "ready, and has pushed before".to_owned(),
+        });
+    }
+    if observed.has_alerts_to_push {
+        return Finding::unknown(
+            "a rule is firing, but no push has arrived yet",
+            &format!("Firing alerts are resent about once a minute. If none arrives: {fix}"),
+        );
+    }
+    match target {
+        Some(target) if observed.list != List::Unsupported => idle(observed, &target),
+        _ => Finding::unknown(
+            "ready, but has had no alert to push",
+            &format!("{NO_LIST} {TEMPORARY_RULE}"),
+        ),
+    }
+}
+
+fn read_fix(observed: &Observation, error: &ReadError) -> &'static str {
+    match error.kind {
+        ReadErrorKind::Denied if observed.has_http_config => {
+            "Correct the credentials or the CA in --prometheus.http.config.file."
+        }
+        ReadErrorKind::Denied => {
+            "Pass its credentials or its CA with --prometheus.http.config.file."
+        }
+        ReadErrorKind::WebPage => {
+            "Point --prometheus.url at Prometheus's own port, not at a proxy that asks for a login."
+        }
+        ReadErrorKind::NotFound => {
+            "Check the port and the path in --prometheus.url. Behind a proxy, check that Prometheus runs."
+        }
+        ReadErrorKind::TooLarge => "tocsin cannot read a response of this size.",
+        ReadErrorKind::Other => "Start Prometheus, or correct --prometheus.url.",
+    }
+}
+
+/// Prometheus's list does not have this tocsin.
+fn not_listed(observed: &Observation, address: Option<SocketAddr>) -> Finding {
+    let add = |target: &str| {
+        format!(
+            "Add `- static_configs: [{{targets: ['{target}']}}]` to alerting.alertmanagers, and \
+             reload Prometheus."
+        )
+    };
+    let Some(address) = address else {
+        return Finding::failed("tocsin is not among its Alertmanagers", &add("tocsin"));
+    };
+    let port = address.port();
+    if address.ip().is_loopback() {
+        let listen = format!("Set --web.listen-address=:{port}");
+        if let Some(listed) = observed.unidentified_target(port) {
+            return Finding::failed(
+                format!("it lists {listed}, but tocsin listens only on {address}"),
+                &format!(
+                    "{listen} if that is this tocsin, as in a container. Otherwise: {}",
+                    add(&address.to_string())
+                ),
+            );
+        }
+        if let Some(host) = observed.other_host() {
+            return Finding::failed(
+                format!("it runs on {host}, but tocsin listens only on {address}"),
+                &format!("{listen}. {}", add(&format!("HOST:{port}"))),
+            );
+        }
+    }
+    let target =
+        if address.ip().is_unspecified() { format!("HOST:{port}") } else { address.to_string() };
+    Finding::failed(format!("{target} is not among its Alertmanagers"), &add(&target))
+}
+
+/// Prometheus lists tocsin, and has never had an alert to push to that URL.
+fn idle(observed: &Observation, target: &OwnTarget<'_>) -> Finding {
+    let address = target.address;
+    if target.is_loopback
+        && let Some(host) = observed.other_host()
+    {
+        return Finding::unknown(
+            format!(
+                "it runs on {host}, where {address} may not be this tocsin, and has had no alert to push"
+            ),
+            &format!(
+                "In separate containers, list tocsin by a name that Prometheus can reach. To test \
+                 the address: {TEMPORARY_RULE}"
+            ),
+        );
+    }
+    if !target.is_reachable {
+        return Finding::unknown(
+            format!(
+                "it has had no alert to push, and tocsin cannot test {address} without credentials, or at that path"
+            ),
+            TEMPORARY_RULE,
+        );
+    }
+    Finding::warning(
+        "ready, and lists tocsin, but has had no alert to push yet",
+        "Nothing needs to change. This warning ends with its first alert.",
+    )
+}

@@ -1,0 +1,8 @@
+//! The main mode's I/O. `src/engine/protection` makes its decisions.
+//!
+//! `prometheus` and `alertmanagers` read those servers. `check` reports whether a page would
+//! arrive, and sends the heartbeat.
+
+pub(super) mod alertmanagers;
+pub(super) mod check;
+pub(super) mod prometheus;

@@ -1,0 +1,90 @@
+//! When the Alertmanagers first accepted each firing, and when each last accepted a request.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::engine::protection::fallback::overdue::EntryHash;
+use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
+use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::ledger::{Ledger, RecordedOutcome};
+use crate::model::{Change, Destination, Outcome, Sequence, Timestamp};
+
+/// Not durable: no deadline counts from before tocsin's startup.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Acceptances {
+    pub(super) entries: BTreeMap<EntryHash, EntryAcceptances>,
+}
+
+#[derive(Debug)]
+pub(super) struct EntryAcceptances {
+    pub(super) rules: Arc<AlertmanagerEntry>,
+    /// By slot: the firing that was accepted last, and when that first happened.
+    firings: Vec<(Sequence, Timestamp)>,
+    /// By push URL: when it last accepted a request.
+    pub(super) requests: BTreeMap<Arc<str>, Timestamp>,
+}
+
+impl EntryAcceptances {
+    pub(super) fn accepted_at(&self, slot: AlertSlot, stored: &StoredAlert) -> Option<Timestamp> {
+        let (firing, at) = self.firings.get(slot as usize)?;
+        if *firing == stored.changed { Some(*at) } else { None }
+    }
+}
+
+impl Acceptances {
+    /// Follows these entries, and forgets the others.
+    pub(super) fn track(&mut self, entries: &[EntryDefinition]) {
+        let mut old = std::mem::take(&mut self.entries);
+        // The config loader has compiled the same rules.
+        for rules in entries.iter().filter_map(|entry| entry.compile().ok()) {
+            let set = rules.set;
+            let entry = old.remove(&set).unwrap_or_else(|| EntryAcceptances {
+                rules: Arc::new(rules),
+                firings: Vec::new(),
+                requests: BTreeMap::new(),
+            });
+            self.entries.entry(set).or_insert(entry);
+        }
+    }
+
+    /// The number of entries that confirmation follows each alert at.
+    pub(in crate::engine) fn entries(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(in crate::engine) fn record_firings(
+        &mut self,
+        now: Timestamp,
+        by: &Destination,
+        recorded: &[RecordedOutcome],
+        alerts: &Alerts,
+        ledger: &Ledger,
+    ) {
+        let Some(entry) = self.entries.get_mut(&by.set) else { return };
+        for outcome in recorded {
+            if (outcome.change, outcome.outcome) == (Change::Firing, Outcome::Delivered)
+                && let Some(slot) = alerts.slot_of_id(outcome.id)
+                && let Some(stored) = alerts.at(slot)
+                && entry.accepted_at(slot, stored).is_none()
+            {
+                // If a peer has accepted it too, that was before tocsin's startup.
+                let at = if ledger.acceptances(by.set, slot) > 1 { Timestamp::ZERO } else { now };
+                let slot = slot as usize;
+                entry.firings.resize(entry.firings.len().max(slot + 1), Default::default());
+                entry.firings[slot] = (stored.changed, at);
+            }
+        }
+    }
+
+    pub(in crate::engine) fn record_request(&mut self, now: Timestamp, by: &Destination) {
+        if let Some(entry) = self.entries.get_mut(&by.set) {
+            entry.requests.insert(Arc::clone(&by.url), now);
+        }
+    }
+
+    pub(in crate::engine) fn retain(&mut self, active: &[Destination]) {
+        for entry in self.entries.values_mut() {
+            entry.requests.retain(|url, _| active.iter().any(|active| active.url == *url));
+        }
+    }
+}

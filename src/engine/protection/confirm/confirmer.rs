@@ -1,0 +1,327 @@
+//! Runs the rounds of all entries.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::clock::Clock;
+use super::configs::{Configs, ReadConfig};
+use super::decision::{AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision};
+use super::entry::Entry;
+use super::forwarded::Forwarded;
+use super::listing::answers::{ListedAlert, Purpose, Question};
+use super::marks;
+use super::pagers::{Pagers, Routing};
+use super::source::{Reading, Source};
+use super::unknown::UnknownReason;
+use crate::engine::event::DeliveryEvent;
+use crate::engine::protection::fallback::evidence::{Ends, EvidenceChanges};
+use crate::engine::protection::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::protection::pagers::copies::Copies;
+use crate::engine::protection::pagers::flags::PagingFlags;
+use crate::engine::protection::pagers::paging::Paging;
+use crate::model::{
+    AlertId, Confirmation, Destination, IntegrationId, LabelSet, Timestamp, Unreceived,
+};
+
+#[derive(Debug, Clone)]
+pub struct ConfirmSettings {
+    /// `--delivery.fallback-after`
+    pub fallback_after: Duration,
+    pub flags: PagingFlags,
+}
+
+/// Decides which alerts the Alertmanagers have delivered. A round calls, in order:
+///
+/// 1. [`Self::begin`].
+/// 2. [`Self::configured`] and [`Self::read`] for each of [`Self::destinations`].
+/// 3. [`Self::listed`] for each of [`Self::questions`], and [`Self::decide`]. That settles all pages.
+/// 4. [`Self::listed`] for each of [`Self::view_questions`], and [`Self::decide_views`].
+#[derive(Debug)]
+pub struct Confirmer {
+    settings: ConfirmSettings,
+    /// Of each entry, in this round.
+    routings: Vec<Routing>,
+    configs: Configs,
+    paging: Arc<Paging>,
+    ends: Ends,
+    /// What the fallback had stored when the round began, if there is one that confirms.
+    stored: Option<(Copies, Arc<Ends>)>,
+    clock: Clock,
+    entries: BTreeMap<EntryHash, Entry>,
+    /// What the fallback treated as overdue when the round began.
+    overdue: Vec<(AlertId, EntryHash)>,
+    /// Of the last questions.
+    purpose: Purpose,
+    states: ConfirmationStates,
+    counts: ConfirmationCounts,
+}
+
+impl Confirmer {
+    #[must_use]
+    pub fn new(settings: ConfirmSettings, started_at: Timestamp) -> Self {
+        let fallback_after = settings.fallback_after;
+        let paging = Paging::new(settings.flags.clone(), &[], &Copies::default());
+        Self {
+            settings,
+            routings: Vec::new(),
+            configs: Configs::default(),
+            paging: Arc::new(paging),
+            ends: Ends::default(),
+            stored: None,
+            clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
+            entries: BTreeMap::new(),
+            overdue: Vec::new(),
+            purpose: Purpose::Paging,
+            states: ConfirmationStates::default(),
+            counts: ConfirmationCounts::default(),
+        }
+    }
+
+    /// Must precede the round's requests, so that they begin after every acceptance that counts.
+    pub fn begin(&mut self, now: Timestamp, forwarded: Forwarded) {
+        if now < self.clock.began_at {
+            // The clock was set back, so no remembered time holds.
+            self.entries.clear();
+            self.ends = Ends::default();
+            self.clock.running_since = now;
+        }
+        self.clock.began_at = now;
+        self.clock.running_since = self.clock.running_since.max(forwarded.running_since);
+        self.overdue = forwarded.overdue;
+        if let (None, Some((copies, ends))) = (&self.stored, &forwarded.stored) {
+            self.configs.copies = copies.clone();
+            self.ends = Ends::clone(ends);
+        }
+        self.stored = forwarded.stored;
+        let mut old = std::mem::take(&mut self.entries);
+        for forwarded in forwarded.entries {
+            let set = forwarded.rules.set;
+            let new = || Entry::new(Arc::clone(&forwarded.rules));
+            let entry =
+                self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_else(new));
+            entry.begin(self.clock, forwarded);
+        }
+    }
+
+    #[must_use]
+    pub fn destinations(&self) -> Vec<Destination> {
+        let entries = self.entries.iter().flat_map(|(&set, entry)| {
+            entry.sources.keys().map(move |url| Destination { set, url: Arc::clone(url) })
+        });
+        entries.collect()
+    }
+
+    /// Takes the configuration of an Alertmanager whose status was read.
+    pub fn configured(&mut self, from: &Destination, config: ReadConfig) {
+        self.configs.read(from, config, self.clock);
+    }
+
+    /// An error says why the Alertmanager cannot be read, and what to change.
+    pub fn read(&mut self, from: &Destination, reading: Result<Reading, UnknownReason>) {
+        if let Some(entry) = self.entries.get_mut(&from.set) {
+            entry.read(self.clock, &from.url, reading);
+        }
+    }
+
+    /// What to ask each Alertmanager about the alerts that can become overdue, most urgent first.
+    pub fn questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
+        let routings = self.entries.values_mut().map(|entry| entry.update_routing(self.clock));
+        let before = std::mem::replace(&mut self.routings, routings.collect());
+        let is_same = |(old, new): (&Routing, &Routing)| {
+            (old.rules.set, &old.plans) == (new.rules.set, &new.plans)
+        };
+        let has_new_copy = self.update_paging();
+        self.update_ends();
+        let is_reloaded = has_new_copy
+            || before.len() != self.routings.len()
+            || !before.iter().zip(&self.routings).all(is_same);
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        for entry in self.entries.values_mut() {
+            entry.apply_logs(self.clock, pagers, is_reloaded, &mut self.ends);
+        }
+        self.ask(Purpose::Paging)
+    }
+
+    /// What to ask about the other alerts.
+    pub fn view_questions(&mut self) -> Vec<(Destination, Vec<Question>)> {
+        self.ask(Purpose::Views)
+    }
+
+    fn ask(&mut self, purpose: Purpose) -> Vec<(Destination, Vec<Question>)> {
+        self.purpose = purpose;
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let mut all = Vec::new();
+        for (&set, entry) in &mut self.entries {
+            for (url, questions) in entry.questions(purpose, self.clock, pagers) {
+                all.push((Destination { set, url }, questions));
+            }
+        }
+        all
+    }
+
+    /// Returns true if a copy has changed.
+    fn update_paging(&mut self) -> bool {
+        let before = self.paging.copies();
+        let entries: Vec<_> = self.routings.iter().map(|entry| (*entry.rules).clone()).collect();
+        let paging = self.configs.update(&self.settings.flags, &entries, self.clock);
+        let sets = |paging: &Paging| Vec::from_iter(paging.entries().iter().map(|it| it.rules.set));
+        let has_changed = before != self.configs.copies || sets(&paging) != sets(&self.paging);
+        if has_changed {
+            self.paging = Arc::new(paging);
+        }
+        has_changed
+    }
+
+    fn update_ends(&mut self) {
+        let mut known = HashSet::new();
+        for (&set, entry) in &mut self.entries {
+            entry.logs.recall_replaced(set, &mut self.ends);
+            let firing = entry.alerts.values().map(|firing| firing.hash);
+            let hashes = firing.chain(entry.logs.listed_as_firing());
+            known.extend(hashes.filter(|hash| self.ends.pauses.contains_key(hash)));
+        }
+        // A log that cannot be read may list any alert.
+        if self.entries.values().all(Entry::has_read_every_log) {
+            self.ends.retain_pauses(&known);
+        }
+        self.ends.expire(&self.paging, self.clock);
+    }
+
+    /// What the fallback has yet to store. `None` if that is nothing.
+    fn evidence_changes(&self) -> Option<EvidenceChanges> {
+        let (copies, ends) = self.stored.as_ref()?;
+        let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let marks = marks::changes(firings.map(Box::as_ref), pagers);
+        let mut changes = EvidenceChanges { marks, ..EvidenceChanges::default() };
+        if *copies != self.configs.copies {
+            changes.copies = Some(self.configs.copies.clone());
+        }
+        changes.compare_ends(ends, &self.ends);
+        if changes == EvidenceChanges::default() { None } else { Some(changes) }
+    }
+
+    /// Takes the answer to a question, or the reason why there is none.
+    pub fn listed(
+        &mut self,
+        from: &Destination,
+        question: &Question,
+        alerts: Result<Vec<ListedAlert>, UnknownReason>,
+    ) {
+        if let Some(entry) = self.entries.get_mut(&from.set) {
+            entry.listed(self.clock, &from.url, question, self.purpose, alerts);
+        }
+    }
+
+    /// Decides which alerts are overdue.
+    pub fn decide(&mut self) -> Decision {
+        let mut decision = Decision::default();
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let mut changes = OverdueChanges::default();
+        let mut texts = HashSet::<Arc<str>>::new();
+        for (&set, entry) in &mut self.entries {
+            for (id, reason) in entry.decide(Purpose::Paging, self.clock, pagers, &mut decision) {
+                let reason = texts.get(&*reason).cloned().unwrap_or_else(|| reason.into());
+                texts.insert(Arc::clone(&reason));
+                changes.reasons.push((id, reason));
+            }
+            for (&id, firing) in &entry.alerts {
+                let Some(sequence) = firing.forwarded.firing else { continue };
+                match (firing.forwarded.is_overdue, firing.is_overdue()) {
+                    (false, Some(true)) => changes.added.push((id, set, sequence.0)),
+                    (true, Some(false)) => changes.removed.push((id, set)),
+                    _ => {}
+                }
+            }
+        }
+        changes
+            .removed
+            .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
+        decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
+        decision.events.extend(changes.into_option().map(DeliveryEvent::Overdue));
+        self.collect_states();
+        Decision { counts: self.counts, ..decision }
+    }
+
+    /// Ends the round with the states at integrations that are not pagers. It causes no events.
+    pub fn decide_views(&mut self) -> Decision {
+        let mut decision = Decision::default();
+        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        for entry in self.entries.values_mut() {
+            entry.decide(Purpose::Views, self.clock, pagers, &mut decision);
+            entry.sources.values_mut().for_each(Source::end);
+        }
+        if self.entries.values().any(|entry| entry.has_purpose(Purpose::Views)) {
+            self.collect_states();
+        }
+        Decision { counts: self.counts, ..decision }
+    }
+
+    fn collect_states(&mut self) {
+        let mut states: HashMap<LabelSet, Arc<[Confirmation]>> = HashMap::new();
+        let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
+        for firing in firings.filter(|firing| firing.is_firing()) {
+            let labels = firing.forwarded.alert.labels.clone();
+            let at_all_entries = match states.get(&labels) {
+                Some(known) => [&**known, &*firing.states].concat().into(),
+                None => Arc::clone(&firing.states),
+            };
+            states.insert(labels, at_all_entries);
+        }
+        self.counts = ConfirmationCounts::default();
+        for (labels, of_alert) in &states {
+            self.counts.add(labels, of_alert);
+        }
+        self.states = ConfirmationStates(Arc::new(states));
+    }
+
+    #[must_use]
+    pub fn states(&self) -> ConfirmationStates {
+        self.states.clone()
+    }
+
+    /// The Alertmanagers that have been read.
+    #[must_use]
+    pub fn alertmanagers(&self) -> Vec<AlertmanagerStatus> {
+        let mut all = Vec::new();
+        for (&set, entry) in &self.entries {
+            for (url, source) in &entry.sources {
+                let Some(status) = &source.status else { continue };
+                all.push(AlertmanagerStatus {
+                    destination: Destination { set, url: Arc::clone(url) },
+                    plan: Arc::clone(&status.plan),
+                    started_at: status.started_at,
+                    reports_time_mutes: status.reports_time_mutes,
+                });
+            }
+        }
+        all
+    }
+
+    /// When each integration last delivered a firing alert, by the logs as last read.
+    #[must_use]
+    pub fn last_pages(&self) -> BTreeMap<IntegrationId, Timestamp> {
+        let mut all = BTreeMap::<IntegrationId, Timestamp>::new();
+        for (integration, &at) in self.entries.values().flat_map(|entry| &entry.logs.last_pages) {
+            let last = all.entry(integration.clone()).or_default();
+            *last = at.max(*last);
+        }
+        all
+    }
+
+    /// The notifications since tocsin's startup of alerts that it has not received.
+    #[must_use]
+    pub fn unreceived(&self) -> Vec<Unreceived> {
+        self.entries
+            .values()
+            .flat_map(|entry| entry.logs.unreceived.notifications.clone())
+            .collect()
+    }
+
+    /// What pages. It is the same `Arc` until a configuration changes.
+    #[must_use]
+    pub fn paging(&self) -> Arc<Paging> {
+        Arc::clone(&self.paging)
+    }
+}

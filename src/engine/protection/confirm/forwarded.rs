@@ -1,0 +1,125 @@
+//! What the Alertmanagers have accepted and when, as the input of a round of confirmation.
+
+use std::sync::Arc;
+
+use super::acceptances::EntryAcceptances;
+use crate::engine::engine::Engine;
+use crate::engine::protection::fallback::evidence::{Ends, Mark};
+use crate::engine::protection::fallback::overdue::{EntryHash, OverdueChanges};
+use crate::engine::protection::pagers::copies::Copies;
+use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
+use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::ledger::state::FIRING_ACCEPTED;
+use crate::model::{Alert, AlertId, Change, Sequence, Timestamp};
+
+/// The alerts that each entry's Alertmanagers have accepted, and those that have ended.
+#[derive(Debug)]
+pub struct Forwarded {
+    /// The last startup, or the end of the last clock gap.
+    pub(super) running_since: Timestamp,
+    pub(super) entries: Vec<ForwardedEntry>,
+    /// What the fallback treats as overdue.
+    pub(super) overdue: Vec<(AlertId, EntryHash)>,
+    /// What the fallback has stored. `None` if there is none that confirms.
+    pub(super) stored: Option<(Copies, Arc<Ends>)>,
+}
+
+#[derive(Debug)]
+pub(super) struct ForwardedEntry {
+    pub(super) rules: Arc<AlertmanagerEntry>,
+    /// The push URLs, each with the time at which it last accepted a request.
+    pub(super) alertmanagers: Vec<(Arc<str>, Timestamp)>,
+    pub(super) alerts: Vec<ForwardedAlert>,
+}
+
+#[derive(Debug)]
+pub(super) struct ForwardedAlert {
+    pub(super) id: AlertId,
+    pub(super) alert: Arc<Alert>,
+    /// Identifies the firing. `None` if it has ended; the log may still show its notifications.
+    pub(super) firing: Option<Sequence>,
+    /// Zero if that was before tocsin's startup.
+    pub(super) accepted_at: Timestamp,
+    pub(super) is_overdue: bool,
+    /// Whether its own validity, without the timeout grace, still lasts.
+    pub(super) is_valid: bool,
+    /// Whether it has ended by an explicit resolve, or by a timeout that the fallback would report.
+    pub(super) has_ended: bool,
+    /// What the fallback has stored about the firing.
+    pub(super) mark: Option<Mark>,
+}
+
+impl Engine {
+    /// Records acceptances by the Alertmanagers of these entries, for [`Self::forwarded`].
+    pub fn track_acceptances(&mut self, entries: &[EntryDefinition]) {
+        self.acceptances.track(entries);
+    }
+
+    #[must_use]
+    pub fn forwarded(&self, now: Timestamp) -> Forwarded {
+        let entries = self.acceptances.entries.values();
+        Forwarded {
+            running_since: self.delivery.grace.started_at,
+            entries: entries.map(|entry| self.forwarded_to(entry, now)).collect(),
+            overdue: self.overdue().collect(),
+            stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.ends))),
+        }
+    }
+
+    fn has_ended(&self, stored: &StoredAlert, now: Timestamp) -> bool {
+        if stored.phase == Change::Resolved {
+            return true;
+        }
+        let Some(coverage) = &self.delivery.coverage else { return false };
+        !self.delivery.grace.is_firing(&stored.alert, now)
+            && !coverage.timeouts.is_unconfirmed(stored.id, &stored.alert, now)
+    }
+
+    /// The change that ends what an earlier run with `--delivery.confirm` found overdue.
+    #[must_use]
+    pub fn forget_overdue(&self) -> Option<OverdueChanges> {
+        OverdueChanges { removed: self.overdue().collect(), ..Default::default() }.into_option()
+    }
+
+    fn overdue(&self) -> impl Iterator<Item = (AlertId, EntryHash)> {
+        self.delivery.coverage.iter().flat_map(|coverage| coverage.overdue.iter())
+    }
+
+    fn forwarded_to(&self, entry: &EntryAcceptances, now: Timestamp) -> ForwardedEntry {
+        let set = entry.rules.set;
+        let coverage = self.delivery.coverage.as_ref();
+        let states = self.ledger.destinations().iter();
+        let states: Vec<_> = states
+            .filter(|state| state.destination.set == set && !state.destination.url.is_empty())
+            .collect();
+        let mut alerts = Vec::new();
+        for (slot, stored) in self.alerts.slots() {
+            let accepted_at = entry.accepted_at(slot, stored);
+            let is_accepted = accepted_at.is_some()
+                || states.iter().any(|state| state.durable_flags(slot) & FIRING_ACCEPTED != 0);
+            // Any end begins a pause, even that of a firing during an outage.
+            let has_ended = self.has_ended(stored, now);
+            if !is_accepted && !has_ended {
+                continue;
+            }
+            alerts.push(ForwardedAlert {
+                id: stored.id,
+                alert: Arc::clone(&stored.alert),
+                firing: if stored.is_firing_at(now) { Some(stored.changed) } else { None },
+                accepted_at: accepted_at.unwrap_or_default().min(now),
+                is_overdue: coverage.is_some_and(|coverage| coverage.overdue.is_at(stored.id, set)),
+                is_valid: now < stored.valid_until(),
+                has_ended,
+                mark: coverage.and_then(|coverage| coverage.evidence.mark(stored.id)),
+            });
+        }
+        let urls = states.iter().map(|state| &state.destination.url);
+        ForwardedEntry {
+            rules: Arc::clone(&entry.rules),
+            alertmanagers: urls
+                .map(|url| (Arc::clone(url), entry.requests.get(url).copied().unwrap_or_default()))
+                .collect(),
+            alerts,
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Sums up an alert's states at all entries in the mark that the fallback stores.
+
+use std::collections::BTreeMap;
+
+use super::firing::ForwardedFiring;
+use super::pagers::Pagers;
+use crate::engine::protection::fallback::evidence::Mark;
+use crate::model::{AlertId, ConfirmationState, ConfirmationSubject, Timestamp};
+
+/// The marks that have changed, each with the sequence number of its firing.
+pub(super) fn changes<'a>(
+    firings: impl Iterator<Item = &'a ForwardedFiring>,
+    pagers: Pagers<'_>,
+) -> Vec<(AlertId, u64, Option<Mark>)> {
+    let mut by_alert: BTreeMap<AlertId, Vec<&ForwardedFiring>> = BTreeMap::new();
+    for firing in firings {
+        by_alert.entry(firing.forwarded.id).or_default().push(firing);
+    }
+    let mut changes = Vec::new();
+    for (id, at_entries) in by_alert {
+        let forwarded = &at_entries[0].forwarded;
+        let Some(sequence) = forwarded.firing else { continue };
+        let mark = mark(&at_entries, pagers);
+        if mark != forwarded.mark {
+            changes.push((id, sequence.0, mark));
+        }
+    }
+    changes
+}
+
+/// `at_entries` has the firing at each entry that has accepted it, and is not empty.
+fn mark(at_entries: &[&ForwardedFiring], pagers: Pagers<'_>) -> Option<Mark> {
+    let forwarded = &at_entries[0].forwarded;
+    let ended = Mark::Ended(forwarded.alert.updated_at);
+    if forwarded.mark == Some(ended) || at_entries.iter().any(|it| it.is_logged_as_resolved()) {
+        return Some(ended);
+    }
+    if at_entries.iter().any(|firing| firing.is_routed_otherwise) {
+        return Some(Mark::RoutedOtherwise);
+    }
+    let mut first_paged_at: Option<Timestamp> = None;
+    let mut is_muted = false;
+    let mut is_unknown = false;
+    for known in at_entries.iter().flat_map(|firing| &*firing.states) {
+        let is_pager = match &known.subject {
+            ConfirmationSubject::Integration(id) => pagers.is_pager(id, &forwarded.alert.labels),
+            ConfirmationSubject::Pager => true,
+            ConfirmationSubject::Receiver(_) | ConfirmationSubject::Alert => false,
+        };
+        match known.state {
+            ConfirmationState::Unknown(_) => {
+                is_unknown |= is_pager || known.subject == ConfirmationSubject::Alert;
+            }
+            _ if !is_pager => {}
+            ConfirmationState::Confirmed { at } => {
+                first_paged_at = Some(first_paged_at.map_or(at, |first| first.min(at)));
+            }
+            ConfirmationState::Muted(_) => is_muted = true,
+            _ => return None,
+        }
+    }
+    match (first_paged_at, is_muted) {
+        // An outage changes nothing about what was last seen.
+        _ if is_unknown => forwarded.mark,
+        (Some(at), false) => Some(Mark::Paged(at)),
+        (Some(_), true) => Some(Mark::PagedOrMuted),
+        (None, true) => Some(Mark::Muted),
+        (None, false) => None,
+    }
+}

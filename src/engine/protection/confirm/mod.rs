@@ -1,0 +1,53 @@
+//! Confirmation: decides from the Alertmanagers' notification logs whether they delivered an alert.
+//!
+//! The caller reads the Alertmanagers in rounds and passes what they report to a `Confirmer`. Its
+//! conclusions go to the engine, where the fallback acts on them and stores them for the next
+//! startup: the overdue alerts, and what `configs`, `marks` and `ends` keep.
+//!
+//! A `Confirmer` has an `Entry` for each entry of `alertmanagers`. That has a `Source` for each
+//! Alertmanager, and a `ForwardedFiring` for each alert. A firing has one state machine, `Tracked`,
+//! for each integration that should be notified of it.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | Which state is an alert in: confirmed, waiting, muted, overdue or unknown? | `state` |
+//! | How long is the deadline, and when does it restart? | `deadline` |
+//! | When does a failing pager get the short deadline? | `short_deadline` |
+//! | When does a log entry confirm a firing, even an entry that is older than it? | `evidence` |
+//! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
+//! | What do the Alertmanagers' lists of alerts show? | `survey` |
+//! | Is the alert still firing? | `liveness` |
+
+pub(in crate::engine) mod acceptances;
+mod clock;
+mod configs;
+mod confirmer;
+mod deadline;
+mod decision;
+mod ends;
+mod entry;
+mod evidence;
+mod expectation;
+mod firing;
+mod forwarded;
+mod listing;
+mod liveness;
+mod logs;
+mod marks;
+mod pagers;
+mod round;
+mod short_deadline;
+mod source;
+mod state;
+mod survey;
+mod tracked;
+mod unknown;
+mod unreceived;
+
+pub use self::configs::ReadConfig;
+pub use self::confirmer::{ConfirmSettings, Confirmer};
+pub use self::decision::{AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision};
+pub use self::expectation::flush_within;
+pub use self::listing::answers::{ListedAlert, Question};
+pub use self::source::Reading;
+pub use self::unknown::UnknownReason;

@@ -1,0 +1,113 @@
+//! What confirmation has learned from the Alertmanagers, kept so that a restart forgets none of it.
+//!
+//! Records and snapshots store these types, so the order of their fields and the names of their
+//! variants are part of the journal format.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::engine::protection::pagers::copies::Copies;
+use crate::engine::store::alerts::StoredAlert;
+use crate::model::{AlertId, Timestamp};
+
+/// What the Alertmanagers last showed about a firing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) enum Mark {
+    /// Every pager has confirmed it, the first at this time.
+    Paged(Timestamp),
+    /// A pager has confirmed it, and the others mute it.
+    PagedOrMuted,
+    /// Every pager mutes it.
+    Muted,
+    /// A log lists it as resolved after its push of this time.
+    Ended(Timestamp),
+    /// An Alertmanager routes it to other receivers than its configuration shows.
+    RoutedOtherwise,
+}
+
+/// When an alert did not fire.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct Pauses {
+    /// When it ended, unless it has fired again.
+    pub(in crate::engine) ended_at: Option<Timestamp>,
+    /// The start and the end of its last pause that outlasted a deadline.
+    pub(in crate::engine) earlier: Option<(Timestamp, Timestamp)>,
+}
+
+/// What keeps an old log entry from confirming a new firing. It outlasts the alerts in the store.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct Ends {
+    /// By the alert's hash in the log.
+    pub(in crate::engine) pauses: BTreeMap<u64, Pauses>,
+    /// By a hash of the log's key: the time of its newest entry. An Alertmanager that has crashed
+    /// returns with older ones.
+    pub(in crate::engine) newest: BTreeMap<u64, Timestamp>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Evidence {
+    pub(in crate::engine) copies: Copies,
+    pub(in crate::engine) marks: BTreeMap<AlertId, Mark>,
+    pub(in crate::engine) ends: Arc<Ends>,
+}
+
+/// The result of a round of confirmation. `None` removes an item.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct EvidenceChanges {
+    /// Set if a configuration has changed.
+    pub(in crate::engine) copies: Option<Copies>,
+    /// Each with the sequence number of its firing, which may have ended while the logs were read.
+    pub(in crate::engine) marks: Vec<(AlertId, u64, Option<Mark>)>,
+    pub(in crate::engine) pauses: Vec<(u64, Option<Pauses>)>,
+    pub(in crate::engine) newest: Vec<(u64, Option<Timestamp>)>,
+}
+
+impl Evidence {
+    pub(in crate::engine) fn mark(&self, id: AlertId) -> Option<Mark> {
+        self.marks.get(&id).copied()
+    }
+
+    /// Returns true if a log lists the alert as resolved since its last push.
+    pub(in crate::engine) fn has_ended(&self, stored: &StoredAlert) -> bool {
+        self.mark(stored.id) == Some(Mark::Ended(stored.alert.updated_at))
+    }
+
+    pub(super) fn set_mark(&mut self, id: AlertId, mark: Option<Mark>) {
+        set(&mut self.marks, id, mark);
+    }
+
+    pub(super) fn update_ends(&mut self, changes: &EvidenceChanges) {
+        for &(hash, pauses) in &changes.pauses {
+            set(&mut Arc::make_mut(&mut self.ends).pauses, hash, pauses);
+        }
+        for &(hash, at) in &changes.newest {
+            set(&mut Arc::make_mut(&mut self.ends).newest, hash, at);
+        }
+    }
+}
+
+impl EvidenceChanges {
+    /// Notes what turns the `stored` ends into the `current` ones.
+    pub(in crate::engine) fn compare_ends(&mut self, stored: &Ends, current: &Ends) {
+        self.pauses = difference(&stored.pauses, &current.pauses);
+        self.newest = difference(&stored.newest, &current.newest);
+    }
+}
+
+fn set<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
+}
+
+fn difference<V: Copy + PartialEq>(
+    old: &BTreeMap<u64, V>,
+    new: &BTreeMap<u64, V>,
+) -> Vec<(u64, Option<V>)> {
+    let removed = old.keys().filter(|key| !new.contains_key(key)).map(|key| (*key, None));
+    let changed = new.iter().filter(|(key, value)| old.get(key) != Some(value));
+    removed.chain(changed.map(|(key, value)| (*key, Some(*value)))).collect()
+}

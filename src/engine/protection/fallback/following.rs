@@ -1,0 +1,96 @@
+//! Keeps the fallback up to date with what confirmation has learned from the Alertmanagers.
+
+use super::evidence::{Evidence, EvidenceChanges};
+use super::spared::Spared;
+use super::stranding::Followed;
+use crate::engine::engine::Engine;
+use crate::engine::protection::pagers::paging::Paging;
+use crate::engine::store::alerts::AlertSlot;
+use crate::model::Timestamp;
+
+impl Engine {
+    /// `None` unless tocsin is a fallback that confirms.
+    pub(in crate::engine) fn evidence(&self) -> Option<&Evidence> {
+        let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
+        let coverage = self.delivery.coverage.as_ref()?;
+        if policy.confirms { Some(&coverage.evidence) } else { None }
+    }
+
+    pub(in crate::engine) fn track_evidence(&mut self, now: Timestamp, changes: &EvidenceChanges) {
+        let Some(coverage) = &mut self.delivery.coverage else { return };
+        coverage.evidence.update_ends(changes);
+        let mut slots = Vec::new();
+        for &(id, firing, mark) in &changes.marks {
+            if self.alerts.get_by_id(id).is_some_and(|stored| stored.changed.0 == firing) {
+                coverage.evidence.set_mark(id, mark);
+                slots.extend(self.alerts.slot_of_id(id));
+            }
+        }
+        if let Some(copies) = &changes.copies {
+            coverage.evidence.copies = copies.clone();
+            self.follow_copies();
+            self.decide_all(now);
+        } else {
+            self.decide(now, slots);
+        }
+    }
+
+    /// Derives what pages. Call this after the plan or the copies have changed.
+    pub(in crate::engine) fn follow_copies(&mut self) {
+        self.followed = None;
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
+        if let (Some(policy), Some(coverage)) = (policy, &self.delivery.coverage)
+            && let Some(flags) = &policy.paging
+        {
+            let paging = Paging::new(flags.clone(), &policy.entries, &coverage.evidence.copies);
+            self.followed = Some(Followed { paging, mutes: None });
+        }
+    }
+
+    /// A stored alert has a new state, and may inhibit others under the copied rules.
+    pub(in crate::engine) fn update_source(&mut self, slot: AlertSlot) {
+        if let Some(Followed { paging, mutes: Some(mutes) }) = &mut self.followed
+            && let Some(stored) = self.alerts.at(slot)
+        {
+            mutes.update(paging, stored);
+        }
+    }
+
+    /// An alert is about to leave the store.
+    pub(in crate::engine) fn forget_source(&mut self, slot: AlertSlot) {
+        if let Some(Followed { paging, mutes: Some(mutes) }) = &mut self.followed
+            && let Some(stored) = self.alerts.at(slot)
+        {
+            mutes.forget(paging, stored.id, &stored.alert.labels);
+        }
+    }
+
+    /// Applies the copied mutes to the group that is about to flush, as Alertmanager would. A
+    /// source or a time interval may have begun or ended since the last push of its alerts.
+    pub(in crate::engine) fn review_mutes(&mut self, now: Timestamp) {
+        let (Some(_), Some(coverage)) = (&self.followed, &self.delivery.coverage) else { return };
+        if coverage.is_all_covered() {
+            return;
+        }
+        let Some(group) = self.delivery.next_to_flush(now) else { return };
+        let ids = group.members.iter().map(|member| member.id).filter(|id| {
+            coverage.is_stranded(*id)
+                || coverage.spared.get(*id).is_some_and(Spared::is_copied_mute)
+        });
+        let slots: Vec<AlertSlot> = ids.filter_map(|id| self.alerts.slot_of_id(id)).collect();
+        self.decide(now, slots);
+    }
+
+    /// Returns true if a log may show that an alert has ended, and so keep it from an Alertmanager
+    /// that is about to be sent all firing alerts.
+    #[must_use]
+    pub fn needs_logs_before_refill(&self, now: Timestamp) -> bool {
+        let Some(coverage) = &self.delivery.coverage else { return false };
+        self.evidence().is_some()
+            && self.alerts.iter().any(|stored| {
+                stored.is_firing_at(now)
+                    && stored.alert.updated_at >= self.delivery.grace.started_at
+                    && coverage.unaccepted_push(stored.id).is_none()
+            })
+    }
+}

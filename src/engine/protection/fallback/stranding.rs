@@ -1,0 +1,170 @@
+//! Decides whether a firing alert is stranded.
+//!
+//! An alert that no Alertmanager covers, or that is overdue, is stranded unless it is [`Spared`].
+//! [`Stranding::reason_to_spare`] has the reasons in the order in which they apply.
+
+use std::time::Duration;
+
+use super::coverage::{Cover, Coverage};
+use super::evidence::Mark;
+use super::overdue::EntryHash;
+use super::policy::FallbackPolicy;
+use super::spared::Spared;
+use crate::engine::protection::pagers::mutes::{CopiedMute, CopiedMutes};
+use crate::engine::protection::pagers::paging::Paging;
+use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::engine::store::restart_grace::RestartGrace;
+use crate::model::{LabelSet, Timestamp};
+
+/// How long an alert that was last seen muted stays spared without a push. Its mute may have ended.
+const MAX_MUTED_WAIT: Duration = Duration::from_mins(15);
+
+/// With `--delivery.pagers`: what the fallback derives from the plan and the copied configurations.
+#[derive(Debug)]
+pub(in crate::engine) struct Followed {
+    pub(super) paging: Paging,
+    /// Built when an alert would be stranded, so that it takes no memory while all is well.
+    pub(super) mutes: Option<CopiedMutes>,
+}
+
+impl Followed {
+    /// The entries whose acceptance does not cover an alert, because its page depends on others.
+    pub(super) fn bystanders(&self, labels: &LabelSet) -> Vec<EntryHash> {
+        if self.paging.entries().len() < 2 {
+            return Vec::new();
+        }
+        let responsible = self.paging.responsible(labels);
+        let mut sets: Vec<EntryHash> =
+            self.paging.entries().iter().map(|it| it.rules.set).collect();
+        sets.retain(|set| responsible.iter().all(|(entry, _)| entry.rules.set != *set));
+        sets
+    }
+}
+
+pub(super) struct Stranding<'a> {
+    pub(super) policy: &'a FallbackPolicy,
+    pub(super) coverage: &'a mut Coverage,
+    pub(super) followed: Option<&'a mut Followed>,
+    pub(super) alerts: &'a Alerts,
+    pub(super) grace: RestartGrace,
+    pub(super) now: Timestamp,
+}
+
+impl Stranding<'_> {
+    /// `accepted` says for each Alertmanager whether it has accepted the latest push. Returns true
+    /// if the alert is stranded and was not before.
+    pub(super) fn decide(
+        &mut self,
+        stored: &StoredAlert,
+        accepted: impl Iterator<Item = bool> + Clone,
+    ) -> bool {
+        let (id, alert) = (stored.id, &stored.alert);
+        if self.policy.is_dropped_everywhere(&alert.labels) {
+            self.coverage.forget(id);
+            return false;
+        }
+        let bystanders = match &self.followed {
+            Some(followed) => followed.bystanders(&alert.labels),
+            None => Vec::new(),
+        };
+        let cover = self.coverage.cover(self.policy, stored, accepted, &bystanders, self.now);
+        if cover == Cover::Covered {
+            self.coverage.set_covered(id);
+            return false;
+        }
+        if let Some(reason) = self.reason_to_spare(stored) {
+            self.coverage.set_spared(id, reason);
+            return false;
+        }
+        let timed_out_at = if cover == Cover::Overdue {
+            None
+        } else if self.coverage.is_confirmed(id) && self.coverage.forced_until.is_none() {
+            // It was spared until that moment.
+            Some(self.now)
+        } else {
+            Some(self.now + alert.ends_at.since(alert.updated_at))
+        };
+        self.coverage.set_stranded(id, timed_out_at)
+    }
+
+    fn reason_to_spare(&mut self, stored: &StoredAlert) -> Option<Spared> {
+        if !self.may_page(stored) {
+            return Some(Spared::DoesNotPage);
+        }
+        // A running Alertmanager has said that it is alive, unmuted and not delivered.
+        if self.coverage.overdue.contains(stored.id) {
+            return None;
+        }
+        if self.policy.confirms && !self.coverage.is_stranded(stored.id) {
+            if self.has_ended(stored) {
+                return Some(Spared::Ended);
+            }
+            if let Some(wait) = self.wait(stored) {
+                return Some(wait);
+            }
+        }
+        self.copied_mute(stored)
+    }
+
+    fn is_routed_otherwise(&self, stored: &StoredAlert) -> bool {
+        self.coverage.evidence.mark(stored.id) == Some(Mark::RoutedOtherwise)
+    }
+
+    fn may_page(&self, stored: &StoredAlert) -> bool {
+        let Some(followed) = &self.followed else { return true };
+        let labels = &stored.alert.labels;
+        followed.paging.of(labels).may_page()
+            || (self.is_routed_otherwise(stored) && !Paging::is_exempt(labels))
+    }
+
+    fn has_ended(&self, stored: &StoredAlert) -> bool {
+        let has_expired = !stored.alert.ends_at.is_zero() && stored.valid_until() <= self.now;
+        self.coverage.unaccepted_push(stored.id).is_none()
+            && (has_expired || self.coverage.evidence.has_ended(stored))
+    }
+
+    /// An alert that was paged or muted waits for a later push to go unaccepted. None comes while
+    /// Prometheus restarts.
+    fn wait(&self, stored: &StoredAlert) -> Option<Spared> {
+        let previous = self.coverage.spared.get(stored.id);
+        if self.coverage.forced_until.is_some() || previous.is_some_and(Spared::is_copied_mute) {
+            return None;
+        }
+        let too_old_at = self.coverage.unaccepted_push(stored.id);
+        match self.coverage.evidence.mark(stored.id)? {
+            Mark::Paged(_) | Mark::PagedOrMuted => {
+                let validity = stored.alert.ends_at.since(stored.alert.updated_at);
+                let until = too_old_at.map(|at| at + validity.saturating_sub(self.policy.after));
+                if until.is_some_and(|until| until <= self.now) {
+                    return None;
+                }
+                Some(Spared::AlreadyPaged { until })
+            }
+            Mark::Muted => {
+                let limit = match previous {
+                    Some(Spared::WasMuted { until }) => *until,
+                    _ => self.now + MAX_MUTED_WAIT,
+                };
+                let until = too_old_at.map_or(limit, |at| at.min(limit));
+                if until <= self.now {
+                    return None;
+                }
+                Some(Spared::WasMuted { until })
+            }
+            Mark::Ended(_) | Mark::RoutedOtherwise => None,
+        }
+    }
+
+    fn copied_mute(&mut self, stored: &StoredAlert) -> Option<Spared> {
+        let are_routes_known = !self.is_routed_otherwise(stored);
+        let Followed { paging, mutes } = self.followed.as_deref_mut()?;
+        // A restart or a clock step changes how long each source inhibits.
+        mutes.take_if(|mutes| mutes.grace != self.grace);
+        let mutes = mutes.get_or_insert_with(|| CopiedMutes::new(paging, self.alerts, self.grace));
+        match mutes.of(paging, &stored.alert.labels, self.now)? {
+            CopiedMute::Inhibition(source) => Some(Spared::Inhibited { source }),
+            CopiedMute::Time(interval) if are_routes_known => Some(Spared::TimeMuted { interval }),
+            CopiedMute::Time(_) => None,
+        }
+    }
+}
