@@ -61,7 +61,7 @@ impl Periods {
 }
 
 #[derive(Debug)]
-pub(super) struct Coverage {
+pub(super) struct RecordedPeriod {
     pub(super) alerts: Periods,
     pub(super) pages: Periods,
     pub(super) forwarding: Periods,
@@ -69,7 +69,7 @@ pub(super) struct Coverage {
     pub(super) notes: Vec<String>,
 }
 
-impl Coverage {
+impl RecordedPeriod {
     pub(super) fn new(
         request: &Request,
         activity: &Activity,

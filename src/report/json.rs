@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::coverage::{CURRENT, Counts, Coverage, Periods};
+use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod};
 use super::problems::{self, Problem};
 use super::{Request, unnotified};
 use crate::engine::Pagers;
@@ -22,9 +22,9 @@ pub(super) fn render(
     request: &Request,
     activity: &Activity,
     outages: &[Outage],
-    coverage: Coverage,
+    coverage: RecordedPeriod,
 ) -> Value {
-    let Coverage { alerts, pages, forwarding, mut notes } = coverage;
+    let RecordedPeriod { alerts, pages, forwarding, mut notes } = coverage;
     if let Some(receiver) = &request.scope.receiver {
         let receiver = truncate_for_display(receiver);
         notes.push(format!("Only the pages to {receiver} count. Firings, flaps and acknowledgements are those of all receivers."));

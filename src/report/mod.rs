@@ -55,7 +55,7 @@ pub(crate) fn report(history: &History, request: &Request) -> Result<Value, Hist
     let activity =
         history.activity(&request.both_periods(), problems::LATE_AFTER, &request.scope)?;
     let activity = activity.ok_or(HistoryError::TooLarge)?;
-    let coverage = coverage::Coverage::new(request, &activity, &gaps, &configs);
+    let coverage = coverage::RecordedPeriod::new(request, &activity, &gaps, &configs);
     let outages = history.outages(request.since, request.until, MAX_OUTAGES)?;
     Ok(json::render(request, &activity, &outages, coverage))
 }

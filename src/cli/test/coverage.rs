@@ -11,7 +11,7 @@ use crate::config::ExpectedAlertConfig;
 use crate::engine::{EscalationDefinition, Plan};
 use crate::history::{Rule, Rules};
 
-pub(super) struct Coverage {
+pub(super) struct RouteCoverage {
     pub(super) plan: Arc<Plan>,
     pub(super) expected_alerts: Vec<ExpectedAlertConfig>,
     rules: Rules,
@@ -21,7 +21,7 @@ pub(super) struct Coverage {
     notified_routes: BTreeSet<usize>,
 }
 
-impl Coverage {
+impl RouteCoverage {
     pub(super) fn load(
         config: &Path,
         tocsin: Option<&Path>,

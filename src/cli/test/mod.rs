@@ -16,7 +16,7 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 
 use self::cases::{Case, Expected, TestAlert, TestFile};
-use self::coverage::Coverage;
+use self::coverage::RouteCoverage;
 use self::junit::Suite;
 use self::simulation::{SentNotification, Simulation};
 use super::dry_run::max_notify_delay;
@@ -89,7 +89,7 @@ impl Test {
     fn run_file(
         &self,
         path: &Path,
-        known: &mut BTreeMap<(PathBuf, Option<PathBuf>), Coverage>,
+        known: &mut BTreeMap<(PathBuf, Option<PathBuf>), RouteCoverage>,
     ) -> anyhow::Result<Suite> {
         let text =
             crate::config::text_file::read(path).with_context(|| path.display().to_string())?;
@@ -103,7 +103,7 @@ impl Test {
         let coverage = match known.entry((config.clone(), file.tocsin.clone())) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
-                new.insert(Coverage::load(config, file.tocsin.as_deref(), self.expand_env)?)
+                new.insert(RouteCoverage::load(config, file.tocsin.as_deref(), self.expand_env)?)
             }
         };
         let mut suite = Suite { file: path.display().to_string(), cases: Vec::new() };
@@ -124,7 +124,7 @@ impl Test {
 }
 
 /// Prints the coverage and returns it as a percentage.
-fn show_coverage(config: &Path, coverage: &Coverage) -> usize {
+fn show_coverage(config: &Path, coverage: &RouteCoverage) -> usize {
     let all = coverage.all();
     let missing = coverage.missing();
     let covered = all - missing.len();
@@ -144,7 +144,7 @@ fn show_coverage(config: &Path, coverage: &Coverage) -> usize {
 }
 
 /// Runs a case and returns its failure messages.
-fn check(case: &Case, coverage: &mut Coverage) -> Vec<String> {
+fn check(case: &Case, coverage: &mut RouteCoverage) -> Vec<String> {
     let unknown =
         case.failures.iter().filter(|outage| coverage.plan.receiver(&outage.receiver).is_none());
     let mut failures: Vec<String> = unknown

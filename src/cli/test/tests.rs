@@ -24,15 +24,15 @@ receivers:
   - {name: pager, webhook_configs: [{url: 'http://localhost/3', send_resolved: false}]}
 ";
 
-fn coverage() -> Coverage {
+fn coverage() -> RouteCoverage {
     coverage_of(CONFIG)
 }
 
-fn coverage_of(config: &str) -> Coverage {
+fn coverage_of(config: &str) -> RouteCoverage {
     let config =
         AlertmanagerFile::parse(Path::new("a.yml"), config, MatcherMode::default()).unwrap();
     let plan = Plan::new(PlanDefinition::from_config(&config, Options::default())).unwrap();
-    Coverage::new(Arc::new(plan), Rules::new(&config))
+    RouteCoverage::new(Arc::new(plan), Rules::new(&config))
 }
 
 /// The failure messages of a single test, without file positions.
@@ -40,7 +40,7 @@ fn failures(test: &str) -> Vec<String> {
     failures_with(test, &mut coverage())
 }
 
-fn failures_with(test: &str, coverage: &mut Coverage) -> Vec<String> {
+fn failures_with(test: &str, coverage: &mut RouteCoverage) -> Vec<String> {
     let file =
         TestFile::parse(Path::new("t"), &format!("tests:\n  - {}", test.trim_start())).unwrap();
     let failures = check(&file.tests[0], coverage);
@@ -142,7 +142,7 @@ fn an_alert_that_comes_late_does_not_wait_for_its_group() {
 #[test]
 fn uncovered_rules_are_listed() {
     let mut coverage = coverage();
-    let missing = |coverage: &Coverage| {
+    let missing = |coverage: &RouteCoverage| {
         coverage.missing().into_iter().map(|rule| (rule.line, rule.text)).collect::<Vec<_>>()
     };
     assert_eq!((missing(&coverage).len(), coverage.all()), (6, 6));
@@ -172,7 +172,7 @@ escalations:
   - {from: [pager], to: lead, when: unacknowledged, after: 15m}";
     std::fs::write(&config, CONFIG).unwrap();
     std::fs::write(&tocsin, rules).unwrap();
-    let mut coverage = Coverage::load(&config, Some(&tocsin), false).unwrap();
+    let mut coverage = RouteCoverage::load(&config, Some(&tocsin), false).unwrap();
     let outage = "
     alerts: [{labels: {severity: critical}}]
     failures: [{receiver: pager, until: 8m}]
@@ -202,7 +202,7 @@ receiver_tests: [{receiver: pager, every: 1m}]";
     let routes = "  routes:\n    - {matchers: [alertname=Up], receiver: nobody}\n";
     std::fs::write(&config, CONFIG.replace("  routes:\n", routes) + "  - {name: nobody}").unwrap();
     std::fs::write(&tocsin, entries).unwrap();
-    let mut coverage = Coverage::load(&config, Some(&tocsin), false).unwrap();
+    let mut coverage = RouteCoverage::load(&config, Some(&tocsin), false).unwrap();
     let gap = "
     watch_expected_alerts: [eu]
     alerts: [{labels: {alertname: Up}, until: 10m}, {labels: {alertname: Up, n: b}, from: 1h}]

@@ -19,7 +19,7 @@ use crate::engine::cluster::Cluster;
 use crate::engine::counts::PipelineCounts;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::mute::silence::Silences;
-use crate::engine::protection::fallback::coverage::Coverage;
+use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::routing::definition::Options;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
@@ -41,7 +41,7 @@ pub struct LocalDelivery {
     pub(in crate::engine) nflog: Nflog,
     pub(in crate::engine) firings: Firings,
     /// `None` unless tocsin is a fallback.
-    pub(in crate::engine) coverage: Option<Coverage>,
+    pub(in crate::engine) coverage: Option<FallbackState>,
     pub(in crate::engine) balance: Balance,
     pub(in crate::engine) counts: PipelineCounts,
     pub(in crate::engine) outbox: Outbox,

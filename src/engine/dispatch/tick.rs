@@ -16,7 +16,7 @@ use super::pipeline::driver::FlushEvent;
 use super::pipeline::settle::NOT_SETTLED;
 use super::pipeline::wait::peer_wait;
 use crate::engine::action::{Action, Notice};
-use crate::engine::protection::fallback::coverage::Coverage;
+use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::report::{Report, ReportLevel};
 use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
 
@@ -42,7 +42,8 @@ impl LocalDelivery {
             self.dispatcher.schedule(slot, None);
             return true;
         };
-        let held_until = self.coverage.as_ref().and_then(Coverage::held_until).unwrap_or_default();
+        let held_until =
+            self.coverage.as_ref().and_then(FallbackState::held_until).unwrap_or_default();
         let held_until = held_until.max(self.grace.started_at + plan.options().start_delay);
         if at < held_until {
             self.dispatcher.schedule(slot, Some(held_until));

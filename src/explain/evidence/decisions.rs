@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::routing::Routing;
-use super::types::Evidence;
+use super::types::AlertEvidence;
 use crate::engine::{DecisionReason, RouteOptions};
 use crate::history::{DecisionRecord, NotificationRecord};
 use crate::model::Timestamp;
@@ -18,7 +18,7 @@ pub(crate) struct Held<'a> {
     until: Option<Timestamp>,
 }
 
-impl Evidence {
+impl AlertEvidence {
     /// Iterates over the decisions to withhold on the alert's routes, newest first.
     pub(crate) fn held(&self) -> impl Iterator<Item = Held<'_>> {
         let withheld = self.past.decisions.iter().filter(|record| record.reason.withholds());

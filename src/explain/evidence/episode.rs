@@ -1,7 +1,7 @@
 //! Keeps the firings of one alert apart, so that a verdict never rests on an earlier one.
 
 use super::current::CurrentState;
-use super::types::Evidence;
+use super::types::AlertEvidence;
 use crate::engine::{NotifyStatus, StatusView};
 use crate::history::{
     AlertHistory, NotificationRecord, Page, RecordedFiring, Sender, UpstreamHistory, UpstreamRecord,
@@ -83,7 +83,7 @@ pub(super) fn take_earlier(past: &mut AlertHistory) -> Vec<NotificationRecord> {
     earlier
 }
 
-impl Evidence {
+impl AlertEvidence {
     /// Returns the recorded pages of the latest firing, by tocsin, a peer or an Alertmanager.
     pub(crate) fn pages(&self) -> Vec<Page> {
         let all = self.past.notifications.iter().chain(&self.earlier);

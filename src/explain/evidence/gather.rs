@@ -12,7 +12,7 @@ use super::lookup::{absence, during_downtime, find, last_dropped};
 use super::near_misses;
 use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
 use super::routing::Routing;
-use super::types::{Alertmanagers, Configurations, Evidence, Missing};
+use super::types::{AlertEvidence, Alertmanagers, Configurations, Missing};
 use crate::engine::DecisionReason;
 use crate::history::{
     AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, RecordedFiring,
@@ -31,7 +31,10 @@ const MAX_VERBOSE_VERDICTS: usize = 100;
 const MAX_OUTAGES: u32 = 20;
 
 /// Finds the alert that `question` is about, and collects the evidence. Blocks on I/O.
-pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evidence, ExplainError> {
+pub(crate) fn gather(
+    sources: &Sources,
+    question: &Question<'_>,
+) -> Result<AlertEvidence, ExplainError> {
     if let Some(history) = &sources.history {
         history.flush();
     }
@@ -78,17 +81,17 @@ pub(crate) fn gather(sources: &Sources, question: &Question<'_>) -> Result<Evide
             let (dropped, has_alertmanagers) = (last.clone(), sources.rules.forwards());
             Err(Absence::Dropped { dropped, fired_until: Some(end), has_alertmanagers }.into())
         }
-        _ => Ok(Evidence { dropped, ..evidence }),
+        _ => Ok(AlertEvidence { dropped, ..evidence }),
     }
 }
 
 /// Removes the evidence about Alertmanagers that do not get the alert, and about other receivers.
 /// Then adds the current states at the Alertmanagers.
 fn narrow(
-    mut evidence: Evidence,
+    mut evidence: AlertEvidence,
     sources: &Sources,
     question: &Question<'_>,
-) -> Result<Evidence, ExplainError> {
+) -> Result<AlertEvidence, ExplainError> {
     let mut errors = std::mem::take(&mut evidence.alertmanagers.errors);
     errors.retain(|url, _| !evidence.is_dropped_for(url));
     evidence.alertmanagers.errors = errors;
@@ -117,7 +120,7 @@ fn narrow(
 /// Returns the name of the `--delivery.fallback-on` alert that strands this one, or made it page.
 fn fallback_trigger(
     sources: &Sources,
-    evidence: &Evidence,
+    evidence: &AlertEvidence,
 ) -> Result<Option<String>, HistoryError> {
     let name = |name: &str| truncate_for_display(name).into_owned();
     if let Some(trigger) = evidence.is_stranded().then(|| sources.live.fallback_trigger()).flatten()
@@ -137,7 +140,7 @@ fn fallback_trigger(
 /// Returns the names of the alerts that inhibited this one at an Alertmanager, by fingerprint.
 fn past_inhibitors(
     sources: &Sources,
-    evidence: &Evidence,
+    evidence: &AlertEvidence,
 ) -> Result<HashMap<String, String>, HistoryError> {
     let states = evidence.past.upstream.states.iter();
     let wanted = states.filter_map(|(_, one)| match &one.state {
@@ -149,7 +152,7 @@ fn past_inhibitors(
 
 /// Returns [`Confirmations::opened_group`]. A group outlives its last alert by up to
 /// `group_interval`.
-fn opened_group(sources: &Sources, evidence: &Evidence) -> Result<bool, HistoryError> {
+fn opened_group(sources: &Sources, evidence: &AlertEvidence) -> Result<bool, HistoryError> {
     let confirmations = &evidence.confirmations;
     let is_waiting = confirmations
         .states
@@ -181,7 +184,7 @@ fn of_alert(
     labels: &LabelSet,
     mut past: AlertHistory,
     gaps: &[Gap],
-) -> Result<Option<Evidence>, HistoryError> {
+) -> Result<Option<AlertEvidence>, HistoryError> {
     let live = &sources.live;
     let at = question.at.unwrap_or(sources.now);
     let mut current = None;
@@ -206,7 +209,7 @@ fn of_alert(
     let routed_at = past.firings.first().map_or(end, |firing| end.max(firing.accepted_at));
     let configs = read(sources, |history| history.configs(began, routed_at, &sources.rules))?;
     let gaps = gaps.iter().filter(|gap| gap.touches(began, end) || gap.touches(at, at));
-    Ok(Some(Evidence {
+    Ok(Some(AlertEvidence {
         at,
         began,
         earlier: take_earlier(&mut past),
@@ -310,7 +313,7 @@ fn configurations(
 
 /// Removes the evidence about other receivers.
 fn restrict_to(
-    evidence: &mut Evidence,
+    evidence: &mut AlertEvidence,
     sources: &Sources,
     receiver: &str,
 ) -> Result<(), ExplainError> {
@@ -336,7 +339,7 @@ fn restrict_to(
 /// Returns the alerts that were firing at the same time.
 fn possible_inhibitors(
     sources: &Sources,
-    evidence: &Evidence,
+    evidence: &AlertEvidence,
 ) -> Result<Vec<LabelSet>, HistoryError> {
     if evidence.current.is_some() {
         return Ok(sources.live.alerts.iter().map(|live| live.alert.labels.clone()).collect());

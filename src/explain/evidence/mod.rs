@@ -23,4 +23,4 @@ pub(crate) use question::{Absence, ExplainError, Question, Sources, check_receiv
 pub(super) use routing::{MatchedRoute, Mismatch, Mode, Routing, Unmatched, distinct};
 pub(crate) use rule::RuleEvidence;
 pub(super) use rule::RuleStatus;
-pub(crate) use types::Evidence;
+pub(crate) use types::AlertEvidence;

@@ -23,7 +23,7 @@ use crate::model::{
 
 /// Everything that is known about an alert's latest firing.
 #[derive(Debug)]
-pub(crate) struct Evidence {
+pub(crate) struct AlertEvidence {
     /// The time that is explained.
     pub(crate) at: Timestamp,
     /// The start of the firing, from which delays are measured.
@@ -133,7 +133,7 @@ impl Missing {
     }
 }
 
-impl Evidence {
+impl AlertEvidence {
     pub(crate) fn labels(&self) -> &LabelSet {
         &self.content.labels
     }

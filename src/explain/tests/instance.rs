@@ -13,7 +13,7 @@ use crate::engine::{
     Cluster, DeliveryEvent, Engine, EntryDefinition, EscalationDefinition, Event, Options, Plan,
     PlanDefinition, Report, ReportLevel, RequestStatus, Scheduled, StoreLimits, VirtualRun,
 };
-use crate::explain::evidence::Evidence;
+use crate::explain::evidence::AlertEvidence;
 use crate::explain::{ExplainError, Question, Sources, gather, render, render_absence};
 use crate::history::{History, HistoryEvent, Rules, Settings, Zone};
 use crate::model::{
@@ -313,7 +313,7 @@ impl Instance {
         }
     }
 
-    pub(super) fn evidence(&self, alert: &str) -> Evidence {
+    pub(super) fn evidence(&self, alert: &str) -> AlertEvidence {
         gather(&self.sources(), &question(alert)).unwrap()
     }
 
@@ -359,7 +359,7 @@ pub(super) fn timeline(response: &Value) -> Vec<String> {
     events.map(line).collect()
 }
 
-pub(super) fn rendered(evidence: &Evidence) -> Value {
+pub(super) fn rendered(evidence: &AlertEvidence) -> Value {
     let response = render(evidence, &Zone::named(None));
     let verdict = &response["verdict"];
     let parts = std::iter::once(&verdict["summary"]).chain(verdict["details"].as_array().unwrap());

@@ -7,7 +7,7 @@ use super::escalations::{excluded, not_escalated};
 use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::{DecisionReason, NotifyStatus};
-use crate::explain::evidence::{CurrentState, Evidence, IntegrationStatus, Mode, distinct};
+use crate::explain::evidence::{AlertEvidence, CurrentState, IntegrationStatus, Mode, distinct};
 use crate::history::{NotificationOutcome, NotificationRecord, Rule};
 use crate::model::{Outcome, Suppression, Timestamp, UpstreamMute};
 
@@ -22,7 +22,7 @@ use crate::model::{Outcome, Suppression, Timestamp, UpstreamMute};
 ///    while the fallback leaves the alert to them.
 /// 6. Nothing was attempted.
 pub(super) fn causes<'a>(
-    evidence: &'a Evidence,
+    evidence: &'a AlertEvidence,
     failures: &[Failure<'_>],
 ) -> (Cause<'a>, Option<Cause<'a>>) {
     if let Some(delivery) = delivery(evidence, false) {
@@ -73,7 +73,7 @@ pub(super) fn causes<'a>(
 }
 
 /// Returns the integrations that were notified or, if `is_shadow`, would have been.
-fn delivery(evidence: &Evidence, is_shadow: bool) -> Option<Delivery<'_>> {
+fn delivery(evidence: &AlertEvidence, is_shadow: bool) -> Option<Delivery<'_>> {
     let counts = |record: &&NotificationRecord| {
         if is_shadow {
             record.outcome == NotificationOutcome::Withheld
@@ -101,7 +101,7 @@ fn delivery(evidence: &Evidence, is_shadow: bool) -> Option<Delivery<'_>> {
 /// Returns true if a notification in the engine's log may be missing from the history. Otherwise
 /// the history decides: the log knows neither truncation nor which firing was sent.
 fn may_be_unrecorded(
-    evidence: &Evidence,
+    evidence: &AlertEvidence,
     found: &IntegrationStatus,
     at: Option<Timestamp>,
 ) -> bool {
@@ -114,7 +114,7 @@ fn may_be_unrecorded(
 }
 
 /// Returns why tocsin has not notified, if it has decided or attempted anything.
-fn local<'a>(evidence: &'a Evidence, failures: &[Failure<'_>]) -> Option<Cause<'a>> {
+fn local<'a>(evidence: &'a AlertEvidence, failures: &[Failure<'_>]) -> Option<Cause<'a>> {
     if let Some(receiver) = evidence.unrouted_receiver() {
         let excluded = excluded(evidence, receiver).map(Cause::NotEscalated);
         return excluded.or(Some(Cause::NotRouted(receiver)));
@@ -137,7 +137,7 @@ fn local<'a>(evidence: &'a Evidence, failures: &[Failure<'_>]) -> Option<Cause<'
 }
 
 /// Returns the cause if only an escalation rule leads to the receiver in the question.
-fn escalation(evidence: &Evidence) -> Option<Cause<'_>> {
+fn escalation(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     let receiver = evidence.receiver.as_deref()?;
     if evidence.routes().iter().any(|route| *route.options.receiver == *receiver) {
         return None;
@@ -170,7 +170,7 @@ fn waiting<'a>(current: &'a CurrentState) -> Option<Cause<'a>> {
     Some(Cause::Waiting { receivers, wait: first })
 }
 
-fn no_integrations(evidence: &Evidence) -> Option<Cause<'_>> {
+fn no_integrations(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     let routes = evidence.routes();
     if routes.is_empty() || routes.iter().any(|route| route.has_integrations) {
         return None;
@@ -181,7 +181,7 @@ fn no_integrations(evidence: &Evidence) -> Option<Cause<'_>> {
 }
 
 /// Returns the cause if it lies with the Alertmanagers. `logged` is what their logs show.
-fn at_alertmanagers(evidence: &Evidence, logged: Option<Kind>) -> Option<Cause<'_>> {
+fn at_alertmanagers(evidence: &AlertEvidence, logged: Option<Kind>) -> Option<Cause<'_>> {
     match (forwarded(evidence), logged) {
         // What they report at present says more than a log that shows nothing.
         (
@@ -194,7 +194,7 @@ fn at_alertmanagers(evidence: &Evidence, logged: Option<Kind>) -> Option<Cause<'
 }
 
 /// Returns the cause if an Alertmanager accepted the alert.
-fn forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
+fn forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     let urls = evidence.accepted_by();
     if urls.is_empty() {
         return None;
@@ -212,7 +212,7 @@ fn forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
 }
 
 /// Only a silence has a start time. An inhibition may have begun after a notification.
-fn silenced_throughout<'a>(evidence: &'a Evidence, url: &'a str) -> Option<Cause<'a>> {
+fn silenced_throughout<'a>(evidence: &'a AlertEvidence, url: &'a str) -> Option<Cause<'a>> {
     // Without a history, the arrival of an alert with a future `startsAt` is unknown.
     let is_start_known = evidence.firing().is_some() || evidence.began < evidence.at;
     let end = evidence.ended().unwrap_or(evidence.at);
@@ -236,7 +236,7 @@ pub(super) fn upstream_mute(
 }
 
 /// Returns why no Alertmanager has accepted the alert.
-fn not_forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
+fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     // An alert whose `endsAt` has passed is not forwarded.
     let current = evidence.current.as_ref().filter(|current| current.restored_until.is_none());
     let are_missing = evidence.alertmanagers.are_missing;
@@ -266,7 +266,7 @@ fn not_forwarded(evidence: &Evidence) -> Option<Cause<'_>> {
 }
 
 /// Returns the cause if nothing was attempted or decided.
-fn unattempted(evidence: &Evidence) -> Cause<'_> {
+fn unattempted(evidence: &AlertEvidence) -> Cause<'_> {
     if evidence.current.as_ref().is_some_and(|current| current.restored_until.is_some()) {
         return Cause::ExpiredDuringDowntime(None);
     }
@@ -294,7 +294,7 @@ fn unattempted(evidence: &Evidence) -> Cause<'_> {
 
 /// Returns the part of the configuration behind `cause`, if it is known.
 pub(super) fn deciding_rule(
-    evidence: &Evidence,
+    evidence: &AlertEvidence,
     cause: &Cause<'_>,
     failures: &[Failure<'_>],
 ) -> Option<(RuleKind, Rule)> {

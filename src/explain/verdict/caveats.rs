@@ -7,7 +7,7 @@ use super::escalations::not_escalated;
 use super::resolves;
 use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
 use crate::engine::{DecisionReason, NotifyStatus};
-use crate::explain::evidence::Evidence;
+use crate::explain::evidence::AlertEvidence;
 use crate::history::{Gap, NotificationOutcome, NotificationRecord, Outage};
 use crate::model::{Outcome, Timestamp};
 
@@ -21,7 +21,7 @@ const MAX_ESCALATIONS: usize = 2;
 const MAX_OUTAGES: usize = 3;
 
 /// Returns the caveats, the most important first.
-pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Caveat<'a>> {
+pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec<Caveat<'a>> {
     let timed_out =
         evidence.ended().filter(|_| evidence.firing().is_some_and(|firing| firing.timed_out));
     // During downtime, the rule engine may well have resent it.
@@ -78,7 +78,7 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, cause: &Cause<'a>) -> Vec<Cave
     caveats
 }
 
-fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
+fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
     let mut caveats = resolves::caveats(evidence, delivery);
     caveats.extend(mutes(evidence, delivery));
     let is_named = |caveat: &Caveat<'_>| {
@@ -127,7 +127,7 @@ fn after_delivery<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Ca
 }
 
 /// Finds an Alertmanager that may have notified besides the fallback, which sent `first`.
-fn also_forwarded<'a>(evidence: &Evidence, first: &NotificationRecord) -> Option<Caveat<'a>> {
+fn also_forwarded<'a>(evidence: &AlertEvidence, first: &NotificationRecord) -> Option<Caveat<'a>> {
     if !first.fallback || !evidence.confirmations.is_empty() {
         return None;
     }
@@ -136,7 +136,7 @@ fn also_forwarded<'a>(evidence: &Evidence, first: &NotificationRecord) -> Option
 }
 
 /// Finds what made `first` late: a failed attempt, or else the last wait that not every alert has.
-fn delay<'a>(evidence: &'a Evidence, first: &'a NotificationRecord) -> Option<Caveat<'a>> {
+fn delay<'a>(evidence: &'a AlertEvidence, first: &'a NotificationRecord) -> Option<Caveat<'a>> {
     use DecisionReason::{AlreadyNotified, Covered, GroupWait};
     let mut before =
         evidence.while_firing().filter(|it| it.has_same_target(first) && it.at <= first.at);
@@ -156,7 +156,7 @@ fn delay<'a>(evidence: &'a Evidence, first: &'a NotificationRecord) -> Option<Ca
 }
 
 /// Finds what delayed the first notification, and what kept other receivers from being notified.
-fn mutes<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
+fn mutes<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
     let earlier = delivery.first.and_then(|first| {
         let mut before = evidence
             .while_firing()
@@ -176,7 +176,7 @@ fn mutes<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>>
 }
 
 /// Finds the receivers for which nothing was attempted or decided while the alert was firing.
-fn ended_before(evidence: &Evidence) -> Option<Caveat<'_>> {
+fn ended_before(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
     let is_certain = evidence.missing.is_history_complete() && !evidence.missing.has_peers;
     evidence.ended().filter(|_| is_certain)?;
     let routes = evidence.routes().iter().filter(|route| route.has_integrations);
@@ -190,7 +190,7 @@ fn ended_before(evidence: &Evidence) -> Option<Caveat<'_>> {
 }
 
 /// Finds the Alertmanagers that have yet to accept the firing alert or its resolve.
-fn forward_pending(evidence: &Evidence) -> Option<Caveat<'_>> {
+fn forward_pending(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
     let alertmanagers = &evidence.alertmanagers;
     let urls: Vec<&str> = if let Some(current) = &evidence.current {
         // The caveat for a stranded alert names the error.
@@ -230,20 +230,20 @@ fn warnings<'a>(delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
     warnings.take(MAX_WARNINGS).collect()
 }
 
-fn received_late(evidence: &Evidence) -> Option<Caveat<'_>> {
+fn received_late(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
     let firing = evidence.firing().filter(|_| evidence.interrupted().is_none())?;
     let late = firing.accepted_at.since(firing.starts_at);
     (late > LATE_THRESHOLD && !evidence.past.lacks_start).then_some(Caveat::ReceivedLate(late))
 }
 
 /// Returns what may have kept tocsin from having the alert in time.
-fn delays(evidence: &Evidence) -> impl Iterator<Item = Caveat<'_>> {
+fn delays(evidence: &AlertEvidence) -> impl Iterator<Item = Caveat<'_>> {
     let downtime = evidence.missing.gaps.iter().find(|gap| matches!(gap, Gap::Downtime(..)));
     received_late(evidence).into_iter().chain(downtime.map(Caveat::Downtime))
 }
 
 /// Finds the outages that the current errors do not show, unless an Alertmanager had the alert anyway.
-fn outages<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Vec<Caveat<'a>> {
+fn outages<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Vec<Caveat<'a>> {
     let mut past = Vec::from_iter(&evidence.alertmanagers.outages);
     past.retain(|outage| !evidence.alertmanagers.errors.contains_key(&outage.url));
     let main = match evidence.while_firing().rfind(|record| record.fallback) {
@@ -261,7 +261,7 @@ fn outages<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Vec<Caveat<'a>> {
 }
 
 /// Finds an Alertmanager that mutes the alert although another one does not.
-fn muted_only_at(evidence: &Evidence) -> Option<Caveat<'_>> {
+fn muted_only_at(evidence: &AlertEvidence) -> Option<Caveat<'_>> {
     let mut statuses = evidence.alertmanagers.statuses.iter();
     let (url, mute) = statuses.find_map(|found| Some((&found.url, upstream_mute(found)?)))?;
     Some(Caveat::MutedOnlyAt(url, mute))

@@ -2,7 +2,7 @@
 
 use super::types::{Cause, Kind};
 use crate::engine::NotifyStatus;
-use crate::explain::evidence::{Evidence, Mode};
+use crate::explain::evidence::{AlertEvidence, Mode};
 use crate::history::NotificationOutcome;
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject, IntegrationId, Timestamp,
@@ -10,7 +10,7 @@ use crate::model::{
 };
 
 /// Returns the states that a notification does not supersede, the most serious first.
-pub(super) fn unconfirmed(evidence: &Evidence) -> Vec<&Confirmation> {
+pub(super) fn unconfirmed(evidence: &AlertEvidence) -> Vec<&Confirmation> {
     let all = &evidence.confirmations;
     let is_notified = |subject: &ConfirmationSubject, since: Timestamp| match subject {
         ConfirmationSubject::Integration(id) => {
@@ -37,7 +37,7 @@ pub(super) fn unconfirmed(evidence: &Evidence) -> Vec<&Confirmation> {
 }
 
 /// Returns the Alertmanagers' side in a word, or `None` if nothing is known about it.
-pub(super) fn kind(evidence: &Evidence) -> Option<Kind> {
+pub(super) fn kind(evidence: &AlertEvidence) -> Option<Kind> {
     let first = unconfirmed(evidence).first().map(|one| &one.state);
     // A notification to chat does not make up for a missing pager.
     if !evidence.confirmations.notified.is_empty()
@@ -59,7 +59,7 @@ pub(super) fn kind(evidence: &Evidence) -> Option<Kind> {
 }
 
 /// Returns true if a pager is waiting, and the Alertmanagers have notified no pager.
-pub(super) fn awaits_pager(evidence: &Evidence) -> bool {
+pub(super) fn awaits_pager(evidence: &AlertEvidence) -> bool {
     let is_pager = |id: &IntegrationId| evidence.following.pagers.contains(&id.receiver, &id.kind);
     let is_awaited = |one: &Confirmation| match (&one.subject, &one.state) {
         (ConfirmationSubject::Integration(id), State::Waiting { .. }) => is_pager(id),
@@ -78,7 +78,7 @@ pub(super) const fn is_conclusive(kind: Kind) -> bool {
 
 /// Returns the notified receivers that a shadow would not have notified, and is not about to.
 pub(super) fn missed_by_shadow<'a>(
-    evidence: &'a Evidence,
+    evidence: &'a AlertEvidence,
     cause: &Cause<'a>,
     local: Option<&Cause<'_>>,
 ) -> Vec<&'a str> {
@@ -106,7 +106,7 @@ pub(super) fn missed_by_shadow<'a>(
 }
 
 /// Returns what kept a shadow from notifying of an alert that, by the cluster's log, a peer sent.
-pub(super) fn shadow_mute<'a>(evidence: &Evidence) -> Option<Cause<'a>> {
+pub(super) fn shadow_mute<'a>(evidence: &AlertEvidence) -> Option<Cause<'a>> {
     let would_have_sent = evidence
         .while_firing()
         .any(|record| record.was_delivered() || record.outcome == NotificationOutcome::Withheld);

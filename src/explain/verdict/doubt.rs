@@ -4,11 +4,11 @@
 use super::confirmation::is_conclusive;
 use super::types::{Cause, Doubt, Kind};
 use crate::engine::DecisionReason;
-use crate::explain::evidence::{CurrentState, Evidence, Mode};
+use crate::explain::evidence::{AlertEvidence, CurrentState, Mode};
 use crate::history::Gap;
 
 /// Returns why the result is uncertain, or `None` if it is certain.
-pub(super) fn doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Doubt<'a>> {
+pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Option<Doubt<'a>> {
     let missing = &evidence.missing;
     // While the history cannot be written, the alert may have fired again.
     let stall = missing.gaps.iter().find(|gap| matches!(gap, Gap::Queued(..)));
@@ -47,12 +47,12 @@ pub(super) fn doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Dou
 }
 
 /// Returns true if relabelling drops the alert for every Alertmanager.
-fn is_dropped_for_all(evidence: &Evidence) -> bool {
+fn is_dropped_for_all(evidence: &AlertEvidence) -> bool {
     evidence.alertmanagers.discovered.iter().all(|url| evidence.is_dropped_for(url))
 }
 
 /// Returns why tocsin or its peers may have notified after all.
-fn local_doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Doubt<'a>> {
+fn local_doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Option<Doubt<'a>> {
     let missing = &evidence.missing;
     let needs_config = matches!(
         cause,
@@ -75,7 +75,7 @@ fn local_doubt<'a>(evidence: &'a Evidence, cause: &Cause<'_>) -> Option<Doubt<'a
 
 /// An instance learns of a peer's notification only when its own turn comes. What mutes an alert
 /// from its first flush on mutes it for all peers.
-fn peer_may_have_notified(evidence: &Evidence, cause: &Cause<'_>) -> bool {
+fn peer_may_have_notified(evidence: &AlertEvidence, cause: &Cause<'_>) -> bool {
     match cause {
         Cause::NoIntegrations(_) | Cause::NotRouted(_) | Cause::RelabelledAway(_) => false,
         Cause::Muted(_) | Cause::SilencedUpstream { .. } => {

@@ -1,12 +1,12 @@
 //! Finds why the alert's escalation rules have not notified their receivers.
 
 use super::types::{Hold, NotEscalated};
-use crate::explain::evidence::{Evidence, MatchedRoute};
+use crate::explain::evidence::{AlertEvidence, MatchedRoute};
 use crate::history::NotificationRecord;
 use crate::model::{EscalateWhen, Escalation};
 
 /// Iterates over the rules whose receivers have no notification, in file order.
-pub(super) fn not_escalated(evidence: &Evidence) -> impl Iterator<Item = NotEscalated<'_>> {
+pub(super) fn not_escalated(evidence: &AlertEvidence) -> impl Iterator<Item = NotEscalated<'_>> {
     let rules = evidence
         .routes()
         .iter()
@@ -20,7 +20,10 @@ pub(super) fn not_escalated(evidence: &Evidence) -> impl Iterator<Item = NotEsca
 }
 
 /// Returns a rule that would lead to `receiver` if its matchers did not exclude the alert.
-pub(super) fn excluded<'a>(evidence: &'a Evidence, receiver: &str) -> Option<NotEscalated<'a>> {
+pub(super) fn excluded<'a>(
+    evidence: &'a AlertEvidence,
+    receiver: &str,
+) -> Option<NotEscalated<'a>> {
     let mut all = evidence.routes().iter().flat_map(|route| &route.excluded);
     let (rule, matcher) = all.find(|(rule, _)| *rule.to == *receiver)?;
     Some(NotEscalated { rule, why: Hold::Excluded(matcher) })
@@ -28,14 +31,14 @@ pub(super) fn excluded<'a>(evidence: &'a Evidence, receiver: &str) -> Option<Not
 
 /// Iterates over a receiver's records while the alert was firing, newest first.
 fn sent_to<'a>(
-    evidence: &'a Evidence,
+    evidence: &'a AlertEvidence,
     receiver: &'a str,
 ) -> impl Iterator<Item = &'a NotificationRecord> {
     let all = evidence.past.notifications.iter().chain(&evidence.to_others);
     all.filter(move |record| record.firing && record.receiver == receiver)
 }
 
-fn hold<'a>(evidence: &'a Evidence, route: &MatchedRoute, rule: &'a Escalation) -> Hold<'a> {
+fn hold<'a>(evidence: &'a AlertEvidence, route: &MatchedRoute, rule: &'a Escalation) -> Hold<'a> {
     if rule.when == EscalateWhen::Undelivered {
         if !route.has_integrations {
             return Hold::NothingToDeliver;
@@ -74,7 +77,7 @@ fn hold<'a>(evidence: &'a Evidence, route: &MatchedRoute, rule: &'a Escalation) 
 }
 
 /// Returns true if the receiver was notified, and none of its integrations is still missing out.
-fn is_delivered(evidence: &Evidence, receiver: &str) -> bool {
+fn is_delivered(evidence: &AlertEvidence, receiver: &str) -> bool {
     let delivered = || sent_to(evidence, receiver).filter(|record| record.outcome.is_completed());
     let mut attempts = sent_to(evidence, receiver).filter(|record| !record.integration.is_empty());
     delivered().next().is_some()

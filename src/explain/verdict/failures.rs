@@ -2,11 +2,11 @@
 
 use super::types::{Attempts, Failure, Impact};
 use crate::engine::NotifyStatus;
-use crate::explain::evidence::{Evidence, IntegrationStatus};
+use crate::explain::evidence::{AlertEvidence, IntegrationStatus};
 use crate::history::{NotificationOutcome, NotificationRecord};
 
 /// Returns at most one failure per integration, the most serious first.
-pub(super) fn failures(evidence: &Evidence) -> Vec<Failure<'_>> {
+pub(super) fn failures(evidence: &AlertEvidence) -> Vec<Failure<'_>> {
     let records = &evidence.past.notifications;
     let mut targets: Vec<(&str, &str)> = records.iter().map(NotificationRecord::target).collect();
     targets.sort_unstable();
@@ -26,7 +26,7 @@ pub(super) fn failures(evidence: &Evidence) -> Vec<Failure<'_>> {
 
 /// Returns true if a reload has taken the integration off the alert's routes, so that it is not
 /// meant to get the alert.
-pub(super) fn is_obsolete(evidence: &Evidence, failure: &Failure<'_>) -> bool {
+pub(super) fn is_obsolete(evidence: &AlertEvidence, failure: &Failure<'_>) -> bool {
     let routing = &evidence.config.routing;
     let is_in_use = routing.leads_to(failure.receiver)
         && routing.sends_resolved((failure.receiver, failure.integration)).is_some();
@@ -36,7 +36,10 @@ pub(super) fn is_obsolete(evidence: &Evidence, failure: &Failure<'_>) -> bool {
         && !is_in_use
 }
 
-fn recorded_failure<'a>(evidence: &'a Evidence, target: (&'a str, &'a str)) -> Option<Failure<'a>> {
+fn recorded_failure<'a>(
+    evidence: &'a AlertEvidence,
+    target: (&'a str, &'a str),
+) -> Option<Failure<'a>> {
     let records = &evidence.past.notifications;
     let mut finished = records.iter().filter(|record| {
         record.target() == target && record.outcome != NotificationOutcome::Pending

@@ -14,9 +14,9 @@ pub(super) use types::{
     NotEscalated, RuleKind, UnsentResolve, Verdict, Wait,
 };
 
-use super::evidence::Evidence;
+use super::evidence::AlertEvidence;
 
-pub(super) fn decide(evidence: &Evidence) -> Verdict<'_> {
+pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
     let (obsolete, failures): (Vec<_>, Vec<_>) = failures::failures(evidence)
         .into_iter()
         .partition(|one| failures::is_obsolete(evidence, one));

@@ -1,10 +1,10 @@
 //! Finds the notified receivers that have not been sent the alert's resolve, and why.
 
 use super::types::{Caveat, Delivery, UnsentResolve};
-use crate::explain::evidence::Evidence;
+use crate::explain::evidence::AlertEvidence;
 
 /// Returns nothing while the alert is firing. A failed resolve is a failure, not a caveat.
-pub(super) fn caveats<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
+pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> Vec<Caveat<'a>> {
     if evidence.is_resolve_held {
         return vec![Caveat::UnsentResolve(
             receivers(delivery.targets.iter()),
@@ -18,7 +18,7 @@ pub(super) fn caveats<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Ve
 }
 
 /// Finds the notified receivers that expect a resolve and whose last record is a mute.
-fn muted<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<Caveat<'a>> {
+fn muted<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> Option<Caveat<'a>> {
     let end = evidence.ended()?;
     if evidence.config.routing.rules.plan()?.options().resolve_when_muted {
         return None;
@@ -45,7 +45,7 @@ fn muted<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<Caveat<'
 }
 
 /// Finds the notified receivers whose notified integrations all have `send_resolved: false`.
-fn disabled<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<Caveat<'a>> {
+fn disabled<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> Option<Caveat<'a>> {
     evidence.ended().filter(|_| evidence.config.is_recorded)?;
     let mut receivers = receivers(delivery.targets.iter());
     receivers.retain(|name| {
@@ -56,7 +56,7 @@ fn disabled<'a>(evidence: &'a Evidence, delivery: &Delivery<'a>) -> Option<Cavea
 }
 
 fn pending<'a>(
-    evidence: &'a Evidence,
+    evidence: &'a AlertEvidence,
     delivery: &Delivery<'a>,
     is_muted: impl Fn(&str) -> bool,
 ) -> Option<Caveat<'a>> {

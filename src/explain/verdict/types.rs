@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::engine::{DecisionReason, Disagreement, RouteOptions};
-use crate::explain::evidence::{Evidence, Held, Mute, MuteKind};
+use crate::explain::evidence::{AlertEvidence, Held, Mute, MuteKind};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
 use crate::model::{
     Confirmation, ConfirmationState, Escalation, Matcher, Silence, Timestamp, UpstreamMute,
@@ -206,7 +206,7 @@ pub(crate) struct Attempts {
 
 impl Attempts {
     pub(crate) fn of<'a>(
-        evidence: &Evidence,
+        evidence: &AlertEvidence,
         records: impl Iterator<Item = &'a NotificationRecord>,
     ) -> Self {
         let none = Self { count: 0, is_exact: evidence.past.skipped == 0 };

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::sentences::Sentences;
 use super::text::{Event, capitalize, event, host, list, seconds, sentence};
-use crate::explain::evidence::{Evidence, Mode, distinct, receiver_of};
+use crate::explain::evidence::{AlertEvidence, Mode, distinct, receiver_of};
 use crate::explain::verdict::Cause;
 use crate::history::{AlertHistory, Zone};
 use crate::model::{
@@ -89,7 +89,7 @@ impl Sentences<'_> {
 
     /// Says whether it is normal that an integration has not been notified after `group_wait`.
     pub(super) fn why_waiting(&self) -> String {
-        let Evidence { confirmations, at, began, .. } = self.evidence;
+        let AlertEvidence { confirmations, at, began, .. } = self.evidence;
         let is_waiting = |one: &&Confirmation| {
             matches!((&one.subject, &one.state), (Subject::Integration(_), State::Waiting { .. }))
                 && !one.requests_failed
@@ -158,7 +158,7 @@ impl Sentences<'_> {
 
     /// Names the mute or the timer that delayed the Alertmanagers' first notification.
     fn why_late(&self) -> Option<String> {
-        let Evidence { confirmations, past, began, .. } = self.evidence;
+        let AlertEvidence { confirmations, past, began, .. } = self.evidence;
         let (id, first) = confirmations.notified.first()?;
         for (_, one) in past.upstream.states.iter().filter(|(at, _)| at < first) {
             if let State::Muted(mute) = &one.state
@@ -325,7 +325,7 @@ fn limited(mut sentences: Vec<String>) -> Vec<String> {
 }
 
 /// Completes "The alert is".
-pub(super) fn muted(evidence: &Evidence, mute: &UpstreamMute) -> String {
+pub(super) fn muted(evidence: &AlertEvidence, mute: &UpstreamMute) -> String {
     match mute {
         UpstreamMute::Silence(id) => match evidence.author_of(id) {
             Some(author) => format!("silenced by {} (silence {id})", truncate_for_display(author)),
@@ -347,7 +347,7 @@ pub(super) fn muted(evidence: &Evidence, mute: &UpstreamMute) -> String {
 
 /// Says why the Alertmanagers sent the firing alert in the notification at this index, as far as
 /// their logs show.
-pub(super) fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str> {
+pub(super) fn why_sent(evidence: &AlertEvidence, index: usize) -> Option<&'static str> {
     let (record, older) = evidence.past.upstream.notifications.get(index..)?.split_first()?;
     if !record.firing {
         return None;
@@ -374,7 +374,7 @@ pub(super) fn why_sent(evidence: &Evidence, index: usize) -> Option<&'static str
 }
 
 /// Returns the Alertmanagers' notifications and each change of a state.
-pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
+pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
     let upstream = &evidence.past.upstream;
     let is_wanted = |name: &str| evidence.is_asked_about(name);
     let notified = |at, id: &IntegrationId, url: &str, what: &str, why: Option<&str>| {

@@ -10,7 +10,7 @@ use super::sentences::Sentences;
 use super::text::{add_rule, gap_notes, list, route_name, seconds, verdict_text};
 use super::{confirmation, period, timeline};
 use crate::explain::evidence::{
-    Evidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
+    AlertEvidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
 };
 use crate::explain::verdict::{Cause, Caveat, Doubt, Impact, Kind, RuleKind, Verdict, decide};
 use crate::history::{Gap, NotificationRecord, Rule, Zone};
@@ -22,7 +22,7 @@ use crate::model::{
 const MAX_MATCHES: usize = 100;
 
 /// Decides the verdict and renders it with the evidence.
-pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
+pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Value {
     let verdict = decide(evidence);
     let matches = evidence.others.iter().take(MAX_MATCHES).map(|other| {
         let mut json = json!({
@@ -74,7 +74,7 @@ pub(crate) fn render(evidence: &Evidence, zone: &Zone) -> Value {
 
 /// Returns the routes that the logs bear out. In an outage the logs show none, and the copy of the
 /// configuration decides.
-fn alertmanager_routes(evidence: &Evidence) -> Vec<Value> {
+fn alertmanager_routes(evidence: &AlertEvidence) -> Vec<Value> {
     let render = |path: &[String], receiver: &str| {
         let path: Vec<_> = path.iter().map(|step| route_name(step)).collect();
         json!({ "path": path, "receiver": receiver })
@@ -87,7 +87,7 @@ fn alertmanager_routes(evidence: &Evidence) -> Vec<Value> {
     evidence.following.routes.iter().map(|(path, receiver)| render(path, receiver)).collect()
 }
 
-fn summary(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
+fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
     let parts = Sentences { evidence, verdict, zone }.parts();
     let mut json = verdict_text(verdict.kind(), Some(verdict), &parts);
     json["notified"] = json!(verdict.is_notified());
@@ -95,7 +95,7 @@ fn summary(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
     json
 }
 
-fn verdict_json(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
+fn verdict_json(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Value {
     let failures = verdict.failures.iter().map(|failure| {
         let error = if failure.impact == Impact::Truncated { "truncated" } else { failure.error };
         json!({ "receiver": failure.receiver, "integration": failure.integration, "error": error })
@@ -157,7 +157,7 @@ fn decided_by(kind: RuleKind, Rule { text, .. }: &Rule) -> String {
     }
 }
 
-fn state(evidence: &Evidence) -> Value {
+fn state(evidence: &AlertEvidence) -> Value {
     if evidence.ended().is_some() {
         return json!("resolved");
     }
@@ -168,7 +168,7 @@ fn state(evidence: &Evidence) -> Value {
     mute.map_or_else(|| json!("firing"), |mute| json!(Kind::from(mute.kind)))
 }
 
-fn route(evidence: &Evidence, route: &MatchedRoute) -> Value {
+fn route(evidence: &AlertEvidence, route: &MatchedRoute) -> Value {
     let mut json = json!({
         "path": route.path.iter().map(|step| route_name(step)).collect::<Vec<_>>(),
         "receiver": route.options.receiver,
@@ -206,7 +206,7 @@ fn unmatched(unmatched: &Unmatched, labels: &LabelSet) -> Value {
 
 /// Returns what the timeline lacks, and what has changed since. Unlike the verdict, this depends on
 /// when the question is asked.
-fn notes(evidence: &Evidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String> {
+fn notes(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Vec<String> {
     let mut gaps = Vec::from_iter(&evidence.missing.gaps);
     // Only one downtime is named, and the longest explains the most.
     gaps.sort_by_key(|gap| match gap {

@@ -9,7 +9,7 @@ use super::confirmation::why_sent;
 use super::reasons;
 use super::sentences::Sentences;
 use super::text::{Event, event, host, list, seconds, sentence};
-use crate::explain::evidence::{Evidence, NearMiss};
+use crate::explain::evidence::{AlertEvidence, NearMiss};
 use crate::explain::verdict::Cause;
 use crate::history::{Outage, Page, RecordedFiring, Zone, one_per_page};
 use crate::model::{Timestamp, quote, truncate_for_display};
@@ -24,12 +24,12 @@ fn counts(pages: &[Page]) -> BTreeMap<&str, usize> {
 }
 
 /// Returns how often the most notified receiver was paged in the explained firing.
-pub(super) fn pages(evidence: &Evidence) -> usize {
+pub(super) fn pages(evidence: &AlertEvidence) -> usize {
     counts(&evidence.pages()).into_values().max().unwrap_or_default()
 }
 
 /// Renders the firings, the earlier ones with their pages.
-pub(super) fn firings(evidence: &Evidence) -> Vec<Value> {
+pub(super) fn firings(evidence: &AlertEvidence) -> Vec<Value> {
     let all = Vec::from_iter(evidence.past.firings.iter().enumerate());
     let firings = all.chunk_by(|(_, later), (_, earlier)| later.resumes(earlier));
     let render = |parts: &[(usize, &RecordedFiring)]| {
@@ -144,7 +144,7 @@ pub(super) fn outage_events(outage: &Outage) -> impl Iterator<Item = Event> {
     end.into_iter().chain([start])
 }
 
-pub(super) fn near_miss(evidence: &Evidence, miss: &NearMiss, zone: &Zone) -> String {
+pub(super) fn near_miss(evidence: &AlertEvidence, miss: &NearMiss, zone: &Zone) -> String {
     let NearMiss { silence, matcher, .. } = miss;
     let by = truncate_for_display(&silence.created_by);
     let name = if silence.is_acknowledgement() {

@@ -2,13 +2,13 @@
 
 use super::text::{Event, capitalize, event};
 use crate::engine::{DecisionReason as Reason, RouteOptions};
-use crate::explain::evidence::{Evidence, Held};
+use crate::explain::evidence::{AlertEvidence, Held};
 use crate::history::NotificationRecord;
 use crate::model::{NotificationReason, format_duration, format_label_set};
 
 /// Completes "waiting for" if the reason withholds, and stands alone otherwise.
 pub(super) fn phrase(
-    evidence: &Evidence,
+    evidence: &AlertEvidence,
     reason: Reason,
     options: Option<&RouteOptions>,
 ) -> String {
@@ -45,7 +45,7 @@ pub(super) fn phrase(
 }
 
 /// Says why a receiver had not been notified, as a clause.
-pub(super) fn withheld(evidence: &Evidence, held: &Held<'_>) -> String {
+pub(super) fn withheld(evidence: &AlertEvidence, held: &Held<'_>) -> String {
     let receiver = &held.options.receiver;
     if held.reason == Reason::AlreadyNotified {
         return format!(
@@ -56,7 +56,7 @@ pub(super) fn withheld(evidence: &Evidence, held: &Held<'_>) -> String {
 }
 
 /// Returns an event for each change to a reason that is not part of every alert's course.
-pub(super) fn held_events(evidence: &Evidence) -> Vec<Event> {
+pub(super) fn held_events(evidence: &AlertEvidence) -> Vec<Event> {
     let mut all: Vec<Held<'_>> = evidence.held().collect();
     all.reverse();
     let events = all.iter().enumerate().filter_map(|(index, held)| {
@@ -80,7 +80,7 @@ pub(super) fn held_events(evidence: &Evidence) -> Vec<Event> {
 }
 
 /// Says why a notification had this firing alert. `None` if that is not recorded.
-pub(super) fn sent(evidence: &Evidence, record: &NotificationRecord) -> Option<String> {
+pub(super) fn sent(evidence: &AlertEvidence, record: &NotificationRecord) -> Option<String> {
     if !record.firing || record.why.is_empty() {
         return None;
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::confirmation::{Upstream, muted};
 use super::text::{capitalize, host, list, seconds, sentence, subject, ui_url};
-use crate::explain::evidence::{Evidence, Mode, Mute};
+use crate::explain::evidence::{AlertEvidence, Mode, Mute};
 use crate::explain::verdict::{
     Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, Verdict,
 };
@@ -21,7 +21,7 @@ const PAGED_AGAIN: &str =
     "The fallback pages again because an Alertmanager that is cut off may close its incident.";
 
 pub(super) struct Sentences<'a> {
-    pub(super) evidence: &'a Evidence,
+    pub(super) evidence: &'a AlertEvidence,
     pub(super) verdict: &'a Verdict<'a>,
     pub(super) zone: &'a Zone,
 }
@@ -145,7 +145,7 @@ impl Sentences<'_> {
 
     /// Returns true if the fallback sent `page` in an outage, after Alertmanager had paged.
     fn is_second_page(&self, page: &NotificationRecord) -> bool {
-        let Evidence { confirmations, following, fallback_trigger, .. } = self.evidence;
+        let AlertEvidence { confirmations, following, fallback_trigger, .. } = self.evidence;
         let mut earlier = confirmations.notified.iter().filter(|(_, at)| *at < page.at);
         let was_paged = earlier.any(|(id, _)| following.pagers.contains(&id.receiver, &id.kind));
         let is_outage = confirmations.overdue_at.is_none() && fallback_trigger.is_none();
@@ -154,7 +154,7 @@ impl Sentences<'_> {
 
     /// Says why the fallback sent `page`, if it did and the evidence shows why.
     fn fallback_cause(&self, page: &NotificationRecord) -> Option<String> {
-        let Evidence { alertmanagers, confirmations, fallback_trigger, .. } = self.evidence;
+        let AlertEvidence { alertmanagers, confirmations, fallback_trigger, .. } = self.evidence;
         let has_failed = !alertmanagers.outages.is_empty() || !alertmanagers.errors.is_empty();
         let was_late = confirmations.overdue_at.is_some_and(|at| at <= page.at + OVERDUE_TOLERANCE);
         if !page.fallback {
@@ -530,7 +530,7 @@ pub(super) fn failure(failure: &Failure<'_>) -> String {
 }
 
 /// Like [`muted`], for what an Alertmanager reports at present.
-pub(super) fn muted_now(evidence: &Evidence, mute: &UpstreamMute) -> String {
+pub(super) fn muted_now(evidence: &AlertEvidence, mute: &UpstreamMute) -> String {
     match mute {
         // The Alertmanager's API does not tell `mute_time_intervals` from `active_time_intervals`.
         UpstreamMute::Time(name) => format!("muted during or outside of {name}"),

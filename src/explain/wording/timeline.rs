@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::text::{Event, add_rule, capitalize, event, host, list, seconds};
 use super::{confirmation, period, reasons};
 use crate::engine::NotifyStatus;
-use crate::explain::evidence::{Evidence, Mode, Routing};
+use crate::explain::evidence::{AlertEvidence, Mode, Routing};
 use crate::history::{
     AlertContent, ForwardRecord, NotificationOutcome, NotificationRecord, Origin, RecordedFiring,
     Zone, describe_attempts,
@@ -22,7 +22,7 @@ const MAX_SEPARATE_TARGETS: usize = 5;
 const MIN_FORWARD_DELAY: Duration = Duration::from_secs(5);
 
 /// Returns the events, newest first.
-pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Value> {
+pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Value> {
     let mut events = notifications(evidence, zone);
     events.extend(evidence.past.forwards.iter().map(|record| forwarded(evidence, record)));
     let upstream = evidence.alertmanagers.silences.iter().map(|(_, silence)| silence);
@@ -39,7 +39,7 @@ pub(super) fn events(evidence: &Evidence, zone: &Zone) -> Vec<Value> {
 }
 
 /// Returns what will happen if nothing changes, in order.
-pub(super) fn next(evidence: &Evidence) -> Vec<Value> {
+pub(super) fn next(evidence: &AlertEvidence) -> Vec<Value> {
     let is_shadow = evidence.config.routing.mode == Mode::Shadow;
     let current = evidence.current.as_ref().filter(|current| current.mute.is_none() && !is_shadow);
     let Some(current) = current else { return Vec::new() };
@@ -91,7 +91,7 @@ pub(super) fn next(evidence: &Evidence) -> Vec<Value> {
 }
 
 /// Returns when the alert ended, arrived and started.
-fn changes(evidence: &Evidence) -> Vec<Event> {
+fn changes(evidence: &AlertEvidence) -> Vec<Event> {
     let Some(last) = evidence.firing() else { return Vec::new() };
     let mut changes = Vec::new();
     for firing in [last].into_iter().chain(evidence.interrupted()) {
@@ -119,7 +119,7 @@ fn changes(evidence: &Evidence) -> Vec<Event> {
 
 /// Returns the start and the end of a silence or an acknowledgement, if tocsin had the firing alert
 /// then.
-fn silence_events(evidence: &Evidence, silence: &Silence) -> Vec<Event> {
+fn silence_events(evidence: &AlertEvidence, silence: &Silence) -> Vec<Event> {
     let Silence { starts_at, ends_at, created_by: by, comment, .. } = silence;
     let (kind, start, end) = if silence.is_acknowledgement() {
         ("acknowledged", format!("Acknowledged by {by}"), format!("Acknowledgement by {by} ended"))
@@ -140,7 +140,7 @@ fn silence_events(evidence: &Evidence, silence: &Silence) -> Vec<Event> {
     events
 }
 
-fn end(evidence: &Evidence, firing: &RecordedFiring, at: Timestamp) -> Event {
+fn end(evidence: &AlertEvidence, firing: &RecordedFiring, at: Timestamp) -> Event {
     if firing.timed_out && evidence.missing.was_down_at(at) {
         event(at, "resolved", "Timed out", "tocsin was down, and so received no resend")
     } else if firing.timed_out {
@@ -177,7 +177,7 @@ fn arrival(content: &AlertContent) -> String {
 
 /// Returns the reloads that changed the routing while the alert was firing. Even one that leaves its
 /// receivers alone can make it notify early.
-fn reloads(evidence: &Evidence) -> Vec<Event> {
+fn reloads(evidence: &AlertEvidence) -> Vec<Event> {
     let arrived = evidence.firing().map(|firing| firing.accepted_at).unwrap_or_default();
     let changes = evidence.config.periods.windows(2).filter_map(|pair| {
         let [(at, new), (_, old)] = pair else { return None };
@@ -206,7 +206,7 @@ fn reloads(evidence: &Evidence) -> Vec<Event> {
     changes.collect()
 }
 
-fn notifications(evidence: &Evidence, zone: &Zone) -> Vec<Event> {
+fn notifications(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
     let all =
         without_repeated_failures(evidence.past.notifications.iter().chain(&evidence.earlier));
     let flush = |record: &NotificationRecord| {
@@ -250,7 +250,7 @@ fn without_repeated_failures<'a>(
 
 /// Renders a notification. If `shared_by` is set, it stands for that many integrations.
 fn notification(
-    evidence: &Evidence,
+    evidence: &AlertEvidence,
     record: &NotificationRecord,
     shared_by: Option<usize>,
     repeats: usize,
@@ -314,7 +314,7 @@ fn notification(
 }
 
 fn detail(
-    evidence: &Evidence,
+    evidence: &AlertEvidence,
     record: &NotificationRecord,
     why: Option<&str>,
     repeats: usize,
@@ -352,7 +352,7 @@ fn detail(
     parts.join("; ")
 }
 
-fn forwarded(evidence: &Evidence, record: &ForwardRecord) -> Event {
+fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
     let received_at =
         evidence.firing().map(|firing| firing.received_at[usize::from(!record.firing)]);
     let pending = received_at.filter(|at| !at.is_zero()).map(|at| record.at.since(at));

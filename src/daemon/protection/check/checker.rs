@@ -1,11 +1,11 @@
-//! Computes the verdict. Pure: all that it knows comes in as [`Facts`] and [`Evidence`].
+//! Computes the verdict. Pure: all that it knows comes in as [`Facts`] and [`CheckMemory`].
 
 use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
-use super::coverage::Coverage;
+use super::coverage::RuleCoverage;
 use super::facts::{Facts, Rules};
 use super::lost::Loss;
 use super::pagers::PagerRecords;
@@ -17,7 +17,7 @@ use crate::daemon::Options;
 /// `check.json` in the data directory: what outlives a restart. This is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct Evidence {
+pub(super) struct CheckMemory {
     pub(super) has_pushed: bool,
     integrations: Versions,
     pagers: PagerRecords,
@@ -26,14 +26,14 @@ pub(super) struct Evidence {
 
 pub(super) struct Checker {
     pub(super) options: Options,
-    pub(super) evidence: Evidence,
+    pub(super) evidence: CheckMemory,
     confirmation: Confirmation,
     /// `None` unless tocsin is a fallback.
-    coverage: Option<Coverage>,
+    coverage: Option<RuleCoverage>,
 }
 
 impl Checker {
-    pub(super) fn new(options: Options, evidence: Evidence) -> Self {
+    pub(super) fn new(options: Options, evidence: CheckMemory) -> Self {
         Self { options, evidence, confirmation: Confirmation::default(), coverage: None }
     }
 
@@ -88,7 +88,7 @@ impl Checker {
     fn coverage(&mut self, facts: &Facts) -> Vec<Finding> {
         let old = self.coverage.take();
         let Some(fallback) = facts.fallback() else { return Vec::new() };
-        let coverage = Coverage::update(old, facts, fallback, self.options.alerts_relabel);
+        let coverage = RuleCoverage::update(old, facts, fallback, self.options.alerts_relabel);
         self.coverage.insert(coverage).findings(facts)
     }
 

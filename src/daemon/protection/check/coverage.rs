@@ -16,7 +16,7 @@ use crate::model::{LabelSet, Matchers, format_label_set};
 const MAX_FAILING: usize = 5;
 
 /// The results for one version of the rules and routes. With 10,000 rules they take seconds.
-pub(super) struct Coverage {
+pub(super) struct RuleCoverage {
     paging: Arc<Paging>,
     fallback: Arc<Plan>,
     rules_version: Option<u64>,
@@ -27,7 +27,7 @@ pub(super) struct Coverage {
     fates: HashMap<LabelSet, Fate>,
 }
 
-impl Coverage {
+impl RuleCoverage {
     /// Reuses `old` unless the rules or routes have changed. `relabels` is `--alerts.relabel`.
     pub(super) fn update(
         old: Option<Self>,

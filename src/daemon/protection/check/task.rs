@@ -9,7 +9,7 @@ use tokio::sync::{Notify, Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
-use super::checker::{Checker, Evidence};
+use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
 use super::flags;
 use super::heartbeat::Heartbeat;
@@ -99,7 +99,7 @@ impl CheckTask {
     pub(crate) async fn run(mut self, daemon: Arc<Handle>) {
         let path = self.options.storage_path.join("check.json");
         let file = JsonFile::new(path, "check", "the evidence for `tocsin check`");
-        let evidence: Evidence = file.load("a drill is needed again").await.unwrap_or_default();
+        let evidence: CheckMemory = file.load("a drill is needed again").await.unwrap_or_default();
         let (stored, changes) = watch::channel(evidence.clone());
         tokio::spawn(file.save_changes(changes));
         let mut checker = Checker::new(self.options.clone(), evidence);

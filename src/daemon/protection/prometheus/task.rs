@@ -13,7 +13,7 @@ use super::observation::{Observation, State};
 use super::outage::Outage;
 use super::proof::Rising;
 use super::reader::Reader;
-use super::timeouts::{TimedOut, Timeouts};
+use super::timeouts::{QuietTimeouts, TimedOut};
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, IntakeRules, Options};
@@ -50,7 +50,7 @@ impl PrometheusHandle {
 pub(crate) struct PrometheusTask {
     reader: Reader,
     outage: Outage,
-    timeouts: Timeouts,
+    timeouts: QuietTimeouts,
     interval: Duration,
     /// `--delivery.fallback-after`
     fallback_after: Duration,
@@ -81,7 +81,7 @@ impl PrometheusTask {
             observed: watch::Sender::new(observed.clone()),
             reader: Reader::new(client, observed, interval, listeners),
             outage: Outage::new(interval),
-            timeouts: Timeouts::default(),
+            timeouts: QuietTimeouts::default(),
             interval,
             fallback_after: options.fallback_after,
             file,

@@ -53,7 +53,7 @@ impl TimedOut {
 
 /// The timed-out alerts that no rule could produce, by their ID and their last push.
 #[derive(Debug, Default)]
-pub(super) struct Timeouts(BTreeMap<(AlertId, Timestamp), Quiet>);
+pub(super) struct QuietTimeouts(BTreeMap<(AlertId, Timestamp), Quiet>);
 
 #[derive(Debug, Clone, Copy)]
 enum Quiet {
@@ -61,7 +61,7 @@ enum Quiet {
     Confirmed,
 }
 
-impl Timeouts {
+impl QuietTimeouts {
     /// The rules are unknown, so every count restarts.
     pub(super) fn interrupt(&mut self) {
         self.0.clear();
@@ -133,7 +133,7 @@ mod tests {
         });
         let timed_out = [TimedOut { id: AlertId(1), alert, valid_until }];
         let pending = RuleState::Pending { since: None };
-        let mut timeouts = Timeouts::default();
+        let mut timeouts = QuietTimeouts::default();
         let mut now = Instant::now();
         let mut ends = Vec::new();
         for (index, read) in reads.chars().enumerate() {

@@ -12,7 +12,7 @@ use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::nflog::Nflog;
-use crate::engine::protection::fallback::coverage::Coverage;
+use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::{Alert, LogEntry, Timestamp};
 
@@ -20,7 +20,7 @@ use crate::model::{Alert, LogEntry, Timestamp};
 pub(in crate::engine::dispatch) fn is_held(
     group: &AggregationGroup,
     member: &GroupMember,
-    (coverage, firings, nflog): (Option<&Coverage>, &Firings, &Nflog),
+    (coverage, firings, nflog): (Option<&FallbackState>, &Firings, &Nflog),
     at: Timestamp,
 ) -> bool {
     // A peer may have received the resolve.

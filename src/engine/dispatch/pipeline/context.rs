@@ -13,7 +13,7 @@ use crate::engine::dispatch::receipts::Receipts;
 use crate::engine::dispatch::scheduler::Scheduler;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::mute::silence::Silences;
-use crate::engine::protection::fallback::coverage::Coverage;
+use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Balance, IntegrationId, LogKey, Timestamp};
@@ -31,7 +31,7 @@ pub(crate) struct FlushContext<'a> {
     pub(crate) nflog: &'a mut Nflog,
     pub(in crate::engine) firings: &'a mut Firings,
     /// `None` unless tocsin is a fallback.
-    pub(crate) coverage: Option<&'a Coverage>,
+    pub(crate) coverage: Option<&'a FallbackState>,
     /// The alerts that are due for escalation, sorted by id. `None` unless the group is derived.
     pub(crate) due: Option<&'a [AlertId]>,
     pub(crate) counts: &'a mut PipelineCounts,

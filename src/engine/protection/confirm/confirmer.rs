@@ -11,7 +11,7 @@ use super::entry::Entry;
 use super::forwarded::Forwarded;
 use super::listing::answers::{ListedAlert, Purpose, Question};
 use super::marks;
-use super::pagers::{Pagers, Routing};
+use super::pagers::{PagerRouting, Routing};
 use super::source::{Reading, Source};
 use super::unknown::UnknownReason;
 use crate::engine::event::DeliveryEvent;
@@ -136,7 +136,7 @@ impl Confirmer {
         let is_reloaded = has_new_copy
             || before.len() != self.routings.len()
             || !before.iter().zip(&self.routings).all(is_same);
-        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         for entry in self.entries.values_mut() {
             entry.apply_logs(self.clock, pagers, is_reloaded, &mut self.ends);
         }
@@ -150,7 +150,7 @@ impl Confirmer {
 
     fn ask(&mut self, purpose: Purpose) -> Vec<(Destination, Vec<Question>)> {
         self.purpose = purpose;
-        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         let mut all = Vec::new();
         for (&set, entry) in &mut self.entries {
             for (url, questions) in entry.questions(purpose, self.clock, pagers) {
@@ -192,7 +192,7 @@ impl Confirmer {
     fn evidence_changes(&self) -> Option<EvidenceChanges> {
         let (copies, ends) = self.stored.as_ref()?;
         let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
-        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         let marks = marks::changes(firings.map(Box::as_ref), pagers);
         let mut changes = EvidenceChanges { marks, ..EvidenceChanges::default() };
         if *copies != self.configs.copies {
@@ -217,7 +217,7 @@ impl Confirmer {
     /// Decides which alerts are overdue.
     pub fn decide(&mut self) -> Decision {
         let mut decision = Decision::default();
-        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         let mut changes = OverdueChanges::default();
         let mut texts = HashSet::<Arc<str>>::new();
         for (&set, entry) in &mut self.entries {
@@ -247,7 +247,7 @@ impl Confirmer {
     /// Ends the round with the states at integrations that are not pagers. It causes no events.
     pub fn decide_views(&mut self) -> Decision {
         let mut decision = Decision::default();
-        let pagers = Pagers { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         for entry in self.entries.values_mut() {
             entry.decide(Purpose::Views, self.clock, pagers, &mut decision);
             entry.sources.values_mut().for_each(Source::end);

@@ -11,7 +11,7 @@ use super::forwarded::ForwardedEntry;
 use super::listing::answers::{ListedAlert, Purpose, Question};
 use super::listing::planner::Planner;
 use super::logs::Logs;
-use super::pagers::{Failure, Pagers, Routing};
+use super::pagers::{Failure, PagerRouting, Routing};
 use super::round::Round;
 use super::short_deadline::ShortDeadlines;
 use super::source::{Reading, Source};
@@ -128,7 +128,7 @@ impl Entry {
     pub(super) fn apply_logs(
         &mut self,
         clock: Clock,
-        pagers: Pagers<'_>,
+        pagers: PagerRouting<'_>,
         is_reloaded: bool,
         ends: &mut Ends,
     ) {
@@ -157,7 +157,7 @@ impl Entry {
         &mut self,
         purpose: Purpose,
         clock: Clock,
-        pagers: Pagers<'_>,
+        pagers: PagerRouting<'_>,
     ) -> Vec<(Arc<str>, Vec<Question>)> {
         if self.failure().is_some() || !self.has_purpose(purpose) {
             return Vec::new();
@@ -197,7 +197,7 @@ impl Entry {
         &mut self,
         purpose: Purpose,
         clock: Clock,
-        pagers: Pagers<'_>,
+        pagers: PagerRouting<'_>,
         decision: &mut Decision,
     ) -> Vec<(AlertId, String)> {
         let notifications = self.notifications.drain(..).map(Box::new);

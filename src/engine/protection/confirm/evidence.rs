@@ -60,7 +60,7 @@ pub(super) fn is_outdated(
 
 /// What the logs have shown about one firing at one integration.
 #[derive(Debug, Default)]
-pub(super) struct Evidence {
+pub(super) struct LogEvidence {
     newest: Option<Mention>,
     /// Whether this round's logs still had that entry.
     is_seen: bool,
@@ -68,7 +68,7 @@ pub(super) struct Evidence {
     was_outdated: bool,
 }
 
-impl Evidence {
+impl LogEvidence {
     /// Takes a log entry. `is_current` is false if its group has a newer one. Returns true if the
     /// entry is the one that decides.
     pub(super) fn observe(&mut self, mut new: Mention, is_current: bool) -> bool {

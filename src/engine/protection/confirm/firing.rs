@@ -10,7 +10,7 @@ use super::evidence::{Kind, Mention};
 use super::expectation::{Expectations, expected};
 use super::forwarded::ForwardedAlert;
 use super::listing::answers::Purpose;
-use super::pagers::{Failure, Pagers};
+use super::pagers::{Failure, PagerRouting};
 use super::round::Round;
 use super::short_deadline::ShortDeadlines;
 use super::state::{Outcome, Role};
@@ -58,7 +58,7 @@ pub(super) struct ForwardedFiring {
 pub(super) struct Stage<'a> {
     pub(super) purpose: Purpose,
     pub(super) round: Round<'a>,
-    pub(super) pagers: Pagers<'a>,
+    pub(super) pagers: PagerRouting<'a>,
     pub(super) short_deadlines: ShortDeadlines<'a>,
     /// The push URL that stands for the entry.
     pub(super) entry_url: Arc<str>,
@@ -114,7 +114,7 @@ impl ForwardedFiring {
     pub(super) fn route(
         &mut self,
         plans: &[Arc<Plan>],
-        pagers: Pagers<'_>,
+        pagers: PagerRouting<'_>,
         shared: &mut Expectations,
         round: &Round<'_>,
     ) {
@@ -145,7 +145,7 @@ impl ForwardedFiring {
     }
 
     /// Confirms a firing that was paged before tocsin's startup. The log may since have lost that.
-    fn recall_page(&mut self, pagers: Pagers<'_>, round: &Round<'_>) {
+    fn recall_page(&mut self, pagers: PagerRouting<'_>, round: &Round<'_>) {
         let Some(Mark::Paged(at)) = self.forwarded.mark else { return };
         let accepted_at = self.forwarded.accepted_at;
         if !accepted_at.is_zero() || at < self.fired_at {
@@ -172,7 +172,7 @@ impl ForwardedFiring {
     }
 
     /// Decides whether, and why, this round asks the Alertmanagers if they mute the alert.
-    pub(super) fn update_purpose(&mut self, pagers: Pagers<'_>, round: &Round<'_>) {
+    pub(super) fn update_purpose(&mut self, pagers: PagerRouting<'_>, round: &Round<'_>) {
         self.purpose = None;
         for tracked in &mut self.subjects {
             let notifies = !matches!(tracked.expected.subject, ConfirmationSubject::Receiver(_));
@@ -194,7 +194,7 @@ impl ForwardedFiring {
     }
 
     /// The first pager about which this round asks.
-    pub(super) fn asking_pager(&self, pagers: Pagers<'_>) -> Option<&IntegrationId> {
+    pub(super) fn asking_pager(&self, pagers: PagerRouting<'_>) -> Option<&IntegrationId> {
         let asking = self.subjects.iter().filter(|tracked| tracked.is_asking);
         let mut integrations = asking.filter_map(|tracked| tracked.expected.integration());
         integrations.find(|id| pagers.is_pager(id, &self.forwarded.alert.labels))
@@ -377,7 +377,7 @@ impl ForwardedFiring {
     }
 }
 
-fn role(subject: &ConfirmationSubject, stored: &LabelSet, pagers: Pagers<'_>) -> Role {
+fn role(subject: &ConfirmationSubject, stored: &LabelSet, pagers: PagerRouting<'_>) -> Role {
     match subject {
         ConfirmationSubject::Integration(id) if pagers.is_pager(id, stored) => Role::Pager,
         ConfirmationSubject::Integration(_) => Role::NotPager,

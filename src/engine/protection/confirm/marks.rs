@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::firing::ForwardedFiring;
-use super::pagers::Pagers;
+use super::pagers::PagerRouting;
 use crate::engine::protection::fallback::evidence::Mark;
 use crate::model::{AlertId, ConfirmationState, ConfirmationSubject, Timestamp};
 
 /// The marks that have changed, each with the sequence number of its firing.
 pub(super) fn changes<'a>(
     firings: impl Iterator<Item = &'a ForwardedFiring>,
-    pagers: Pagers<'_>,
+    pagers: PagerRouting<'_>,
 ) -> Vec<(AlertId, u64, Option<Mark>)> {
     let mut by_alert: BTreeMap<AlertId, Vec<&ForwardedFiring>> = BTreeMap::new();
     for firing in firings {
@@ -29,7 +29,7 @@ pub(super) fn changes<'a>(
 }
 
 /// `at_entries` has the firing at each entry that has accepted it, and is not empty.
-fn mark(at_entries: &[&ForwardedFiring], pagers: Pagers<'_>) -> Option<Mark> {
+fn mark(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<Mark> {
     let forwarded = &at_entries[0].forwarded;
     let ended = Mark::Ended(forwarded.alert.updated_at);
     if forwarded.mark == Some(ended) || at_entries.iter().any(|it| it.is_logged_as_resolved()) {

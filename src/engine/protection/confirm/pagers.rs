@@ -21,12 +21,12 @@ pub(super) struct Routing {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Pagers<'a> {
+pub(super) struct PagerRouting<'a> {
     pub(super) paging: &'a Paging,
     pub(super) entries: &'a [Routing],
 }
 
-impl Pagers<'_> {
+impl PagerRouting<'_> {
     /// Returns true if an entry with these `plans` misroutes an alert. It `receives` other labels
     /// than the `stored` ones if it relabels.
     pub(super) fn is_misrouted(

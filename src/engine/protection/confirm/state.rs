@@ -53,7 +53,7 @@ pub(super) enum Outcome {
 
 /// All that is known at the end of a round.
 #[derive(Debug)]
-pub(super) struct Facts<'a> {
+pub(super) struct RoundFacts<'a> {
     pub(super) role: Role,
     pub(super) accepted_at: Timestamp,
     pub(super) deadline: Timestamp,
@@ -66,9 +66,9 @@ pub(super) struct Facts<'a> {
 /// stands out.
 pub(super) fn next(
     previous: &ConfirmationState,
-    facts: Facts<'_>,
+    facts: RoundFacts<'_>,
 ) -> (ConfirmationState, Option<Arc<str>>) {
-    let Facts { role, accepted_at, deadline, confirmed_by, mute, outcome } = facts;
+    let RoundFacts { role, accepted_at, deadline, confirmed_by, mute, outcome } = facts;
     if role == Role::Nobody {
         return (ConfirmationState::NoIntegrations, None);
     }

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::deadline::{self, Deadline, Pace, Start};
-use super::evidence::{Evidence, Kind, Mention};
+use super::evidence::{Kind, LogEvidence, Mention};
 use super::expectation::Expectation;
 use super::forwarded::ForwardedAlert;
 use super::liveness::{Liveness, Presence};
 use super::round::Round;
-use super::state::{self, Facts, Mute, Outcome, Role};
+use super::state::{self, Mute, Outcome, Role, RoundFacts};
 use super::survey::{Survey, Unmuted};
 use crate::model::{ConfirmationState, LabelSet, Timestamp, UpstreamMute};
 
@@ -24,7 +24,7 @@ pub(super) struct Tracked {
     /// As of the last round.
     state: ConfirmationState,
     deadline: Deadline,
-    evidence: Evidence,
+    evidence: LogEvidence,
     presence: Presence,
     /// The last reported mute, until the alert is listed without one.
     mute: Option<Box<Mute>>,
@@ -47,7 +47,7 @@ impl Tracked {
             expected,
             state: state::initial(accepted_at, is_overdue),
             deadline: Deadline::new(accepted_at),
-            evidence: Evidence::default(),
+            evidence: LogEvidence::default(),
             presence: Presence::default(),
             mute: None,
             in_group_since: accepted_at,
@@ -241,7 +241,7 @@ impl Tracked {
         outcome: Outcome,
         round: &Round<'_>,
     ) -> (ConfirmationState, Option<Arc<str>>) {
-        let facts = Facts {
+        let facts = RoundFacts {
             role,
             accepted_at,
             deadline: self.deadline.ends_at(accepted_at, &self.expected, round),

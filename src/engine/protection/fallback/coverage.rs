@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::evidence::{Evidence, Mark};
+use super::evidence::{Mark, StoredEvidence};
 use super::overdue::{EntryHash, Overdue};
 use super::policy::{FallbackPolicy, probe_interval};
 use super::spared::{Spared, SparedAlerts};
@@ -28,7 +28,7 @@ const NEVER: Timestamp = Timestamp::MAX;
 
 /// The state of the fallback.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Coverage {
+pub(crate) struct FallbackState {
     /// In the order of the ledger's destinations.
     alertmanagers: Vec<Health>,
     /// For each alert with an unaccepted push: when the oldest such push becomes too old.
@@ -49,7 +49,7 @@ pub(crate) struct Coverage {
     pub(crate) overdue: Overdue,
     /// Likewise.
     #[serde(skip)]
-    pub(crate) evidence: Evidence,
+    pub(crate) evidence: StoredEvidence,
     /// Likewise.
     #[serde(skip)]
     pub(crate) spared: SparedAlerts,
@@ -80,7 +80,7 @@ impl Health {
     }
 }
 
-impl Coverage {
+impl FallbackState {
     /// The state of a fallback that has just been turned on.
     pub(crate) fn new(now: Timestamp) -> Self {
         Self { held_until: Some(now + MAX_HOLD), ..Self::default() }

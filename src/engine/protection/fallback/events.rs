@@ -1,10 +1,10 @@
-//! Keeps [`Coverage`] up to date with pushes, requests to the Alertmanagers and time.
+//! Keeps [`FallbackState`] up to date with pushes, requests to the Alertmanagers and time.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::coverage::Coverage;
-use super::evidence::Evidence;
+use super::coverage::FallbackState;
+use super::evidence::StoredEvidence;
 use super::overdue::{EntryHash, OverdueChanges};
 use super::spared::Spared;
 use super::stranding::Stranding;
@@ -25,12 +25,12 @@ impl Engine {
             self.followed = None;
             return;
         };
-        let coverage = self.delivery.coverage.get_or_insert_with(|| Coverage::new(now));
+        let coverage = self.delivery.coverage.get_or_insert_with(|| FallbackState::new(now));
         let destinations = self.ledger.destinations().iter().map(|state| &state.destination);
         coverage.set_destinations(destinations, now + policy.after);
         if !policy.confirms {
             // Nothing would keep it up to date.
-            coverage.evidence = Evidence::default();
+            coverage.evidence = StoredEvidence::default();
         }
         self.follow_copies();
         self.decide_all(now);
@@ -285,7 +285,8 @@ impl Engine {
     ) {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
         let (Some(policy), Some(coverage)) = (policy, &mut self.delivery.coverage) else { return };
-        let counts = |coverage: &Coverage| (coverage.stranded().len(), coverage.spared.all().len());
+        let counts =
+            |coverage: &FallbackState| (coverage.stranded().len(), coverage.spared.all().len());
         let before = counts(coverage);
         let (followed, grace) = (self.followed.as_mut(), self.delivery.grace);
         let mut stranding =

@@ -47,7 +47,7 @@ pub(in crate::engine) struct Ends {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Evidence {
+pub(crate) struct StoredEvidence {
     pub(in crate::engine) copies: Copies,
     pub(in crate::engine) marks: BTreeMap<AlertId, Mark>,
     pub(in crate::engine) ends: Arc<Ends>,
@@ -64,7 +64,7 @@ pub struct EvidenceChanges {
     pub(in crate::engine) newest: Vec<(u64, Option<Timestamp>)>,
 }
 
-impl Evidence {
+impl StoredEvidence {
     pub(in crate::engine) fn mark(&self, id: AlertId) -> Option<Mark> {
         self.marks.get(&id).copied()
     }

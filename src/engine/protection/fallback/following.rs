@@ -1,6 +1,6 @@
 //! Keeps the fallback up to date with what confirmation has learned from the Alertmanagers.
 
-use super::evidence::{Evidence, EvidenceChanges};
+use super::evidence::{EvidenceChanges, StoredEvidence};
 use super::spared::Spared;
 use super::stranding::Followed;
 use crate::engine::engine::Engine;
@@ -10,7 +10,7 @@ use crate::model::Timestamp;
 
 impl Engine {
     /// `None` unless tocsin is a fallback that confirms.
-    pub(in crate::engine) fn evidence(&self) -> Option<&Evidence> {
+    pub(in crate::engine) fn evidence(&self) -> Option<&StoredEvidence> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
         let coverage = self.delivery.coverage.as_ref()?;
         if policy.confirms { Some(&coverage.evidence) } else { None }

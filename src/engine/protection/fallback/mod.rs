@@ -1,9 +1,9 @@
 //! Fallback: tocsin notifies the alerts that no Alertmanager has accepted, or that are overdue.
 //!
-//! Every alert is grouped all the time. `Coverage` tracks which ones are *stranded*, from what the
-//! Alertmanagers have accepted and what their logs show; `stranding` has the rules. The pipeline's
-//! `fallback` stage drops the others. Fallback notifications have group keys of their own, so
-//! neither side can close the other's incident.
+//! Every alert is grouped all the time. `FallbackState` tracks which ones are *stranded*, from what
+//! the Alertmanagers have accepted and what their logs show; `stranding` has the rules. The
+//! pipeline's `fallback` stage drops the others. Fallback notifications have group keys of their
+//! own, so neither side can close the other's incident.
 
 pub(in crate::engine) mod coverage;
 pub(in crate::engine) mod events;

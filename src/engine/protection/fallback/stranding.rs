@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::coverage::{Cover, Coverage};
+use super::coverage::{Cover, FallbackState};
 use super::evidence::Mark;
 use super::overdue::EntryHash;
 use super::policy::FallbackPolicy;
@@ -43,7 +43,7 @@ impl Followed {
 
 pub(super) struct Stranding<'a> {
     pub(super) policy: &'a FallbackPolicy,
-    pub(super) coverage: &'a mut Coverage,
+    pub(super) coverage: &'a mut FallbackState,
     pub(super) followed: Option<&'a mut Followed>,
     pub(super) alerts: &'a Alerts,
     pub(super) grace: RestartGrace,

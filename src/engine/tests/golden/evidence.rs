@@ -7,7 +7,7 @@ use serde_json::json;
 use super::values::{self, at};
 use crate::engine::Spared;
 use crate::engine::protection::fallback::evidence::{
-    Ends, Evidence, EvidenceChanges, Mark, Pauses,
+    Ends, EvidenceChanges, Mark, Pauses, StoredEvidence,
 };
 use crate::engine::protection::fallback::spared::SparedAlerts;
 use crate::engine::protection::pagers::copies::{ConfigCopy, Copies};
@@ -38,9 +38,9 @@ pub(super) fn changes() -> EvidenceChanges {
     }
 }
 
-pub(super) fn evidence() -> Evidence {
+pub(super) fn evidence() -> StoredEvidence {
     let ends = Ends { pauses: [(9, pauses())].into(), newest: [(11, at(75))].into() };
-    Evidence { copies: copies(), marks: marks().collect(), ends: Arc::new(ends) }
+    StoredEvidence { copies: copies(), marks: marks().collect(), ends: Arc::new(ends) }
 }
 
 /// The fields are private, so they are set by name.

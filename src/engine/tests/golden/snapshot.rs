@@ -18,7 +18,7 @@ use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::scheduler::{StoredScheduler, Ticket};
 use crate::engine::persist::codec::Reader;
-use crate::engine::protection::fallback::coverage::Coverage;
+use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
@@ -283,7 +283,7 @@ fn lanes() -> StoredScheduler {
 }
 
 /// The fields are private, so they are set by name.
-fn coverage() -> Coverage {
+fn coverage() -> FallbackState {
     let fields = json!({
         "alertmanagers": [{"destination": destination(), "down_at": at(41), "is_tried": true}],
         "unaccepted": {"1": at(42)},
@@ -292,7 +292,7 @@ fn coverage() -> Coverage {
         "forced_until": at(45),
         "held_until": at(46),
     });
-    let mut coverage: Coverage = serde_json::from_value(fields).unwrap();
+    let mut coverage: FallbackState = serde_json::from_value(fields).unwrap();
     coverage.overdue.0.insert((AlertId(3), [1; 16]));
     coverage.evidence = super::evidence::evidence();
     coverage.spared = super::evidence::spared();

@@ -12,7 +12,7 @@ use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::Outline;
 use crate::daemon::Options;
 use crate::daemon::protection::alertmanagers::logs::Summary;
-use crate::daemon::protection::check::checker::{Checker, Evidence};
+use crate::daemon::protection::check::checker::{CheckMemory, Checker};
 use crate::daemon::protection::check::facts::{Facts, Rules};
 use crate::daemon::protection::check::receivers::RoutedIntegration;
 use crate::daemon::protection::check::verdict::Verdict;
@@ -110,7 +110,7 @@ impl World {
             prepared: Arc::default(),
             confirmer: confirmer(&options, START),
             summary: Arc::default(),
-            checker: Checker::new(options.clone(), Evidence::default()),
+            checker: Checker::new(options.clone(), CheckMemory::default()),
             options,
             alertmanager: Alertmanager {
                 routes: routes.clone(),

@@ -12,7 +12,7 @@ use smol_str::SmolStr;
 use super::answers::{Purpose, Question, alertname};
 use crate::engine::protection::confirm::expectation::group_keys;
 use crate::engine::protection::confirm::firing::ForwardedFiring;
-use crate::engine::protection::confirm::pagers::Pagers;
+use crate::engine::protection::confirm::pagers::PagerRouting;
 use crate::engine::routing::plan::Plan;
 use crate::model::Timestamp;
 
@@ -83,7 +83,7 @@ impl Planner {
         mut firing: Vec<&mut ForwardedFiring>,
         purpose: Purpose,
         plans: &[Arc<Plan>],
-        pagers: Pagers<'_>,
+        pagers: PagerRouting<'_>,
         now: Timestamp,
     ) -> Vec<Question> {
         let sizes = self.name_sizes(&firing, purpose);
@@ -165,7 +165,7 @@ impl<'a> Candidate<'a> {
         firing: &'a mut ForwardedFiring,
         purpose: Purpose,
         plans: &[Arc<Plan>],
-        pagers: Pagers<'_>,
+        pagers: PagerRouting<'_>,
     ) -> Self {
         // For the views, the order is not worth routing a storm again in every round.
         let mut must_page = false;
