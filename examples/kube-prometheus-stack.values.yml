@@ -1,4 +1,4 @@
-# Additions to your values for the kube-prometheus-stack chart: tocsin in each Prometheus pod.
+# Additions to your values for the kube-prometheus-stack chart, 87.3.0 or later: tocsin in each Prometheus pod.
 #
 # Do not pass this file to Helm: its lists would replace yours. Append them to your own values, by hand or with the Go yq:
 #
@@ -54,6 +54,12 @@ prometheus:
               namespace: '{{ include "kube-prometheus-stack.namespace" . }}'
               # Otherwise the operator lets only one shard scrape this address.
               __tmp_disable_sharding: "true"
+              # Keep this check. An older chart leaves the templates in `containers` as they are. The API server then
+              # rejects the StatefulSet, and the operator deletes it with every replica of Prometheus.
+              __tmp_chart_check: |-
+                {{- if and (semverCompare "<87.3.0-0" .Chart.Version) (contains ".Values" (toJson .Values.prometheus.prometheusSpec.containers)) }}
+                {{- fail "tocsin's values need chart 87.3.0 or later. Upgrade the chart, or see Older charts in tocsin's docs/kubernetes.md." }}
+                {{- end }}
 
     containers:
       - name: tocsin

@@ -127,8 +127,9 @@ spec:
       volumeMounts:
         - name: tocsin-config
           mountPath: /etc/tocsin
-        # Prometheus's data volume: prometheus-NAME-db, unless `volumeClaimTemplate` has a name. With a wrong name,
-        # the pod cannot be created.
+        # Prometheus's data volume: prometheus-NAME-db, unless `volumeClaimTemplate` has a name.
+        # WARNING: a wrong name takes Prometheus down. The API server rejects the StatefulSet, and the operator then
+        # deletes it with every replica. Copy the name from a running pod, as docs/kubernetes.md shows.
         - name: prometheus-main-db
           subPath: tocsin
           mountPath: /data
