@@ -9,6 +9,7 @@ use smol_str::SmolStr;
 
 use super::cluster::Cluster;
 use super::mute::silence::{SilenceChange, SilenceError};
+use super::protection::failing::summary::FailingPagers;
 use super::protection::fallback::evidence::EvidenceChanges;
 use super::protection::fallback::overdue::OverdueChanges;
 use super::routing::plan::Plan;
@@ -147,6 +148,8 @@ pub enum DeliveryEvent {
     Overdue(OverdueChanges),
     /// In fallback mode: what else a round of confirmation has learned.
     Evidence(Box<EvidenceChanges>),
+    /// In fallback mode: all the pagers that are failing.
+    FailingPagers(FailingPagers),
     /// In fallback mode: these alerts have timed out, and their rules show that they have ended.
     TimeoutsConfirmed(Vec<AlertId>),
 }

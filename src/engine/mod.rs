@@ -52,6 +52,7 @@ pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
 pub use persist::codec::DecodeError;
 pub use persist::loader::Loader;
 pub use protection::confirm::*;
+pub use protection::failing::counters::{Counters, Series};
 pub use protection::fallback::policy::probe_interval;
 pub use protection::fallback::spared::Spared;
 pub use protection::pagers::flags::{Pagers, PagingFlags};
@@ -81,6 +82,7 @@ pub use {
     dispatch::nflog::Nflog,
     mute::inhibit::Inhibitor,
     mute::silence::Silences,
+    protection::failing::counters::SeriesCounts,
     routing::definition::{
         InhibitRuleDefinition, Integration, PlanError, Receiver, RouteDefinition,
     },

@@ -17,9 +17,12 @@ pub struct Confirmation {
     pub url: Arc<str>,
     pub subject: ConfirmationSubject,
     pub state: ConfirmationState,
-    /// Whether an Alertmanager has reported failed requests of this integration's type since it
-    /// accepted the alert. Only set once that has shortened the deadline, or it has been missed.
+    /// While the alert waits: whether it has a failing pager's deadline. Once that is missed:
+    /// whether an Alertmanager reports failed requests of this integration's type.
     pub requests_failed: bool,
+    /// Whether a waiting or overdue alert may have been delivered all the same, because there is no
+    /// log and the pager is not known to fail.
+    pub is_uncertain: bool,
 }
 
 impl Confirmation {
@@ -29,7 +32,7 @@ impl Confirmation {
         subject: ConfirmationSubject,
         state: ConfirmationState,
     ) -> Self {
-        Self { url, subject, state, requests_failed: false }
+        Self { url, subject, state, requests_failed: false, is_uncertain: false }
     }
 }
 
@@ -91,6 +94,12 @@ pub enum ConfirmationState {
         accepted_at: Timestamp,
         deadline: Timestamp,
     },
+    /// The deadline has passed, there is no log, and the counters show no failure that still
+    /// concerns the alert. That is no evidence of a delivery.
+    NoFailureSeen {
+        accepted_at: Timestamp,
+        deadline: Timestamp,
+    },
 }
 
 /// Orders the states of an alert. The first one counts for the whole alert.
@@ -100,6 +109,7 @@ pub enum Precedence {
     Overdue,
     Unknown,
     Waiting,
+    NoFailureSeen,
     Confirmed,
     Excluded,
     Muted,
@@ -113,6 +123,7 @@ impl ConfirmationState {
             Self::Overdue { .. } => Precedence::Overdue,
             Self::Unknown(_) => Precedence::Unknown,
             Self::Waiting { .. } => Precedence::Waiting,
+            Self::NoFailureSeen { .. } => Precedence::NoFailureSeen,
             Self::Confirmed { .. } => Precedence::Confirmed,
             Self::Excluded { .. } => Precedence::Excluded,
             Self::Muted(_) => Precedence::Muted,

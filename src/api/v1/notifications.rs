@@ -175,7 +175,9 @@ fn line_of(confirmation: &Confirmation) -> Option<(LineState, &str)> {
         ConfirmationState::Overdue { .. } | ConfirmationState::Excluded { .. } => {
             (LineState::Overdue, receiver.unwrap_or(ALERTMANAGER))
         }
-        ConfirmationState::Unknown(_) => (LineState::Unconfirmed, receiver.unwrap_or(ALERTMANAGER)),
+        ConfirmationState::Unknown(_) | ConfirmationState::NoFailureSeen { .. } => {
+            (LineState::Unconfirmed, receiver.unwrap_or(ALERTMANAGER))
+        }
         ConfirmationState::Waiting { .. } => (LineState::Pending, receiver?),
         ConfirmationState::Confirmed { .. } => (LineState::Notified, receiver?),
         ConfirmationState::NoIntegrations => (LineState::Nobody, receiver?),

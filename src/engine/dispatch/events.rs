@@ -23,6 +23,7 @@ impl LocalDelivery {
             // The engine has applied it, because it needs the store.
             DeliveryEvent::Overdue(_)
             | DeliveryEvent::Evidence(_)
+            | DeliveryEvent::FailingPagers(_)
             | DeliveryEvent::TimeoutsConfirmed(_) => self.coverage.is_some(),
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),

@@ -10,6 +10,8 @@ pub(super) const TIMEOUTS: u8 = 21;
 pub(super) const OVERDUE: u8 = 23;
 pub(super) const EVIDENCE: u8 = 24;
 pub(super) const SPARED: u8 = 25;
+/// Follows `EVIDENCE`, of which it is a part.
+pub(super) const FAILING_PAGERS: u8 = 26;
 
 pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.coverage.iter().flat_map(|coverage| {
@@ -18,6 +20,7 @@ pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Ve
             section(OVERDUE, &coverage.overdue),
             section(EVIDENCE, &coverage.evidence),
             section(SPARED, &coverage.spared),
+            section(FAILING_PAGERS, &coverage.evidence.failing),
         ]
     });
     sections.flatten()
@@ -42,6 +45,9 @@ pub(super) fn restore(
             OVERDUE => coverage.overdue = Reader::new(content).value("overdue alerts")?,
             EVIDENCE => coverage.evidence = Reader::new(content).value("evidence")?,
             SPARED => coverage.spared = Reader::new(content).value("spared alerts")?,
+            FAILING_PAGERS => {
+                coverage.evidence.failing = Reader::new(content).value("failing pagers")?;
+            }
             _ => {}
         }
     }

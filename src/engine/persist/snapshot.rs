@@ -32,7 +32,9 @@ use super::delivery_snapshot::SILENCE_OWNERS;
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
-use crate::engine::persist::fallback_snapshot::{self, EVIDENCE, OVERDUE, SPARED, TIMEOUTS};
+use crate::engine::persist::fallback_snapshot::{
+    self, EVIDENCE, FAILING_PAGERS, OVERDUE, SPARED, TIMEOUTS,
+};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::Ledger;
 use crate::engine::store::ledger::state::{DURABLE, DestinationState};
@@ -195,7 +197,9 @@ impl Snapshot {
         while let Some((section, bytes)) = next_section(&mut input)? {
             let mut content = Reader::new(&bytes);
             match section {
-                TIMEOUTS | OVERDUE | EVIDENCE | SPARED => snapshot.delivery.push((section, bytes)),
+                TIMEOUTS | OVERDUE | EVIDENCE | SPARED | FAILING_PAGERS => {
+                    snapshot.delivery.push((section, bytes))
+                }
                 CLOCK => snapshot.read_clock(&mut content)?,
                 DESTINATIONS => snapshot.read_destinations(&mut content)?,
                 // Sending fails only if the receiver has stopped, and then that side reports the

@@ -54,7 +54,7 @@ pub(super) fn kind(evidence: &AlertEvidence) -> Option<Kind> {
         State::Muted(UpstreamMute::Inhibition(_)) => Kind::Inhibited,
         State::Muted(UpstreamMute::Time(_)) => Kind::Muted,
         State::NoIntegrations => Kind::Nobody,
-        State::Unknown(_) | State::Confirmed { .. } => Kind::Unknown,
+        State::Unknown(_) | State::NoFailureSeen { .. } | State::Confirmed { .. } => Kind::Unknown,
     })
 }
 

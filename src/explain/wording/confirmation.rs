@@ -297,7 +297,7 @@ impl Sentences<'_> {
                 let cause = sentence(&format!("The cause: {reason}"));
                 format!("It is unknown whether Alertmanager notified {to}{so}. {cause}")
             }
-            (State::Confirmed { .. }, _) => String::new(),
+            (State::Confirmed { .. } | State::NoFailureSeen { .. }, _) => String::new(),
         }
     }
 }
@@ -406,7 +406,9 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
             (State::Confirmed { at }, Subject::Integration(id)) if *at < evidence.began => {
                 notified(*at, id, &one.url, "", None)
             }
-            (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
+            (State::Confirmed { .. } | State::Waiting { .. } | State::NoFailureSeen { .. }, _) => {
+                return None;
+            }
             (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
                 let by = if deadline.is_zero() {
                     "its deadline".to_owned()
@@ -446,13 +448,14 @@ fn state_name(state: &State) -> &'static str {
         State::Muted(UpstreamMute::Inhibition(_)) => "inhibited",
         State::Muted(UpstreamMute::Time(_)) => "muted",
         State::NoIntegrations => "no_integrations",
+        State::NoFailureSeen { .. } => "no_failure_seen",
         State::Unknown(_) => "unknown",
     }
 }
 
 /// Returns an item of the JSON field `confirmations`.
 pub(super) fn to_json(confirmation: &Confirmation) -> Value {
-    let Confirmation { url, subject, state, requests_failed } = confirmation;
+    let Confirmation { url, subject, state, requests_failed, .. } = confirmation;
     let mut json = json!({ "alertmanager": url, "state": state_name(state) });
     if *requests_failed {
         json["requestsFailed"] = json!(true);
@@ -477,7 +480,7 @@ pub(super) fn to_json(confirmation: &Confirmation) -> Value {
             UpstreamMute::Silence(by) | UpstreamMute::Inhibition(by) | UpstreamMute::Time(by),
         ) => json["mutedBy"] = json!(by.as_str()),
         State::Unknown(reason) => json["reason"] = json!(reason),
-        State::NoIntegrations => {}
+        State::NoIntegrations | State::NoFailureSeen { .. } => {}
     }
     json
 }

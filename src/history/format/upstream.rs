@@ -38,7 +38,7 @@ pub(crate) fn outcome(state: &State) -> Stored {
         State::Muted(UpstreamMute::Inhibition(_)) => Stored::UpstreamInhibited,
         State::Muted(UpstreamMute::Time(_)) => Stored::UpstreamMuted,
         State::NoIntegrations => Stored::UpstreamNoIntegrations,
-        State::Unknown(_) => Stored::UpstreamUnknown,
+        State::Unknown(_) | State::NoFailureSeen { .. } => Stored::UpstreamUnknown,
         State::Misrouted { .. } => Stored::UpstreamMisrouted,
     }
 }

@@ -159,7 +159,7 @@ fn row<'a>(url: &str, subject: &'a Subject) -> NotificationRow<'a> {
 }
 
 fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
-    let Confirmation { url, subject, state, requests_failed } = confirmation;
+    let Confirmation { url, subject, state, requests_failed, .. } = confirmation;
     let mut row = NotificationRow { outcome: upstream::outcome(state), ..row(url, subject) };
     match state {
         State::Waiting { accepted_at, deadline }
@@ -175,9 +175,10 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
             | UpstreamMute::Inhibition(cause)
             | UpstreamMute::Time(cause),
         ) => row.cause = cause.to_string(),
-        State::NoIntegrations | State::Unknown(_) => {}
+        State::NoIntegrations | State::Unknown(_) | State::NoFailureSeen { .. } => {}
     }
     row.reason = match state {
+        State::NoFailureSeen { .. } => "Alertmanager's counters show no failure".to_owned(),
         State::Waiting { .. } => "Alertmanager has not notified yet".to_owned(),
         State::Confirmed { .. } => "Alertmanager's log lists the alert".to_owned(),
         State::Overdue { .. } => "Alertmanager did not notify by the deadline".to_owned(),

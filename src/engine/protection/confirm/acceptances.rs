@@ -9,7 +9,7 @@ use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::{Ledger, RecordedOutcome};
 use crate::model::{Change, Destination, Outcome, Sequence, Timestamp};
 
-/// Not durable: no deadline counts from before tocsin's startup.
+/// Not durable: a firing's mark stores when its deadline began.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Acceptances {
     pub(super) entries: BTreeMap<EntryHash, EntryAcceptances>,

@@ -6,15 +6,18 @@ use std::time::Duration;
 
 use super::clock::Clock;
 use super::configs::{Configs, ReadConfig};
-use super::decision::{AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision};
+use super::decision::{
+    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision, PagerHealth,
+};
 use super::entry::Entry;
 use super::forwarded::Forwarded;
 use super::listing::answers::{ListedAlert, Purpose, Question};
 use super::marks;
 use super::pagers::{PagerRouting, Routing};
-use super::source::{Reading, Source};
+use super::source::Reading;
 use super::unknown::UnknownReason;
 use crate::engine::event::DeliveryEvent;
+use crate::engine::protection::failing::summary::{FailingPager, FailingPagers};
 use crate::engine::protection::fallback::evidence::{Ends, EvidenceChanges};
 use crate::engine::protection::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::protection::pagers::copies::Copies;
@@ -47,6 +50,9 @@ pub struct Confirmer {
     ends: Ends,
     /// What the fallback had stored when the round began, if there is one that confirms.
     stored: Option<(Copies, Arc<Ends>)>,
+    stored_failing: FailingPagers,
+    /// See [`Self::recall_failing`].
+    recalled: Vec<FailingPager>,
     clock: Clock,
     entries: BTreeMap<EntryHash, Entry>,
     /// What the fallback treated as overdue when the round began.
@@ -69,6 +75,8 @@ impl Confirmer {
             paging: Arc::new(paging),
             ends: Ends::default(),
             stored: None,
+            stored_failing: FailingPagers::new(),
+            recalled: Vec::new(),
             clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
@@ -76,6 +84,11 @@ impl Confirmer {
             states: ConfirmationStates::default(),
             counts: ConfirmationCounts::default(),
         }
+    }
+
+    /// Takes a pager that 0.5.0 had stored as having missed a page, for the next round.
+    pub fn recall_failing(&mut self, pager: IntegrationId, since: Timestamp) {
+        self.recalled.push(FailingPager { pager, since, reason: None, delivered_at: since });
     }
 
     /// Must precede the round's requests, so that they begin after every acceptance that counts.
@@ -94,14 +107,23 @@ impl Confirmer {
             self.ends = Ends::clone(ends);
         }
         self.stored = forwarded.stored;
+        self.stored_failing = forwarded.failing;
         let mut old = std::mem::take(&mut self.entries);
         for forwarded in forwarded.entries {
             let set = forwarded.rules.set;
-            let new = || Entry::new(Arc::clone(&forwarded.rules));
+            let new = || {
+                let mut entry = Entry::new(Arc::clone(&forwarded.rules));
+                for failing in self.stored_failing.get(&set).into_iter().flatten() {
+                    entry.health.recall(failing);
+                }
+                entry
+            };
             let entry =
                 self.entries.entry(set).or_insert_with(|| old.remove(&set).unwrap_or_else(new));
+            self.recalled.iter().for_each(|failing| entry.health.recall(failing));
             entry.begin(self.clock, forwarded);
         }
+        self.recalled.clear();
     }
 
     #[must_use]
@@ -120,7 +142,7 @@ impl Confirmer {
     /// An error says why the Alertmanager cannot be read, and what to change.
     pub fn read(&mut self, from: &Destination, reading: Result<Reading, UnknownReason>) {
         if let Some(entry) = self.entries.get_mut(&from.set) {
-            entry.read(self.clock, &from.url, reading);
+            entry.read(self.clock, &from.url, reading, self.settings.flags.pagers.are_followed());
         }
     }
 
@@ -150,10 +172,9 @@ impl Confirmer {
 
     fn ask(&mut self, purpose: Purpose) -> Vec<(Destination, Vec<Question>)> {
         self.purpose = purpose;
-        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         let mut all = Vec::new();
         for (&set, entry) in &mut self.entries {
-            for (url, questions) in entry.questions(purpose, self.clock, pagers) {
+            for (url, questions) in entry.questions(purpose, self.clock) {
                 all.push((Destination { set, url }, questions));
             }
         }
@@ -202,6 +223,13 @@ impl Confirmer {
         if changes == EvidenceChanges::default() { None } else { Some(changes) }
     }
 
+    /// The failing pagers, if the fallback has yet to store them.
+    fn failing_changes(&self) -> Option<FailingPagers> {
+        let all = self.entries.iter().map(|(&set, entry)| (set, entry.health.failing()));
+        let failing: FailingPagers = all.filter(|(_, pagers)| !pagers.is_empty()).collect();
+        if self.stored.is_some() && failing != self.stored_failing { Some(failing) } else { None }
+    }
+
     /// Takes the answer to a question, or the reason why there is none.
     pub fn listed(
         &mut self,
@@ -238,6 +266,7 @@ impl Confirmer {
         changes
             .removed
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
+        decision.events.extend(self.failing_changes().map(DeliveryEvent::FailingPagers));
         decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
         decision.events.extend(changes.into_option().map(DeliveryEvent::Overdue));
         self.collect_states();
@@ -250,7 +279,7 @@ impl Confirmer {
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         for entry in self.entries.values_mut() {
             entry.decide(Purpose::Views, self.clock, pagers, &mut decision);
-            entry.sources.values_mut().for_each(Source::end);
+            entry.sources.values_mut().for_each(|source| source.planner.end());
         }
         if self.entries.values().any(|entry| entry.has_purpose(Purpose::Views)) {
             self.collect_states();
@@ -279,6 +308,21 @@ impl Confirmer {
     #[must_use]
     pub fn states(&self) -> ConfirmationStates {
         self.states.clone()
+    }
+
+    #[must_use]
+    pub fn health(&self) -> PagerHealth {
+        let mut health = PagerHealth::default();
+        for entry in self.entries.values() {
+            entry.report_health(self.clock, &mut health);
+        }
+        health
+    }
+
+    /// From when an alert is past `group_wait` and waits at a pager. Rounds are then more frequent.
+    #[must_use]
+    pub fn urgent_from(&self) -> Option<Timestamp> {
+        self.entries.values().filter_map(|entry| entry.due_at).min()
     }
 
     /// The Alertmanagers that have been read.

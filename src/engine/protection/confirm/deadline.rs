@@ -11,9 +11,7 @@ use crate::model::Timestamp;
 pub(super) enum Start {
     /// An Alertmanager first accepted this firing.
     Accepted(Timestamp),
-    /// tocsin or the longest-running Alertmanager started, or tocsin's clock jumped.
-    Startup(Timestamp),
-    /// A reload changed the alert's receivers, integrations or timers.
+    /// A reload or a time interval changed the alert's receivers, integrations or timers.
     Rerouted,
     /// A log entry of this time lists the alert as resolved.
     ResolveLogged(Timestamp),
@@ -32,22 +30,24 @@ pub(super) enum Start {
 
 /// Which deadline applies.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Pace {
+pub(super) enum DeadlineKind {
     Normal,
-    /// The pager is evidently failing. The short deadline counts from the acceptance, and does not
-    /// apply once the deadline has restarted. It ends no sooner than the round that noticed.
+    /// The pager is failing. Only a mute restarts this deadline, and it ends no sooner than the
+    /// round that noticed.
     FailingPager {
         noticed_at: Timestamp,
     },
-    /// The alert has no pager to wait for. The short deadline restarts like the normal one.
+    /// The alert has no pager to wait for. This deadline restarts like the normal one.
     Misrouted,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Deadline {
-    pub(super) pace: Pace,
+    pub(super) kind: DeadlineKind,
     /// The latest start so far. Time that is carried over puts it before the acceptance.
     since: Timestamp,
+    /// The acceptance, or the end of the last mute.
+    pub(super) waiting_since: Timestamp,
     /// Until when every Alertmanager was seen to neither notify nor mute the alert.
     absent_until: Timestamp,
 }
@@ -57,23 +57,36 @@ pub(super) fn length(expected: &Expectation, round: &Round<'_>) -> Duration {
     expected.flush_within.saturating_add(round.fallback_after)
 }
 
-/// The length of the short deadline: 2m30s with default timers.
-pub(super) fn short_length(expected: &Expectation, round: &Round<'_>) -> Duration {
+/// The length of a misrouted alert's deadline: 2m30s with default timers.
+fn misrouted_length(expected: &Expectation, round: &Round<'_>) -> Duration {
     expected.group_wait.saturating_add(round.fallback_after)
 }
 
+/// The length at a failing pager: 1m15s with default timers. That lets a repaired pager deliver,
+/// even from a third replica.
+fn failing_length(expected: &Expectation, round: &Round<'_>) -> Duration {
+    expected.group_wait.saturating_add(round.fallback_after / 8 * 3)
+}
+
 impl Deadline {
-    pub(super) const fn new(accepted_at: Timestamp) -> Self {
-        Self { pace: Pace::Normal, since: accepted_at, absent_until: Timestamp::ZERO }
+    pub(super) const fn new(since: Timestamp) -> Self {
+        Self {
+            kind: DeadlineKind::Normal,
+            since,
+            waiting_since: since,
+            absent_until: Timestamp::ZERO,
+        }
     }
 
-    /// Starts the deadline again, unless it already counts from a later time. Nothing else delays it.
+    /// The start from which the deadline continues after a restart of tocsin.
+    pub(super) fn stored_start(self) -> Timestamp {
+        self.since.max(self.waiting_since)
+    }
+
+    /// Starts the deadline again, unless it already counts from a later time.
     pub(super) fn restart(&mut self, reason: Start, round: &Round<'_>) {
         let at = match reason {
-            Start::Accepted(at)
-            | Start::Startup(at)
-            | Start::ResolveLogged(at)
-            | Start::SilenceEnded(at) => at,
+            Start::Accepted(at) | Start::ResolveLogged(at) | Start::SilenceEnded(at) => at,
             // Only the round that noticed these is known.
             Start::Rerouted
             | Start::EntryReplaced
@@ -84,36 +97,42 @@ impl Deadline {
         self.since = self.since.max(at);
     }
 
-    /// The startup is applied to a copy, because it can move back: an Alertmanager that has been
-    /// running for longer may become readable again.
-    fn starts_at(mut self, round: &Round<'_>) -> Timestamp {
-        self.restart(Start::Startup(round.running_since), round);
-        self.since
+    /// Startups of tocsin and of the Alertmanagers together postpone the start by at most one
+    /// deadline, so that a crash loop cannot hold a page back.
+    fn starts_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
+        round.running_since.clamp(self.since, self.since + length(expected, round))
     }
 
-    pub(super) fn ends_at(
-        self,
-        accepted_at: Timestamp,
-        expected: &Expectation,
-        round: &Round<'_>,
-    ) -> Timestamp {
-        let starts_at = self.starts_at(round);
+    pub(super) fn ends_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
+        let starts_at = self.starts_at(expected, round);
         let normal = starts_at + length(expected, round);
-        // Time that is carried over never counts toward the short deadline.
-        let short = short_length(expected, round);
-        match self.pace {
-            Pace::FailingPager { noticed_at } if starts_at <= accepted_at => {
-                normal.min((accepted_at + short).max(noticed_at))
+        // Time that is carried over counts only toward the normal deadline.
+        match self.kind {
+            DeadlineKind::Normal => normal,
+            DeadlineKind::FailingPager { noticed_at } => {
+                normal.min(noticed_at.max(self.waiting_since + failing_length(expected, round)))
             }
-            Pace::Misrouted => normal.min(starts_at.max(accepted_at) + short),
-            Pace::FailingPager { .. } | Pace::Normal => normal,
+            DeadlineKind::Misrouted => {
+                normal.min(starts_at.max(self.waiting_since) + misrouted_length(expected, round))
+            }
         }
+    }
+
+    /// Returns true if the deadline counts from a later time than the acceptance.
+    pub(super) fn has_restarted(self, accepted_at: Timestamp, round: &Round<'_>) -> bool {
+        self.since.max(round.running_since) > accepted_at
+    }
+
+    /// When even a request that hangs has been counted: one flush after the normal deadline.
+    pub(super) fn settles_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
+        let starts_at = self.starts_at(expected, round).max(self.waiting_since);
+        starts_at + length(expected, round) + expected.flush_interval()
     }
 
     /// Notes that the alert was neither notified nor muted when the Alertmanagers last listed it.
     /// Returns the time until which that is known.
-    pub(super) fn see_absent(&mut self, round: &Round<'_>) -> Timestamp {
-        self.absent_until = self.absent_until.max(round.all_listed_at());
+    pub(super) fn see_absent(&mut self, listed_at: Timestamp) -> Timestamp {
+        self.absent_until = self.absent_until.max(listed_at);
         self.absent_until
     }
 
@@ -128,15 +147,16 @@ impl Deadline {
         round: &Round<'_>,
     ) -> Self {
         let length = length(expected, round);
-        let waited = self.absent_until.since(self.starts_at(round));
-        let has_met_flush = waited >= expected.flush_within.saturating_sub(expected.group_wait);
+        let waited = self.absent_until.since(self.starts_at(expected, round));
+        let has_met_flush = waited >= expected.flush_interval();
         let is_soon = (self.absent_until..=self.absent_until + length).contains(&next_accepted_at);
         if !(has_met_flush && is_soon) {
             return Self::new(next_accepted_at);
         }
         // A repaired receiver is not notified before `group_wait` has passed.
         let carried = waited.min(length.saturating_sub(expected.group_wait));
-        Self { pace: Pace::Normal, since: next_accepted_at - carried, ..self }
+        let since = next_accepted_at - carried;
+        Self { since, absent_until: self.absent_until, ..Self::new(next_accepted_at) }
     }
 
     /// Returns true if a log entry of this time shows that the receiver has worked since the time

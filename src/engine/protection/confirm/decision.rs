@@ -1,15 +1,18 @@
 //! The result of a round.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::unknown::UnknownReason;
+use super::unknown::{NoLog, UnknownReason};
 use crate::engine::event::DeliveryEvent;
+use crate::engine::protection::failing::summary::{FailingPager, FailingSeries};
 use crate::engine::protection::pagers::reports_missed_pages;
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
-use crate::model::{Confirmation, ConfirmationState, Destination, LabelSet, Precedence, Timestamp};
+use crate::model::{
+    Confirmation, ConfirmationState, Destination, IntegrationId, LabelSet, Precedence, Timestamp,
+};
 
 #[derive(Debug, Default)]
 pub struct Decision {
@@ -21,6 +24,20 @@ pub struct Decision {
     pub counts: ConfirmationCounts,
     /// Push URLs, each with the reason.
     pub unreadable: Vec<(Arc<str>, UnknownReason)>,
+}
+
+/// What is known about the Alertmanagers' integrations, and on what evidence.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PagerHealth {
+    pub failing: Vec<FailingPager>,
+    /// The other series with a failure and no later success.
+    pub failing_series: Vec<FailingSeries>,
+    /// By push URL: the Alertmanagers whose counters were read in place of their log.
+    pub by_counters: BTreeMap<Arc<str>, NoLog>,
+    /// Their pagers that share a series with another routed integration.
+    pub sharing: Vec<IntegrationId>,
+    /// The reasons for an unknown state that come from a missing listing.
+    pub unlisted: BTreeSet<Arc<str>>,
 }
 
 /// An Alertmanager as of its last successful read.
@@ -45,6 +62,8 @@ pub struct ConfirmationCounts {
     pub excluded: usize,
     /// They must page, and their deadline has passed without a route to a pager.
     pub misrouted: usize,
+    /// There is no log to confirm them, and the counters show no failure.
+    pub no_failure_seen: usize,
 }
 
 /// The states of the firing alerts, by their labels in tocsin.
@@ -82,6 +101,7 @@ impl ConfirmationCounts {
             Some(Precedence::Overdue) => self.overdue += 1,
             Some(Precedence::Unknown) => self.unknown += 1,
             Some(Precedence::Waiting) | None => self.waiting += 1,
+            Some(Precedence::NoFailureSeen) => self.no_failure_seen += 1,
             Some(Precedence::Confirmed) => self.confirmed += 1,
             Some(Precedence::Excluded) => self.excluded += 1,
             Some(Precedence::Muted | Precedence::NoIntegrations) => self.muted += 1,

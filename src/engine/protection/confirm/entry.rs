@@ -1,26 +1,32 @@
 //! The rounds of one entry of `alertmanagers`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use smol_str::SmolStr;
+
 use super::clock::Clock;
-use super::decision::Decision;
-use super::expectation::Expectations;
+use super::decision::{Decision, PagerHealth};
+use super::expectation::{Expectations, flush_within, muted_routes};
 use super::firing::{ForwardedFiring, Stage};
+use super::first_in_group::Groups;
 use super::forwarded::ForwardedEntry;
-use super::listing::answers::{ListedAlert, Purpose, Question};
-use super::listing::planner::Planner;
+use super::listing::answers::{ListedAlert, Purpose, Question, alertname};
+use super::listing::copied_mutes::CopiedRules;
 use super::logs::Logs;
 use super::pagers::{Failure, PagerRouting, Routing};
 use super::round::Round;
-use super::short_deadline::ShortDeadlines;
 use super::source::{Reading, Source};
-use super::unknown::UnknownReason;
+use super::unknown::{NoLog, UnknownReason};
+use crate::engine::protection::failing::health::{EntryHealth, Routed};
 use crate::engine::protection::fallback::evidence::Ends;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
-use crate::model::{AlertId, Confirmation, ConfirmationState, UpstreamNotification};
+use crate::model::{
+    AlertId, Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, Timestamp,
+    UpstreamNotification,
+};
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -33,7 +39,13 @@ pub(super) struct Entry {
     expectations: Expectations,
     pub(super) logs: Logs,
     notifications: Vec<UpstreamNotification>,
-    planner: Planner,
+    /// Which routes of `plans` a time interval mutes.
+    muted_routes: Vec<bool>,
+    pub(super) health: EntryHealth,
+    /// Why alerts could not be listed in this round.
+    unlisted: BTreeSet<Arc<str>>,
+    /// When a read could first show that a pager has failed to deliver a waiting alert.
+    pub(super) due_at: Option<Timestamp>,
 }
 
 impl Entry {
@@ -46,13 +58,17 @@ impl Entry {
             expectations: Expectations::new(),
             logs: Logs::default(),
             notifications: Vec::new(),
-            planner: Planner::default(),
+            muted_routes: Vec::new(),
+            health: EntryHealth::default(),
+            unlisted: BTreeSet::new(),
+            due_at: None,
         }
     }
 
     pub(super) fn begin(&mut self, clock: Clock, forwarded: ForwardedEntry) {
         let now = clock.began_at;
-        self.planner.begin(now);
+        self.due_at = None;
+        self.unlisted.clear();
         let mut sources = std::mem::take(&mut self.sources);
         for (url, accepted_at) in forwarded.alertmanagers {
             let mut source = sources.remove(&url).unwrap_or_else(|| Source::new(now));
@@ -83,16 +99,26 @@ impl Entry {
         clock: Clock,
         url: &Arc<str>,
         reading: Result<Reading, UnknownReason>,
+        is_log_optional: bool,
     ) {
         let Some(source) = self.sources.get_mut(url) else { return };
         match reading {
-            Ok(reading) => self.logs.add(url, source.read(clock, reading)),
+            Ok(reading) => self.logs.add(url, source.read(clock, reading, is_log_optional)),
             Err(reason) => source.error = Some(reason),
         }
     }
 
     /// Takes the configurations that were read in this round.
     pub(super) fn update_routing(&mut self, clock: Clock) -> Routing {
+        if Round::new(&self.sources, clock).by_counters {
+            // A failure takes the counters of every Alertmanager, even of one that has a log.
+            for source in self.sources.values_mut().filter(|source| source.has_log()) {
+                if !source.counters.was_read_at(clock.began_at) {
+                    let cause = "its /metrics cannot be read, nor can another Alertmanager's log";
+                    source.error = Some(UnknownReason::new(cause, "let tocsin read either"));
+                }
+            }
+        }
         let plans = distinct_plans(&Round::new(&self.sources, clock));
         if !plans.is_empty() {
             self.plans = plans;
@@ -120,7 +146,9 @@ impl Entry {
     }
 
     pub(super) fn has_read_every_log(&self) -> bool {
-        !self.sources.is_empty() && self.sources.values().all(|source| source.error.is_none())
+        let is_read =
+            |it: &Source| it.has_log() || matches!(it.no_log, Some(NoLog::ClusteringOff(_)));
+        !self.sources.is_empty() && self.sources.values().all(is_read)
     }
 
     /// Applies the logs, and notes which alerts the Alertmanagers are to be asked about.
@@ -133,22 +161,28 @@ impl Entry {
         ends: &mut Ends,
     ) {
         let round = Round::new(&self.sources, clock);
+        let muted_before =
+            std::mem::replace(&mut self.muted_routes, muted_routes(&self.plans, clock.began_at));
+        let is_reloaded = is_reloaded || muted_before != self.muted_routes;
         if is_reloaded {
             self.expectations.clear();
         }
         for firing in self.alerts.values_mut() {
-            let may_have_moved = firing.is_firing() && (is_reloaded || firing.is_unread);
+            let may_have_moved = firing.is_firing() && (is_reloaded || !firing.is_routed);
             if may_have_moved || firing.subjects.is_empty() {
                 firing.route(&self.plans, pagers, &mut self.expectations, &round);
             }
             ends.follow(firing, &round);
         }
-        if round.sources.iter().any(|(_, source)| source.error.is_none()) {
+        if round.sources.iter().any(|(_, source)| source.has_log()) {
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();
             self.notifications = self.logs.apply(firings, &self.plans, &round);
         }
+        if self.failure().is_none() {
+            self.health.update(&routed(&self.plans, &self.logs, pagers, clock), &round.reads());
+        }
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
-            firing.update_purpose(pagers, &round);
+            firing.update_purpose(pagers, &self.health, &round);
         }
     }
 
@@ -157,19 +191,25 @@ impl Entry {
         &mut self,
         purpose: Purpose,
         clock: Clock,
-        pagers: PagerRouting<'_>,
     ) -> Vec<(Arc<str>, Vec<Question>)> {
-        if self.failure().is_some() || !self.has_purpose(purpose) {
-            return Vec::new();
+        let firing = || self.alerts.values().filter(|firing| firing.is_firing());
+        let mut sizes: BTreeMap<SmolStr, usize> = BTreeMap::new();
+        for asked in firing().filter(|firing| firing.purpose == Some(purpose)) {
+            sizes.insert(alertname(&asked.labels).into(), 0);
         }
-        let firing = self.alerts.values_mut().map(Box::as_mut).filter(|it| it.is_firing());
-        let questions =
-            self.planner.plan(firing.collect(), purpose, &self.plans, pagers, clock.began_at);
-        if questions.is_empty() {
-            return Vec::new();
+        for any in firing() {
+            if let Some(size) = sizes.get_mut(alertname(&any.labels)) {
+                *size += 1;
+            }
         }
-        let readable = self.sources.iter().filter(|(_, source)| source.error.is_none());
-        readable.map(|(url, _)| (Arc::clone(url), questions.clone())).collect()
+        let mut all = Vec::new();
+        for (url, source) in self.sources.iter_mut().filter(|(_, it)| it.error.is_none()) {
+            let questions = source.planner.plan(&sizes, purpose, clock.began_at);
+            if !questions.is_empty() {
+                all.push((Arc::clone(url), questions));
+            }
+        }
+        all
     }
 
     pub(super) fn has_purpose(&self, purpose: Purpose) -> bool {
@@ -185,10 +225,7 @@ impl Entry {
         alerts: Result<Vec<ListedAlert>, UnknownReason>,
     ) {
         let Some(source) = self.sources.get_mut(url) else { return };
-        let is_failed_retry = alerts.is_err() && self.planner.note_failure(question);
-        if !is_failed_retry {
-            source.listed(clock.began_at, question, purpose, alerts);
-        }
+        source.listed(clock, question, purpose, alerts);
     }
 
     /// Advances the states that the questions with this purpose were for. Returns the new reasons why
@@ -203,7 +240,8 @@ impl Entry {
         let notifications = self.notifications.drain(..).map(Box::new);
         decision.reports.extend(notifications.map(Report::NotifiedByAlertmanager));
         for (url, source) in &self.sources {
-            if let Some(reason) = source.failure() {
+            self.unlisted.extend(source.planner.answers.gaps().map(UnknownReason::text));
+            if let Some(reason) = source.failure(clock.began_at) {
                 decision.unreadable.push((Arc::clone(url), reason.clone()));
             }
         }
@@ -211,17 +249,14 @@ impl Entry {
             purpose,
             round: Round::new(&self.sources, clock),
             pagers,
-            short_deadlines: ShortDeadlines::new(&self.plans, &self.logs.activity),
+            health: &self.health,
+            groups: Groups::new(&self.plans, &self.logs.activity),
+            copied: CopiedRules::new(&self.plans),
             entry_url: self.url(),
             entry_failure: self.failure(),
         };
-        // This routes every alert, so it is done only if the result can matter.
-        if purpose == Purpose::Paging
-            && self.alerts.values().any(|firing| firing.waits_for_failing_pager(&stage))
-        {
-            for firing in self.alerts.values() {
-                firing.occupy_groups(&mut stage);
-            }
+        if purpose == Purpose::Paging {
+            self.prepare(&mut stage);
         }
         let mut reasons = Vec::new();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
@@ -236,9 +271,76 @@ impl Entry {
             if has_changed && firing.is_overdue() == Some(true) {
                 reasons.push((firing.forwarded.id, firing.reason()));
             }
+            self.due_at = self.due_at.into_iter().chain(firing.due_at(&stage)).min();
+        }
+        if purpose == Purpose::Paging && stage.round.has_logs() {
+            self.note_overdue();
         }
         reasons
     }
+
+    /// Adds what takes a pass over all alerts, if the result can matter.
+    fn prepare(&self, stage: &mut Stage<'_>) {
+        let mut alerts = self.alerts.values();
+        let needs_groups =
+            alerts.any(|it| it.subjects.iter().any(|at| it.may_expose_pager(at, stage)));
+        for (&id, firing) in &self.alerts {
+            if needs_groups {
+                firing.occupy_groups(stage);
+            }
+            if !self.unlisted.is_empty() && firing.is_firing() {
+                stage.copied.add_source(id, &firing.forwarded.alert, &firing.labels);
+            }
+        }
+    }
+
+    fn note_overdue(&mut self) {
+        for known in self.alerts.values().filter(|it| it.is_firing()).flat_map(|it| &*it.states) {
+            if let ConfirmationSubject::Integration(pager) = &known.subject
+                && known.state.strands()
+            {
+                self.health.note_overdue(pager);
+            }
+        }
+    }
+
+    pub(super) fn report_health(&self, clock: Clock, all: &mut PagerHealth) {
+        all.failing.extend(self.health.failing());
+        all.failing_series.extend(self.health.failing_series());
+        all.unlisted.extend(self.unlisted.iter().cloned());
+        for (url, source) in &self.sources {
+            if let (Some(no_log), None) = (&source.no_log, &source.error) {
+                all.by_counters.insert(Arc::clone(url), no_log.clone());
+            }
+        }
+        if Round::new(&self.sources, clock).by_counters {
+            all.sharing.extend(self.health.sharing().cloned());
+        }
+    }
+}
+
+/// The integrations that a route of `plans` leads to.
+fn routed<'a>(
+    plans: &'a [Arc<Plan>],
+    logs: &Logs,
+    pagers: PagerRouting<'_>,
+    clock: Clock,
+) -> BTreeMap<&'a IntegrationId, Routed> {
+    let mut all = BTreeMap::new();
+    for plan in plans {
+        for (index, route) in plan.routes.iter().enumerate() {
+            let deadline = flush_within(&route.options).saturating_add(clock.fallback_after);
+            for id in plan.integrations_of(index) {
+                let known = all.entry(id).or_insert_with(|| Routed {
+                    is_pager: pagers.paging.is_pager(id),
+                    deadline,
+                    logged_at: logs.deliveries.get(id).copied().unwrap_or_default(),
+                });
+                known.deadline = known.deadline.max(deadline);
+            }
+        }
+    }
+    all
 }
 
 fn distinct_plans(round: &Round<'_>) -> Vec<Arc<Plan>> {
@@ -258,12 +360,18 @@ fn report_changes(
     states: &[Confirmation],
     decision: &mut Decision,
 ) -> bool {
-    use ConfirmationState::{Confirmed, Waiting};
+    use ConfirmationState::{Confirmed, NoFailureSeen, Waiting};
     let is_known = |new: &&Confirmation| {
         let mut old = firing.states.iter().filter(|old| old.subject == new.subject);
         old.any(|old| match (&old.state, &new.state) {
-            (Confirmed { .. }, Confirmed { .. }) | (Waiting { .. }, Waiting { .. }) => true,
-            _ => old.state == new.state && old.requests_failed == new.requests_failed,
+            (Confirmed { .. }, Confirmed { .. })
+            | (Waiting { .. }, Waiting { .. })
+            | (NoFailureSeen { .. }, NoFailureSeen { .. }) => true,
+            _ => {
+                old.state == new.state
+                    && old.requests_failed == new.requests_failed
+                    && old.is_uncertain == new.is_uncertain
+            }
         })
     };
     let mut changed: Vec<_> = states.iter().filter(|new| !is_known(new)).cloned().collect();

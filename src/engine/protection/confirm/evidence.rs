@@ -27,12 +27,12 @@ pub(super) enum Kind {
     /// The entry lists the alert as firing, and is older than this firing's acceptance. It confirms
     /// the firing as long as all of these hold:
     ///
-    /// - It is still its group's current entry ([`Evidence::drop_if_replaced`]).
-    /// - It is younger than `repeat_interval` plus a deadline ([`Evidence::confirmation`]).
+    /// - It is still its group's current entry ([`LogEvidence::drop_if_replaced`]).
+    /// - It is younger than `repeat_interval` plus a deadline ([`LogEvidence::confirmation`]).
     /// - It is not [`Self::Outdated`].
     Earlier,
     /// As `Earlier`, but the alert had ended for longer than a deadline in between
-    /// ([`is_outdated`]), at every replica of its rule engine ([`Evidence::check_replicas`]). The
+    /// ([`is_outdated`]), at every replica of its rule engine ([`LogEvidence::check_replicas`]). The
     /// entry confirms nothing, because the new firing needs a page of its own.
     Outdated,
     /// The entry lists the alert as resolved. It withdraws a confirmation.

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::engine::protection::pagers::mutes::muting_interval;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::{Route, RouteOptions, group_key};
-use crate::model::{ConfirmationSubject, IntegrationId, LabelSet};
+use crate::model::{ConfirmationSubject, IntegrationId, LabelSet, Timestamp};
 
-/// If several routes lead to an integration, the slowest one counts, because the others may be muted.
+/// If several routes lead to an integration, the fastest one counts that no time interval mutes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Expectation {
     pub(super) subject: ConfirmationSubject,
@@ -20,6 +21,20 @@ pub(super) struct Expectation {
 }
 
 impl Expectation {
+    fn new(subject: ConfirmationSubject, options: &RouteOptions, sends_resolved: bool) -> Self {
+        // Nothing waits for a receiver without integrations, so its timers restart no deadline.
+        let [flush_within, group_wait, repeat_interval] = match subject {
+            ConfirmationSubject::Receiver(_) => [Duration::ZERO; 3],
+            _ => [flush_within(options), options.group_wait, options.repeat_interval],
+        };
+        Self { subject, flush_within, group_wait, repeat_interval, sends_resolved }
+    }
+
+    /// The longest time between two flushes of a group.
+    pub(super) const fn flush_interval(&self) -> Duration {
+        self.flush_within.saturating_sub(self.group_wait)
+    }
+
     pub(super) const fn integration(&self) -> Option<&IntegrationId> {
         match &self.subject {
             ConfirmationSubject::Integration(id) => Some(id),
@@ -45,33 +60,27 @@ pub(super) fn expected(
     labels: &LabelSet,
     is_misrouted: bool,
     shared: &mut Expectations,
+    now: Timestamp,
 ) -> Vec<Arc<Expectation>> {
-    let mut all: BTreeMap<ConfirmationSubject, Expectation> = BTreeMap::new();
-    let mut add = |subject: ConfirmationSubject, options: Option<&RouteOptions>, sends_resolved| {
-        let known = all.entry(subject.clone()).or_insert(Expectation {
-            subject,
-            flush_within: Duration::ZERO,
-            group_wait: Duration::ZERO,
-            repeat_interval: Duration::ZERO,
-            sends_resolved,
-        });
-        let Some(options) = options else { return };
-        known.flush_within = known.flush_within.max(flush_within(options));
-        known.group_wait = known.group_wait.max(options.group_wait);
-        known.repeat_interval = known.repeat_interval.max(options.repeat_interval);
-    };
+    // Each route's expectation, and whether a time interval mutes the route.
+    let mut all: BTreeMap<ConfirmationSubject, Vec<(Expectation, bool)>> = BTreeMap::new();
     for plan in plans {
-        for route in plan.routes.matching(labels).into_iter().filter_map(|at| plan.routes.get(at)) {
-            let options = Some(&*route.options);
-            let Some(receiver) = plan.receiver(&route.options.receiver) else { continue };
+        for index in plan.routes.matching(labels) {
+            let Some(Route { options, .. }) = plan.routes.get(index) else { continue };
+            let Some(receiver) = plan.receiver(&options.receiver) else { continue };
+            let is_muted = muting_interval(plan, index, now).is_some();
+            let mut add = |subject: ConfirmationSubject, sends_resolved| {
+                let expected = Expectation::new(subject.clone(), options, sends_resolved);
+                all.entry(subject).or_default().push((expected, is_muted));
+            };
             if receiver.integrations.is_empty() {
-                add(ConfirmationSubject::Receiver(Arc::clone(&receiver.name)), None, false);
+                add(ConfirmationSubject::Receiver(Arc::clone(&receiver.name)), false);
             }
             for (id, sends_resolved) in &receiver.integrations {
-                add(ConfirmationSubject::Integration(id.clone()), options, *sends_resolved);
+                add(ConfirmationSubject::Integration(id.clone()), *sends_resolved);
             }
             if is_misrouted {
-                add(ConfirmationSubject::Pager, options, false);
+                add(ConfirmationSubject::Pager, false);
             }
         }
     }
@@ -80,18 +89,43 @@ pub(super) fn expected(
         shared.insert(Arc::clone(&known));
         known
     };
-    all.into_values().map(share).collect()
+    all.into_values().filter_map(combine).map(share).collect()
 }
 
-/// The keys of the alert's groups at this receiver, or at any.
-pub(super) fn group_keys(
-    plans: &[Arc<Plan>],
-    labels: &LabelSet,
-    receiver: Option<&str>,
-) -> Vec<String> {
+/// Combines the routes to one subject.
+fn combine(mut routes: Vec<(Expectation, bool)>) -> Option<Expectation> {
+    routes.sort_by_key(|(_, is_muted)| *is_muted);
+    let mut routes = routes.into_iter();
+    let (mut all, are_all_muted) = routes.next()?;
+    for (route, is_muted) in routes {
+        // Any route's log entry may be the one that confirms.
+        all.repeat_interval = all.repeat_interval.max(route.repeat_interval);
+        if all.subject == ConfirmationSubject::Pager {
+            all.flush_within = all.flush_within.max(route.flush_within);
+            all.group_wait = all.group_wait.max(route.group_wait);
+        } else if are_all_muted || !is_muted {
+            all.flush_within = all.flush_within.min(route.flush_within);
+            all.group_wait = all.group_wait.min(route.group_wait);
+        }
+    }
+    Some(all)
+}
+
+/// For each route of `plans`, whether a time interval mutes it.
+pub(super) fn muted_routes(plans: &[Arc<Plan>], now: Timestamp) -> Vec<bool> {
+    let mut muted = Vec::new();
+    for plan in plans {
+        let routes = 0..plan.routes.iter().len();
+        muted.extend(routes.map(|route| muting_interval(plan, route, now).is_some()));
+    }
+    muted
+}
+
+/// The keys of the alert's groups at this receiver.
+pub(super) fn group_keys(plans: &[Arc<Plan>], labels: &LabelSet, receiver: &str) -> Vec<String> {
     let mut keys = Vec::new();
     for route in routes(plans, labels) {
-        if receiver.is_none_or(|receiver| *route.options.receiver == *receiver) {
+        if *route.options.receiver == *receiver {
             keys.push(group_key(&route.key, &route.options.group_labels(labels)));
         }
     }

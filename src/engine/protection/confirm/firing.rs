@@ -5,18 +5,21 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::deadline::Pace;
+use super::deadline::DeadlineKind;
 use super::evidence::{Kind, Mention};
 use super::expectation::{Expectations, expected};
+use super::first_in_group::Groups;
 use super::forwarded::ForwardedAlert;
 use super::listing::answers::Purpose;
+use super::listing::copied_mutes::CopiedRules;
 use super::pagers::{Failure, PagerRouting};
 use super::round::Round;
-use super::short_deadline::ShortDeadlines;
+use super::source::Finding;
 use super::state::{Outcome, Role};
 use super::survey::{Survey, Unmuted};
 use super::tracked::Tracked;
 use crate::engine::dispatch::nflog::alert_hash;
+use crate::engine::protection::failing::health::{EntryHealth, IntegrationHealth};
 use crate::engine::protection::fallback::evidence::Mark;
 use crate::engine::routing::plan::Plan;
 use crate::model::{
@@ -45,8 +48,8 @@ pub(super) struct ForwardedFiring {
     pub(super) is_unread: bool,
     /// Why this round asks the Alertmanagers about it, if it does.
     pub(super) purpose: Option<Purpose>,
-    /// The last round that asked about it by its labels.
-    pub(super) asked_at: Timestamp,
+    /// Whether it has been routed since it began.
+    pub(super) is_routed: bool,
     /// Sorted by subject. Empty until an Alertmanager's configuration is known.
     pub(super) subjects: Box<[Tracked]>,
     /// As of the last round.
@@ -59,7 +62,9 @@ pub(super) struct Stage<'a> {
     pub(super) purpose: Purpose,
     pub(super) round: Round<'a>,
     pub(super) pagers: PagerRouting<'a>,
-    pub(super) short_deadlines: ShortDeadlines<'a>,
+    pub(super) health: &'a EntryHealth,
+    pub(super) groups: Groups<'a>,
+    pub(super) copied: CopiedRules<'a>,
     /// The push URL that stands for the entry.
     pub(super) entry_url: Arc<str>,
     /// Set if none of its Alertmanagers can be read.
@@ -79,7 +84,7 @@ impl ForwardedFiring {
             was_paged: false,
             is_unread: true,
             purpose: None,
-            asked_at: Timestamp::ZERO,
+            is_routed: false,
             subjects: Box::default(),
             states: Arc::default(),
             forwarded,
@@ -119,22 +124,32 @@ impl ForwardedFiring {
         round: &Round<'_>,
     ) {
         let is_misrouted = pagers.is_misrouted(plans, &self.labels, &self.forwarded.alert.labels);
-        let expected = expected(plans, &self.labels, is_misrouted, shared);
+        let expected = expected(plans, &self.labels, is_misrouted, shared, round.began_at);
+        self.is_routed = true;
         if self.subjects.iter().map(|tracked| &tracked.expected).eq(&expected) {
             return;
         }
         let is_overdue = self.is_overdue().unwrap_or(self.forwarded.is_overdue);
         let mut old = std::mem::take(&mut self.subjects).into_vec();
         let is_rerouted = !old.is_empty();
+        let accepted_at = self.forwarded.accepted_at;
+        let since = if is_rerouted {
+            round.began_at
+        } else {
+            self.forwarded.waiting_since(round.own_startup)
+        };
         let mut subjects = Vec::with_capacity(expected.len());
         for expected in expected {
             let known = old.iter().position(|old| old.expected.subject == expected.subject);
             let mut tracked = match known {
                 Some(position) => old.swap_remove(position),
-                None => Tracked::new(Arc::clone(&expected), self.forwarded.accepted_at, is_overdue),
+                None => Tracked::new(Arc::clone(&expected), accepted_at, since, is_overdue),
             };
             if is_rerouted {
                 tracked.reroute(expected, round);
+            } else {
+                tracked.tally.has_success =
+                    matches!(self.forwarded.mark, Some(Mark::NoFailureSeen(_)));
             }
             subjects.push(tracked);
         }
@@ -172,11 +187,23 @@ impl ForwardedFiring {
     }
 
     /// Decides whether, and why, this round asks the Alertmanagers if they mute the alert.
-    pub(super) fn update_purpose(&mut self, pagers: PagerRouting<'_>, round: &Round<'_>) {
+    pub(super) fn update_purpose(
+        &mut self,
+        pagers: PagerRouting<'_>,
+        health: &EntryHealth,
+        round: &Round<'_>,
+    ) {
         self.purpose = None;
         for tracked in &mut self.subjects {
+            let health = health.of(tracked.expected.integration());
+            if let Some(health) = health
+                && round.by_counters
+            {
+                tracked.count(health, round);
+            }
+            let is_failing = health.is_some_and(IntegrationHealth::is_failing);
             let notifies = !matches!(tracked.expected.subject, ConfirmationSubject::Receiver(_));
-            tracked.is_asking = notifies && tracked.needs_listing(&self.labels, round);
+            tracked.is_asking = notifies && tracked.needs_listing(&self.labels, is_failing, round);
             if !tracked.is_asking {
                 continue;
             }
@@ -189,20 +216,22 @@ impl ForwardedFiring {
         }
     }
 
-    pub(super) fn is_waiting(&self) -> bool {
-        self.subjects.iter().any(Tracked::is_waiting)
-    }
-
-    /// The first pager about which this round asks.
-    pub(super) fn asking_pager(&self, pagers: PagerRouting<'_>) -> Option<&IntegrationId> {
-        let asking = self.subjects.iter().filter(|tracked| tracked.is_asking);
-        let mut integrations = asking.filter_map(|tracked| tracked.expected.integration());
-        integrations.find(|id| pagers.is_pager(id, &self.forwarded.alert.labels))
+    /// When the counters could first show that a pager has failed to deliver it.
+    pub(super) fn due_at(&self, stage: &Stage<'_>) -> Option<Timestamp> {
+        let labels = &self.forwarded.alert.labels;
+        let due = self.subjects.iter().filter_map(|tracked| {
+            let at = tracked.due_at(&stage.round)?;
+            let id = tracked.expected.integration()?;
+            let is_watched =
+                stage.health.of(Some(id))?.is_counted() && stage.pagers.is_pager(id, labels);
+            is_watched.then_some(at)
+        });
+        due.min()
     }
 
     /// The states once the questions with one purpose are answered.
     pub(super) fn conclude(&mut self, stage: &Stage<'_>) -> Vec<Confirmation> {
-        self.was_paged |= matches!(self.forwarded.mark, Some(Mark::Paged(_) | Mark::PagedOrMuted));
+        self.was_paged |= self.forwarded.mark.is_some_and(Mark::counts_as_paged);
         let mut states = Vec::with_capacity(self.subjects.len());
         if self.subjects.is_empty()
             && let Some((url, reason)) = stage.entry_failure.clone()
@@ -236,8 +265,9 @@ impl ForwardedFiring {
         if self.subjects[index].is_asking {
             let survey = self.survey(&subject, stage);
             if let Survey::Unmuted(listed) = &survey {
-                let pace = self.pace(&self.subjects[index], role, listed, stage);
-                self.subjects[index].set_pace(pace);
+                self.subjects[index].set_unmuted(round);
+                let kind = self.deadline_kind(&self.subjects[index], role, listed, stage);
+                self.subjects[index].set_deadline_kind(kind);
             }
             let resolved_for = self.resolved_for();
             outcome =
@@ -247,59 +277,88 @@ impl ForwardedFiring {
         let (state, url) = tracked.advance(role, self.forwarded.accepted_at, outcome, round);
         self.was_paged |=
             role == Role::Pager && matches!(state, ConfirmationState::Confirmed { .. });
-        let requests_failed = match state {
-            ConfirmationState::Waiting { .. } => self.subjects[index].has_failing_pager(),
-            _ => state.missed_deadline().is_some() && self.has_failed_requests(&subject, round),
-        };
         let url = url.unwrap_or_else(|| Arc::clone(&stage.entry_url));
-        Confirmation { url, subject, state, requests_failed }
+        self.with_failures(Confirmation::new(url, subject, state), &self.subjects[index], stage)
     }
 
-    /// Whether the short deadline applies to an alert that no Alertmanager mutes.
-    fn pace(&self, tracked: &Tracked, role: Role, listed: &Unmuted, stage: &Stage<'_>) -> Pace {
-        let Stage { short_deadlines, round, .. } = stage;
+    /// Adds what the counters show. That holds for as long as the deadline stays missed, even if the
+    /// pager recovers.
+    fn with_failures(
+        &self,
+        mut new: Confirmation,
+        tracked: &Tracked,
+        stage: &Stage<'_>,
+    ) -> Confirmation {
+        let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
+        if matches!(new.state, ConfirmationState::Waiting { .. }) {
+            new.requests_failed = tracked.has_failing_pager();
+            new.is_uncertain = stage.round.by_counters && !new.requests_failed;
+        } else if new.state.missed_deadline().is_some() {
+            let mut missed = self.states.iter().filter(|it| it.state.missed_deadline().is_some());
+            let known = missed.find(|known| known.subject == new.subject);
+            new.requests_failed = health.is_failing()
+                || health.request_failed_at > tracked.deadline.waiting_since
+                || known.is_some_and(|known| known.requests_failed);
+            new.is_uncertain = !stage.round.has_logs()
+                && !tracked.has_failing_pager()
+                && known.map_or(stage.round.by_counters, |known| known.is_uncertain);
+        }
+        new
+    }
+
+    /// Which deadline applies to an alert that no Alertmanager mutes.
+    fn deadline_kind(
+        &self,
+        tracked: &Tracked,
+        role: Role,
+        listed: &Unmuted,
+        stage: &Stage<'_>,
+    ) -> DeadlineKind {
+        let Stage { groups, round, .. } = stage;
         let accepted_at = self.forwarded.accepted_at;
         let expected = &*tracked.expected;
-        match (role, expected.integration()) {
-            (Role::Pager, Some(pager)) => {
-                let is_short = short_deadlines.is_failing(pager, accepted_at, round)
-                    && short_deadlines.is_first_in_group(
-                        &self.labels,
-                        expected,
-                        accepted_at,
-                        listed,
-                        round,
-                    );
+        // A restarted Alertmanager may mute the alert as soon as it has it again.
+        if listed.starts_at.is_none() {
+            return DeadlineKind::Normal;
+        }
+        match (role, stage.health.of(expected.integration())) {
+            (Role::Pager, Some(pager)) if pager.delivered_at <= tracked.deadline.waiting_since => {
+                let is_failing = pager.is_failing()
+                    || (self.may_expose_pager(tracked, stage)
+                        && groups.is_first_in_group(
+                            &self.labels,
+                            expected,
+                            accepted_at,
+                            listed,
+                            round,
+                        ));
                 let noticed_at = round.began_at;
-                if is_short { Pace::FailingPager { noticed_at } } else { Pace::Normal }
+                if is_failing {
+                    DeadlineKind::FailingPager { noticed_at }
+                } else {
+                    DeadlineKind::Normal
+                }
             }
             (Role::MissingPager, _) => {
                 // A firing from before tocsin's startup may have been paged.
                 let may_be_paged = self.was_paged || accepted_at.is_zero();
-                let is_short = listed.starts_at.is_some() && !may_be_paged;
-                if is_short { Pace::Misrouted } else { Pace::Normal }
+                if may_be_paged { DeadlineKind::Normal } else { DeadlineKind::Misrouted }
             }
-            _ => Pace::Normal,
+            _ => DeadlineKind::Normal,
         }
     }
 
-    /// Once that is known, it holds for as long as the deadline stays missed, although a restart of
-    /// the Alertmanager resets its counters.
-    fn has_failed_requests(&self, subject: &ConfirmationSubject, round: &Round<'_>) -> bool {
-        let ConfirmationSubject::Integration(id) = subject else { return false };
-        self.states.iter().any(|known| known.requests_failed && known.subject == *subject)
-            || round.has_failed_requests(&id.kind, self.forwarded.accepted_at)
-    }
-
-    /// Returns true if one of its pagers is failing while the alert waits for it.
-    pub(super) fn waits_for_failing_pager(&self, stage: &Stage<'_>) -> bool {
-        if !self.is_firing() || self.purpose != Some(Purpose::Paging) {
-            return false;
-        }
-        let waiting = self.subjects.iter().filter(|tracked| tracked.is_waiting());
-        let mut integrations = waiting.filter_map(|tracked| tracked.expected.integration());
+    /// Returns true if the pager is suspect, and the failure may be this alert's notification. If
+    /// the alert is the first of its group, it then gets a failing pager's deadline.
+    pub(super) fn may_expose_pager(&self, tracked: &Tracked, stage: &Stage<'_>) -> bool {
+        let Some(pager) = stage.health.of(tracked.expected.integration()) else { return false };
         let accepted_at = self.forwarded.accepted_at;
-        integrations.any(|id| stage.short_deadlines.is_failing(id, accepted_at, &stage.round))
+        !stage.round.by_counters
+            && !pager.is_failing()
+            && pager.suspected_at() > Some(accepted_at)
+            && self.is_firing()
+            && tracked.is_waiting()
+            && !tracked.deadline.has_restarted(accepted_at, &stage.round)
     }
 
     /// Notes until when the alert kept its groups alive, so that a later alert is not the first.
@@ -316,16 +375,31 @@ impl ForwardedFiring {
             } else {
                 continue;
             };
-            stage.short_deadlines.occupy(&self.labels, id, tracked.in_group_since, until);
+            stage.groups.occupy(&self.labels, id, tracked.in_group_since, until);
         }
     }
 
     fn survey(&self, subject: &ConfirmationSubject, stage: &Stage<'_>) -> Survey {
-        let receiver = match subject {
-            ConfirmationSubject::Integration(id) => Some(&*id.receiver),
+        let integration = match subject {
+            ConfirmationSubject::Integration(id) => Some(id),
             _ => None,
         };
-        let mut survey = Survey::take(&self.labels, self.hash, receiver, &stage.round);
+        let receiver = integration.map(|id| &*id.receiver);
+        let copied = || {
+            // The copy cannot see another Prometheus's inhibitor, so it needs a reason for doubt.
+            let pager = stage.health.of(integration);
+            let has_failure =
+                pager.is_some_and(|it| it.is_failing() || it.suspected_at().is_some());
+            if !has_failure && *subject != ConfirmationSubject::Pager {
+                return None;
+            }
+            let starts_at = self.forwarded.alert.starts_at;
+            Some(match stage.copied.mute(&self.labels, receiver, stage.round.began_at) {
+                Some(mute) => Finding::Muted(mute),
+                None => Finding::Listed { starts_at, group_age: Duration::ZERO },
+            })
+        };
+        let mut survey = Survey::take(&self.labels, self.hash, receiver, copied, &stage.round);
         if *subject == ConfirmationSubject::Pager
             && let Some(other_entry) = stage.pagers.unknown_entry(&self.forwarded.alert.labels)
         {
@@ -369,11 +443,13 @@ impl ForwardedFiring {
                 failing.insert(&*id.kind);
             }
         }
+        let is_certain = self.states.iter().any(|it| it.state.strands() && !it.is_uncertain);
+        let has_not = if is_certain { "has not" } else { "may not have" };
         if failing.is_empty() {
-            return format!("Alertmanager has not notified {names}");
+            return format!("Alertmanager {has_not} notified {names}");
         }
         let kinds = Vec::from_iter(failing).join(" and ");
-        format!("Alertmanager has not notified {names}, and reports failed {kinds} requests")
+        format!("Alertmanager {has_not} notified {names}, and reports failed {kinds} requests")
     }
 }
 

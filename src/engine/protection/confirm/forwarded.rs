@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::acceptances::EntryAcceptances;
 use crate::engine::engine::Engine;
+use crate::engine::protection::failing::summary::FailingPagers;
 use crate::engine::protection::fallback::evidence::{Ends, Mark};
 use crate::engine::protection::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::protection::pagers::copies::Copies;
@@ -22,6 +23,7 @@ pub struct Forwarded {
     pub(super) overdue: Vec<(AlertId, EntryHash)>,
     /// What the fallback has stored. `None` if there is none that confirms.
     pub(super) stored: Option<(Copies, Arc<Ends>)>,
+    pub(super) failing: FailingPagers,
 }
 
 #[derive(Debug)]
@@ -49,6 +51,17 @@ pub(super) struct ForwardedAlert {
     pub(super) mark: Option<Mark>,
 }
 
+impl ForwardedAlert {
+    /// When its deadline began. For a firing from before tocsin's `startup`, that may be stored.
+    pub(super) fn waiting_since(&self, startup: Timestamp) -> Timestamp {
+        match self.mark {
+            _ if !self.accepted_at.is_zero() => self.accepted_at,
+            Some(Mark::Waiting(since) | Mark::NoFailureSeen(since)) => since.min(startup),
+            _ => startup,
+        }
+    }
+}
+
 impl Engine {
     /// Records acceptances by the Alertmanagers of these entries, for [`Self::forwarded`].
     pub fn track_acceptances(&mut self, entries: &[EntryDefinition]) {
@@ -63,6 +76,7 @@ impl Engine {
             entries: entries.map(|entry| self.forwarded_to(entry, now)).collect(),
             overdue: self.overdue().collect(),
             stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.ends))),
+            failing: self.evidence().map(|it| it.failing.clone()).unwrap_or_default(),
         }
     }
 

@@ -4,6 +4,7 @@
 //! resolve, and the timeout grace keeps the alert firing meanwhile.
 
 use super::forwarded::ForwardedAlert;
+use super::round::Round;
 use crate::model::Timestamp;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,18 +20,19 @@ pub(super) enum Liveness {
 /// Whether the Alertmanagers list an alert.
 #[derive(Debug, Default)]
 pub(super) struct Presence {
-    /// Whether one listed the alert when they were last asked.
-    is_listed: bool,
+    /// The round in which they were last asked, if one listed the alert.
+    listed_at: Option<Timestamp>,
     /// The last round in which they had all stopped listing it.
     vanished_at: Timestamp,
 }
 
 impl Presence {
-    pub(super) const fn update(&mut self, is_listed: bool, now: Timestamp) {
-        if self.is_listed && !is_listed {
-            self.vanished_at = now;
+    pub(super) fn update(&mut self, is_listed: bool, round: &Round<'_>) {
+        // A restarted Alertmanager has forgotten its alerts, which says nothing about their end.
+        if !is_listed && self.listed_at >= Some(round.running_since) {
+            self.vanished_at = round.began_at;
         }
-        self.is_listed = is_listed;
+        self.listed_at = is_listed.then_some(round.began_at);
     }
 
     /// `resolved_at` is when a log listed the alert as resolved.
@@ -40,10 +42,11 @@ impl Presence {
         resolved_at: Option<Timestamp>,
     ) -> Liveness {
         let pushed_at = forwarded.alert.updated_at;
+        let is_listed = self.listed_at.is_some();
         let is_resolved = resolved_at.is_some_and(|at| at > pushed_at);
-        if is_resolved || !(forwarded.is_valid || self.is_listed) {
+        if is_resolved || !(forwarded.is_valid || is_listed) {
             Liveness::MayHaveEnded
-        } else if forwarded.is_valid && (self.is_listed || pushed_at > self.vanished_at) {
+        } else if forwarded.is_valid && (is_listed || pushed_at > self.vanished_at) {
             Liveness::Live
         } else {
             Liveness::Doubtful

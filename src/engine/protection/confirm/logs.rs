@@ -8,12 +8,13 @@ use super::deadline;
 use super::evidence::{Kind, Mention, is_outdated};
 use super::expectation::group_labels;
 use super::firing::ForwardedFiring;
+use super::first_in_group::LogActivity;
 use super::round::Round;
-use super::short_deadline::LogActivity;
 use super::unreceived::UnreceivedLog;
 use crate::engine::dispatch::last_notification::LastNotification;
 use crate::engine::protection::fallback::evidence::Ends;
 use crate::engine::protection::fallback::overdue::EntryHash;
+use crate::engine::protection::pagers::paging::Paging;
 use crate::engine::routing::plan::Plan;
 use crate::model::{IntegrationId, LogEntry, LogKey, Timestamp, UpstreamNotification};
 
@@ -23,8 +24,9 @@ pub(super) struct Logs {
     read: BTreeMap<(LogKey, Timestamp), (Arc<str>, LogEntry)>,
     /// The timestamp of each group's newest entry. A peer may still hold an older one.
     newest: HashMap<LogKey, Timestamp>,
-    /// The timestamp of each integration's newest entry that lists a firing alert. Without
-    /// `send_resolved`, other entries are written without a request.
+    /// The timestamp of each integration's newest entry for a request that was really sent.
+    pub(super) deliveries: BTreeMap<IntegrationId, Timestamp>,
+    /// Likewise, for one with a firing alert other than a dead man's switch.
     pub(super) last_pages: BTreeMap<IntegrationId, Timestamp>,
     pub(super) activity: LogActivity,
     pub(super) unreceived: UnreceivedLog,
@@ -84,12 +86,18 @@ impl Logs {
             self.newest.insert(key.clone(), seen.get(key).map_or(*at, |seen| *seen.max(at)));
         }
         self.last_pages.clear();
+        self.deliveries.clear();
         self.activity = LogActivity::default();
         for ((key, at), (_, entry)) in &read {
             if self.newest.get(key) == Some(at) {
                 self.activity.add(key, entry);
             }
-            if !entry.firing.is_empty() {
+            // Without `send_resolved`, Alertmanager logs a resolve and sends nothing.
+            if !entry.firing.is_empty() || sends_resolved(plans, &key.integration) {
+                let last = self.deliveries.entry(key.integration.clone()).or_default();
+                *last = (*last).max(*at);
+            }
+            if entry.firing.iter().any(|hash| !index.is_exempt(*hash)) {
                 let last = self.last_pages.entry(key.integration.clone()).or_default();
                 *last = (*last).max(*at);
             }
@@ -125,6 +133,12 @@ impl Index<'_> {
 
     fn has(&self, hash: u64) -> bool {
         !self.positions(hash).is_empty()
+    }
+
+    fn is_exempt(&self, hash: u64) -> bool {
+        self.firings[self.positions(hash)]
+            .iter()
+            .any(|it| Paging::is_exempt(&it.forwarded.alert.labels))
     }
 
     /// Passes an entry to the alerts that it lists. Returns what the history lacks of it.
@@ -185,6 +199,11 @@ impl Index<'_> {
             sends_resolved,
         })
     }
+}
+
+fn sends_resolved(plans: &[Arc<Plan>], integration: &IntegrationId) -> bool {
+    let receivers = plans.iter().filter_map(|plan| plan.receiver(&integration.receiver));
+    receivers.flat_map(|it| &it.integrations).any(|(id, sends)| id == integration && *sends)
 }
 
 /// Passes an entry to the firing's state at its integration. Returns true if that is confirmed.

@@ -41,7 +41,14 @@ fn mark(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<Mar
     let mut first_paged_at: Option<Timestamp> = None;
     let mut is_muted = false;
     let mut is_unknown = false;
-    for known in at_entries.iter().flat_map(|firing| &*firing.states) {
+    // The latest start of a deadline at the pagers that have neither confirmed nor muted it.
+    let mut since = None;
+    let mut is_waiting = false;
+    for (firing, known) in
+        at_entries.iter().flat_map(|it| it.states.iter().map(move |known| (it, known)))
+    {
+        let tracked = firing.subjects.iter().find(|it| it.expected.subject == known.subject);
+        let start = tracked.map(|tracked| tracked.deadline.stored_start());
         let is_pager = match &known.subject {
             ConfirmationSubject::Integration(id) => pagers.is_pager(id, &forwarded.alert.labels),
             ConfirmationSubject::Pager => true,
@@ -56,15 +63,27 @@ fn mark(at_entries: &[&ForwardedFiring], pagers: PagerRouting<'_>) -> Option<Mar
                 first_paged_at = Some(first_paged_at.map_or(at, |first| first.min(at)));
             }
             ConfirmationState::Muted(_) => is_muted = true,
-            _ => return None,
+            ConfirmationState::NoFailureSeen { .. } => {
+                since = since.max(start);
+                is_waiting |= !tracked.is_some_and(|tracked| tracked.tally.has_success);
+            }
+            _ => {
+                since = since.max(start);
+                is_waiting = true;
+            }
         }
     }
-    match (first_paged_at, is_muted) {
-        // An outage changes nothing about what was last seen.
-        _ if is_unknown => forwarded.mark,
-        (Some(at), false) => Some(Mark::Paged(at)),
+    if is_waiting {
+        return since.map(Mark::Waiting);
+    }
+    // An outage changes nothing about what was last seen.
+    if is_unknown {
+        return forwarded.mark;
+    }
+    let paged = since.map(Mark::NoFailureSeen).or_else(|| first_paged_at.map(Mark::Paged));
+    match (paged, is_muted) {
+        (paged, false) => paged,
         (Some(_), true) => Some(Mark::PagedOrMuted),
         (None, true) => Some(Mark::Muted),
-        (None, false) => None,
     }
 }

@@ -12,7 +12,9 @@
 //! |---|---|
 //! | Which state is an alert in: confirmed, waiting, muted, overdue or unknown? | `state` |
 //! | How long is the deadline, and when does it restart? | `deadline` |
-//! | When does a failing pager get the short deadline? | `short_deadline` |
+//! | Which deadline applies to an alert? | `firing` |
+//! | Which alert shows that a shared series fails at its pager? | `first_in_group` |
+//! | When do the counters stand in for the log? | `source` |
 //! | When does a log entry confirm a firing, even an entry that is older than it? | `evidence` |
 //! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
 //! | What do the Alertmanagers' lists of alerts show? | `survey` |
@@ -29,6 +31,7 @@ mod entry;
 mod evidence;
 mod expectation;
 mod firing;
+mod first_in_group;
 mod forwarded;
 mod listing;
 mod liveness;
@@ -36,7 +39,6 @@ mod logs;
 mod marks;
 mod pagers;
 mod round;
-mod short_deadline;
 mod source;
 mod state;
 mod survey;
@@ -46,8 +48,10 @@ mod unreceived;
 
 pub use self::configs::ReadConfig;
 pub use self::confirmer::{ConfirmSettings, Confirmer};
-pub use self::decision::{AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision};
+pub use self::decision::{
+    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision, PagerHealth,
+};
 pub use self::expectation::flush_within;
 pub use self::listing::answers::{ListedAlert, Question};
-pub use self::source::Reading;
-pub use self::unknown::UnknownReason;
+pub use self::source::{ClusterState, Reading};
+pub use self::unknown::{NoLog, UnknownReason};

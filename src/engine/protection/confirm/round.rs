@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::clock::Clock;
 use super::source::Source;
+use crate::engine::protection::failing::health::Reads;
 use crate::model::Timestamp;
 
 #[derive(Debug)]
@@ -15,6 +16,10 @@ pub(super) struct Round<'a> {
     /// The latest of tocsin's startup, a jump of its clock, and the startup of the longest-running
     /// Alertmanager.
     pub(super) running_since: Timestamp,
+    /// tocsin's own startup, or the jump of its clock.
+    pub(super) own_startup: Timestamp,
+    /// Whether the counters decide, because an Alertmanager that may have notified has no log.
+    pub(super) by_counters: bool,
     pub(super) fallback_after: Duration,
     /// The Alertmanagers that are not down, by push URL.
     pub(super) sources: Vec<(&'a Arc<str>, &'a Source)>,
@@ -27,17 +32,27 @@ impl<'a> Round<'a> {
             all.iter().filter(|(_, source)| !source.is_down(began_at, fallback_after)).collect();
         let statuses = sources.iter().filter_map(|(_, source)| source.status.as_ref());
         let first_startup = statuses.map(|status| status.started_at).min().unwrap_or_default();
-        Self { began_at, running_since: running_since.max(first_startup), fallback_after, sources }
+        Self {
+            began_at,
+            running_since: running_since.max(first_startup),
+            own_startup: running_since,
+            by_counters: sources.iter().any(|(_, source)| source.no_log.is_some()),
+            fallback_after,
+            sources,
+        }
     }
 
-    /// Returns true if an Alertmanager has counted more failed requests of this integration type than
-    /// at its last read before `since`.
-    pub(super) fn has_failed_requests(&self, kind: &str, since: Timestamp) -> bool {
-        self.sources.iter().any(|(_, source)| source.last_failure_seen(kind) > Some(since))
+    /// Returns true if the log of every Alertmanager that is not down was read.
+    pub(super) fn has_logs(&self) -> bool {
+        !self.sources.is_empty() && self.sources.iter().all(|(_, source)| source.has_log())
     }
 
-    /// The time by which every Alertmanager that is not down had last listed its alerts.
-    pub(super) fn all_listed_at(&self) -> Timestamp {
-        self.sources.iter().map(|(_, source)| source.listed_at).min().unwrap_or_default()
+    pub(super) fn reads(&self) -> Reads<'a> {
+        Reads {
+            now: self.began_at,
+            counters: self.sources.iter().map(|&(_, source)| &source.counters).collect(),
+            by_counters: self.by_counters,
+            are_complete: self.sources.iter().all(|(_, source)| source.error.is_none()),
+        }
     }
 }

@@ -1,22 +1,25 @@
 //! One Alertmanager as a source of evidence: what it reported, and whether it is down.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use smol_str::SmolStr;
 
 use super::clock::Clock;
-use super::listing::answers::{Answer, Answers, ListedAlert, Purpose, Question};
-use super::unknown::UnknownReason;
+use super::expectation::flush_within;
+use super::listing::answers::{Answer, Answers, ListedAlert, Purpose, Question, alertname};
+use super::listing::planner::Planner;
+use super::unknown::{NoLog, UnknownReason};
 use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSilence};
+use crate::engine::protection::failing::counters::{CounterHistory, Counters};
 use crate::engine::routing::plan::Plan;
 use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp, UpstreamMute};
 
 /// Beyond this, silences are not copied, and the Alertmanager is asked about their alerts.
 const MAX_SILENCE_BYTES: usize = 64 << 20;
 
-/// An Alertmanager's status and cluster state.
+/// An Alertmanager's status, cluster state and counters.
 #[derive(Debug, Clone)]
 pub struct Reading {
     pub started_at: Timestamp,
@@ -24,10 +27,17 @@ pub struct Reading {
     pub plan: Arc<Plan>,
     /// Whether its API has `mutedBy`.
     pub reports_time_mutes: bool,
+    pub state: Result<ClusterState, NoLog>,
+    /// `None` if `/metrics` cannot be read. They must be read before the log, so that it has every
+    /// delivery that preceded a failure.
+    pub counters: Option<Counters>,
+}
+
+/// What an Alertmanager shares on its cluster port.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterState {
     pub log: Vec<(LogKey, LogEntry)>,
     pub silences: Vec<Arc<Silence>>,
-    /// `alertmanager_notification_requests_failed_total` by integration type, if it could be read.
-    pub failed_requests: Option<BTreeMap<SmolStr, u64>>,
 }
 
 /// What one Alertmanager reports in this round about an alert at a receiver.
@@ -42,6 +52,8 @@ pub(super) enum Finding {
     },
     NotListed,
     Unknown(Arc<str>),
+    /// It was read, but cannot list the alerts of this name.
+    Unlistable(Arc<str>),
     /// It was read, but not asked about the alert.
     NotAsked,
 }
@@ -55,16 +67,18 @@ pub(super) struct Source {
     /// Why this round's read failed.
     pub(super) error: Option<UnknownReason>,
     silences: SilenceTable,
-    /// By integration type: its counter of failed requests, and the last round that saw it rise.
-    failed_requests: BTreeMap<SmolStr, (u64, Timestamp)>,
-    answers: Answers,
+    /// The last round that read its log.
+    log_read_at: Option<Timestamp>,
+    /// Set while its counters stand in for its log.
+    pub(super) no_log: Option<NoLog>,
+    pub(super) counters: CounterHistory,
+    pub(super) planner: Planner,
     /// The last round in which it responded to questions.
     pub(super) listed_at: Timestamp,
 }
 
 #[derive(Debug)]
 pub(super) struct Status {
-    pub(super) read_at: Timestamp,
     pub(super) started_at: Timestamp,
     pub(super) plan: Arc<Plan>,
     pub(super) reports_time_mutes: bool,
@@ -77,8 +91,10 @@ impl Source {
             status: None,
             error: None,
             silences: SilenceTable::default(),
-            failed_requests: BTreeMap::new(),
-            answers: Answers::default(),
+            log_read_at: None,
+            no_log: None,
+            counters: CounterHistory::default(),
+            planner: Planner::default(),
             listed_at: Timestamp::ZERO,
         }
     }
@@ -86,40 +102,57 @@ impl Source {
     /// Forgets the last round. Until a response arrives, nothing counts as read.
     pub(super) fn begin(&mut self) {
         self.error = Some("it has not been read".into());
-        self.answers = Answers::default();
+        self.planner.answers = Answers::default();
     }
 
-    /// Takes the status and the silences of a reading, and returns its log.
-    pub(super) fn read(&mut self, clock: Clock, reading: Reading) -> Vec<(LogKey, LogEntry)> {
-        let Reading { started_at, plan, reports_time_mutes, log, silences, failed_requests } =
-            reading;
-        let now = clock.began_at;
-        let read_before = self.status.as_ref().map_or(clock.running_since, |status| status.read_at);
-        self.copy_silences(&silences, read_before);
-        self.status = Some(Status { read_at: now, started_at, plan, reports_time_mutes });
-        if let Some(counters) = failed_requests {
-            self.count_failures(counters, now);
+    /// Takes a reading, and returns its log. The log is optional only with `--delivery.pagers`.
+    pub(super) fn read(
+        &mut self,
+        clock: Clock,
+        reading: Reading,
+        is_log_optional: bool,
+    ) -> Vec<(LogKey, LogEntry)> {
+        let Reading { started_at, plan, reports_time_mutes, state, counters } = reading;
+        let Clock { began_at: now, running_since, fallback_after } = clock;
+        if let Some(counters) = counters {
+            self.counters.read(counters, started_at, running_since, fallback_after, now);
         }
+        let read_before = self.log_read_at.unwrap_or(running_since);
+        let state = match state {
+            Ok(state) => {
+                self.log_read_at = Some(now);
+                self.no_log = None;
+                state
+            }
+            Err(no_log) if is_log_optional && self.counters_replace(&no_log, &plan, clock) => {
+                self.no_log = Some(no_log);
+                ClusterState::default()
+            }
+            Err(no_log) => {
+                self.error = Some(no_log.reason().clone());
+                return Vec::new();
+            }
+        };
+        self.copy_silences(&state.silences, read_before);
+        self.status = Some(Status { started_at, plan, reports_time_mutes });
         self.alive_at = now;
         self.error = None;
-        log
+        state.log
     }
 
-    /// A counter that is new or has fallen has risen from zero.
-    fn count_failures(&mut self, counters: BTreeMap<SmolStr, u64>, now: Timestamp) {
-        let before = std::mem::take(&mut self.failed_requests);
-        for (kind, count) in counters.into_iter().filter(|(_, count)| *count > 0) {
-            let rose_at = match before.get(&kind) {
-                Some(&(old, rose_at)) if old == count => rose_at,
-                _ => now,
-            };
-            self.failed_requests.insert(kind, (count, rose_at));
-        }
+    /// A log that was readable gets the root route's deadline to return, as it is better evidence.
+    fn counters_replace(&self, no_log: &NoLog, plan: &Plan, clock: Clock) -> bool {
+        let flush = plan.routes.get(0).map(|root| flush_within(&root.options)).unwrap_or_default();
+        let may_return = matches!(no_log, NoLog::Unreadable(_))
+            && self
+                .log_read_at
+                .is_some_and(|at| clock.began_at < at + flush + clock.fallback_after);
+        !may_return && self.counters.was_read_at(clock.began_at)
     }
 
-    /// The last round in which it had counted another failed request of this integration type.
-    pub(super) fn last_failure_seen(&self, kind: &str) -> Option<Timestamp> {
-        self.failed_requests.get(kind).map(|&(_, rose_at)| rose_at)
+    /// Returns true if this round has read its log.
+    pub(super) const fn has_log(&self) -> bool {
+        self.error.is_none() && self.no_log.is_none()
     }
 
     /// Keeps the silences that had not ended at `since`. Unchanged ones are not compiled again.
@@ -146,25 +179,24 @@ impl Source {
 
     pub(super) fn listed(
         &mut self,
-        now: Timestamp,
+        clock: Clock,
         question: &Question,
         purpose: Purpose,
         alerts: Result<Vec<ListedAlert>, UnknownReason>,
     ) {
         if alerts.is_ok() {
-            self.listed_at = now;
+            self.listed_at = clock.began_at;
         }
-        self.answers.add(question, purpose, alerts);
+        self.planner.listed(question, purpose, alerts, clock);
     }
 
-    /// Frees the listing at the end of a round.
-    pub(super) fn end(&mut self) {
-        self.answers = Answers::default();
-    }
-
-    /// Why it gave no evidence about pages, or only part of it, in this round.
-    pub(super) fn failure(&self) -> Option<&UnknownReason> {
-        self.error.as_ref().or(self.answers.failure.as_ref())
+    /// Why its log gave no evidence about pages in this round. With the counters, the copied rules
+    /// make up for a failed listing.
+    pub(super) fn failure(&self, now: Timestamp) -> Option<&UnknownReason> {
+        let no_log = self.no_log.as_ref().map(NoLog::reason);
+        let listing =
+            self.planner.answers.failure.as_ref().filter(|_| !self.counters.was_read_at(now));
+        self.error.as_ref().or(no_log).or(listing)
     }
 
     /// One that accepts alerts is not down, even if it cannot be read: it may have notified.
@@ -188,17 +220,20 @@ impl Source {
             return Finding::Unknown(error.text());
         }
         let Some(status) = &self.status else { return Finding::NotAsked };
-        match self.answers.about(labels, hash) {
-            Answer::Listed(groups) => status.judge(labels, receiver, groups),
-            Answer::Failed(reason) => Finding::Unknown(reason.text()),
-            Answer::NotAsked => Finding::NotAsked,
+        match self.planner.answers.about(alertname(labels)) {
+            Some(Answer::Listed) => {
+                status.judge(labels, receiver, self.planner.answers.groups_of(hash))
+            }
+            Some(Answer::Failed(reason)) => Finding::Unknown(reason.text()),
+            Some(Answer::Unlistable(reason)) => Finding::Unlistable(reason.text()),
+            None => Finding::NotAsked,
         }
     }
 
     /// Whether it lists the alert with other receivers than its configuration shows. `None` if it
     /// has not listed the alert in this round.
     pub(super) fn routes_otherwise(&self, labels: &LabelSet, hash: u64) -> Option<bool> {
-        let listed = self.answers.groups_of(hash);
+        let listed = self.planner.answers.groups_of(hash);
         if listed.is_empty() {
             return None;
         }

@@ -3,9 +3,10 @@
 //! | State | Entered when | Left when |
 //! |---|---|---|
 //! | `Confirmed` | A log entry confirms the firing | The entry stops confirming it |
-//! | `Overdue` | The alert is absent after its deadline | It is confirmed or muted |
+//! | `Overdue` | The alert is absent after its deadline | It is confirmed, muted or repaired |
 //! | `Excluded` | As `Overdue`, if the integration is not a pager | As `Overdue` |
 //! | `Misrouted` | As `Overdue`, if no route leads to a pager | It is muted, or gets such a route |
+//! | `NoFailureSeen` | Without the log: the deadline passes without a failure | One follows soon |
 //! | `Unknown` | An Alertmanager gives no evidence | It gives evidence |
 //! | `Muted` | An Alertmanager reports a mute | They list the alert without one |
 //! | `Waiting` | None of the above applies | One of the above applies |
@@ -45,6 +46,8 @@ pub(super) enum Outcome {
     /// Every Alertmanager that is not down was read after this deadline. None has notified or muted
     /// the alert, which is still firing.
     Missed(Timestamp),
+    /// As `Missed`, but there is no log, and the counters show no failure that concerns the alert.
+    NoFailureSeen,
     /// An Alertmanager gave no evidence, and that keeps tocsin from deciding.
     Unknown(Failure),
     /// Neither, or they were not asked.
@@ -62,10 +65,10 @@ pub(super) struct RoundFacts<'a> {
     pub(super) outcome: Outcome,
 }
 
-/// The state that follows `previous`, and the push URL of the Alertmanager that shows it, if one
-/// stands out.
+/// The next state, and the push URL of the Alertmanager that shows it, if one stands out. `missed` is
+/// the deadline that an earlier round found missed.
 pub(super) fn next(
-    previous: &ConfirmationState,
+    missed: Option<Timestamp>,
     facts: RoundFacts<'_>,
 ) -> (ConfirmationState, Option<Arc<str>>) {
     let RoundFacts { role, accepted_at, deadline, confirmed_by, mute, outcome } = facts;
@@ -75,29 +78,21 @@ pub(super) fn next(
     if let Some(entry) = confirmed_by {
         return (ConfirmationState::Confirmed { at: entry.at }, Some(Arc::clone(&entry.url)));
     }
-    if let Some(missed) = previous.missed_deadline()
+    if let Some(missed) = missed
         && mute.is_none()
     {
         return (past_deadline(role, accepted_at, missed), None);
     }
     match (outcome, mute) {
         (Outcome::Missed(missed), _) => (past_deadline(role, accepted_at, missed), None),
+        (Outcome::NoFailureSeen, _) => {
+            (ConfirmationState::NoFailureSeen { accepted_at, deadline }, None)
+        }
         (Outcome::Unknown((url, reason)), _) => (ConfirmationState::Unknown(reason), Some(url)),
         (Outcome::Open, Some(mute)) => {
             (ConfirmationState::Muted(mute.cause.clone()), Some(Arc::clone(&mute.url)))
         }
         (Outcome::Open, None) => (ConfirmationState::Waiting { accepted_at, deadline }, None),
-    }
-}
-
-/// The state before the first round. A firing stays overdue through a restart or a reload, although
-/// the deadline that it missed is forgotten.
-pub(super) const fn initial(accepted_at: Timestamp, is_overdue: bool) -> ConfirmationState {
-    let deadline = Timestamp::ZERO;
-    if is_overdue {
-        ConfirmationState::Overdue { accepted_at, deadline }
-    } else {
-        ConfirmationState::Waiting { accepted_at, deadline }
     }
 }
 

@@ -16,7 +16,7 @@ pub(super) enum Survey {
     Unmuted(Unmuted),
     /// No Alertmanager showed whether it mutes the alert.
     NoEvidence(Option<Failure>),
-    /// An Alertmanager could be asked, but it was another alert's turn.
+    /// They were not asked, because the alert is part of a storm that pages no one.
     NotAsked,
 }
 
@@ -31,21 +31,33 @@ pub(super) struct Unmuted {
     /// Whether that one has responded to this round's questions. After a failed read, its last
     /// listing still counts instead.
     pub(super) is_in_doubt: bool,
+    /// The time by which every Alertmanager that is not down had last listed its alerts.
+    pub(super) listed_at: Timestamp,
 }
 
 impl Survey {
-    /// Without a `receiver`, the survey is about a misrouted alert.
+    /// Without a `receiver`, the survey is about a misrouted alert. `copied` is the finding of the
+    /// copied rules, if they may stand in for an Alertmanager that cannot list the alert.
     pub(super) fn take(
         labels: &LabelSet,
         hash: u64,
         receiver: Option<&str>,
+        copied: impl Fn() -> Option<Finding>,
         round: &Round<'_>,
     ) -> Self {
-        let mut unmuted = Unmuted::default();
+        let mut unmuted = Unmuted { listed_at: round.began_at, ..Unmuted::default() };
         let mut has_evidence = false;
-        let mut is_postponed = false;
+        let mut is_skipped = false;
         for &(url, source) in &round.sources {
-            match source.finding(labels, hash, receiver) {
+            let mut finding = source.finding(labels, hash, receiver);
+            if matches!(finding, Finding::Unlistable(_))
+                && let Some(copied) = copied()
+            {
+                finding = copied;
+            } else {
+                unmuted.listed_at = unmuted.listed_at.min(source.listed_at);
+            }
+            match finding {
                 Finding::Muted(cause) => return Self::Muted(Arc::clone(url), cause),
                 Finding::Listed { starts_at, group_age } => {
                     unmuted.group_age = unmuted.group_age.max(group_age);
@@ -54,16 +66,16 @@ impl Survey {
                     unmuted.starts_at = Some(earliest);
                 }
                 Finding::NotListed => has_evidence = true,
-                Finding::Unknown(reason) => {
+                Finding::Unknown(reason) | Finding::Unlistable(reason) => {
                     unmuted.is_in_doubt |= source.listed_at == round.began_at;
                     unmuted.unknown = Some((Arc::clone(url), reason));
                 }
-                Finding::NotAsked => is_postponed = true,
+                Finding::NotAsked => is_skipped = true,
             }
         }
         if has_evidence {
             Self::Unmuted(unmuted)
-        } else if is_postponed {
+        } else if is_skipped {
             Self::NotAsked
         } else {
             Self::NoEvidence(unmuted.unknown)

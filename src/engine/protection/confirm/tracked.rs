@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::deadline::{self, Deadline, Pace, Start};
+use super::deadline::{self, Deadline, DeadlineKind, Start};
 use super::evidence::{Kind, LogEvidence, Mention};
 use super::expectation::Expectation;
 use super::forwarded::ForwardedAlert;
@@ -16,14 +16,17 @@ use super::liveness::{Liveness, Presence};
 use super::round::Round;
 use super::state::{self, Mute, Outcome, Role, RoundFacts};
 use super::survey::{Survey, Unmuted};
+use crate::engine::protection::failing::health::IntegrationHealth;
+use crate::engine::protection::failing::without_log::Tally;
 use crate::model::{ConfirmationState, LabelSet, Timestamp, UpstreamMute};
 
 #[derive(Debug)]
 pub(super) struct Tracked {
     pub(super) expected: Arc<Expectation>,
-    /// As of the last round.
-    state: ConfirmationState,
-    deadline: Deadline,
+    /// The deadline that it has missed. Zero if that was before a restart or a reload.
+    missed: Option<Timestamp>,
+    pub(super) deadline: Deadline,
+    pub(super) tally: Tally,
     evidence: LogEvidence,
     presence: Presence,
     /// The last reported mute, until the alert is listed without one.
@@ -38,15 +41,18 @@ pub(super) struct Tracked {
 }
 
 impl Tracked {
+    /// The deadline counts from `since`.
     pub(super) fn new(
         expected: Arc<Expectation>,
         accepted_at: Timestamp,
+        since: Timestamp,
         is_overdue: bool,
     ) -> Self {
         Self {
             expected,
-            state: state::initial(accepted_at, is_overdue),
-            deadline: Deadline::new(accepted_at),
+            missed: is_overdue.then_some(Timestamp::ZERO),
+            deadline: Deadline::new(since),
+            tally: Tally::default(),
             evidence: LogEvidence::default(),
             presence: Presence::default(),
             mute: None,
@@ -58,9 +64,13 @@ impl Tracked {
 
     /// Starts over for the alert's `next` firing. This one lasted until `ended_at` at most.
     pub(super) fn refire(&mut self, ended_at: Timestamp, next: &ForwardedAlert, round: &Round<'_>) {
-        let mut new = Self::new(Arc::clone(&self.expected), next.accepted_at, next.is_overdue);
-        if self.mute.is_none() && !self.is_confirmed(round) {
-            new.deadline = self.deadline.carry_over(next.accepted_at, &self.expected, round);
+        let since = next.waiting_since(round.own_startup);
+        let mut new =
+            Self::new(Arc::clone(&self.expected), next.accepted_at, since, next.is_overdue);
+        let may_be_delivered =
+            round.by_counters && (self.tally.is_settled || !self.tally.has_failure);
+        if self.mute.is_none() && !self.is_confirmed(round) && !may_be_delivered {
+            new.deadline = self.deadline.carry_over(since, &self.expected, round);
         }
         if self.leaves_group_waiting(ended_at)
             && ended_at + self.expected.flush_within > next.accepted_at
@@ -74,7 +84,7 @@ impl Tracked {
     /// Returns true if the firing's group may wait for `group_interval` after it has ended. A notified
     /// resolve ends the wait. After a missed deadline it does not matter, because the pager has failed.
     pub(super) fn leaves_group_waiting(&self, ended_at: Timestamp) -> bool {
-        self.resolved_at() < Some(ended_at) && self.state.missed_deadline().is_none()
+        self.resolved_at() < Some(ended_at) && self.missed.is_none()
     }
 
     /// Applies a reload that has changed the alert's receivers, integrations or timers.
@@ -83,14 +93,14 @@ impl Tracked {
         self.deadline.restart(Start::Rerouted, round);
     }
 
-    pub(super) const fn set_pace(&mut self, pace: Pace) {
-        if !(self.has_failing_pager() && matches!(pace, Pace::FailingPager { .. })) {
-            self.deadline.pace = pace;
+    pub(super) const fn set_deadline_kind(&mut self, kind: DeadlineKind) {
+        if !(self.has_failing_pager() && matches!(kind, DeadlineKind::FailingPager { .. })) {
+            self.deadline.kind = kind;
         }
     }
 
     pub(super) const fn has_failing_pager(&self) -> bool {
-        matches!(self.deadline.pace, Pace::FailingPager { .. })
+        matches!(self.deadline.kind, DeadlineKind::FailingPager { .. })
     }
 
     /// Takes a log entry that lists the alert. `is_current` is false if its group has a newer one.
@@ -133,12 +143,35 @@ impl Tracked {
         self.evidence.resolved_at()
     }
 
+    /// Applies the counters, where they stand in for the log.
+    pub(super) fn count(&mut self, health: &IntegrationHealth, round: &Round<'_>) {
+        self.tally.update(health, self.deadline.waiting_since);
+        let length = deadline::length(&self.expected, round);
+        if self.missed.is_some()
+            && round.sources.iter().all(|(_, source)| source.error.is_none())
+            && self.tally.is_repaired(health, length, round.began_at)
+        {
+            self.missed = None;
+            self.tally.is_settled = true;
+        }
+    }
+
     /// Applies the silences of the pulled state. Returns true if the Alertmanagers must be asked
-    /// whether they mute the alert.
-    pub(super) fn needs_listing(&mut self, labels: &LabelSet, round: &Round<'_>) -> bool {
+    /// whether they mute the alert. While the pager `is_failing`, the end of a mute is urgent.
+    pub(super) fn needs_listing(
+        &mut self,
+        labels: &LabelSet,
+        is_failing: bool,
+        round: &Round<'_>,
+    ) -> bool {
         let now = round.began_at;
         // A mute matters again as soon as a repeat is due, because it may delay that.
         if self.evidence.confirmation(now, self.expected.repeat_interval).is_some() {
+            return false;
+        }
+        self.tally.is_settled &= round.by_counters || round.sources.is_empty();
+        if self.tally.is_settled {
+            self.blind_since = self.blind_since.min(now);
             return false;
         }
         let sources = round.sources.iter();
@@ -146,22 +179,55 @@ impl Tracked {
             sources.filter_map(|(url, source)| Some((url, source.silence(labels, now)?)));
         if let Some((url, silence)) = silences.max_by_key(|(_, silence)| silence.ends_at) {
             if silence.ends_at >= now {
-                self.set_muted(Arc::clone(url), UpstreamMute::Silence(silence.id.clone()), now);
+                let cause = UpstreamMute::Silence(silence.id.clone());
+                self.set_muted(Mute { url: Arc::clone(url), cause, recheck_at: now }, now);
                 return false;
             }
             self.deadline.restart(Start::SilenceEnded(silence.ends_at), round);
+            self.muted_until(silence.ends_at);
         }
-        self.mute.as_ref().is_none_or(|mute| mute.recheck_at <= now)
+        is_failing || self.mute.as_ref().is_none_or(|mute| mute.recheck_at <= now)
     }
 
     /// Returns true if this round asks about the alert, and it is not known to be muted or overdue.
     pub(super) fn is_waiting(&self) -> bool {
-        self.is_asking && self.mute.is_none() && self.state.missed_deadline().is_none()
+        self.is_asking && self.mute.is_none() && self.missed.is_none()
     }
 
-    fn set_muted(&mut self, url: Arc<str>, cause: UpstreamMute, recheck_at: Timestamp) {
-        self.mute = Some(Box::new(Mute { url, cause, recheck_at }));
+    /// When a read could first show that its notification has failed. `None` unless it still waits
+    /// for its deadline.
+    pub(super) fn due_at(&self, round: &Round<'_>) -> Option<Timestamp> {
+        let mut until = self.deadline.ends_at(&self.expected, round);
+        if !round.by_counters {
+            // The first reads after the deadline may fail, as in a crash loop.
+            until = until + round.fallback_after;
+        }
+        if self.is_waiting() && round.began_at < until {
+            Some(self.deadline.waiting_since + self.expected.group_wait)
+        } else {
+            None
+        }
+    }
+
+    fn set_muted(&mut self, mute: Mute, now: Timestamp) {
+        self.mute = Some(Box::new(mute));
         self.blind_since = Timestamp::MAX;
+        self.muted_until(now);
+    }
+
+    fn muted_until(&mut self, at: Timestamp) {
+        self.deadline.waiting_since = self.deadline.waiting_since.max(at);
+        self.tally = Tally::default();
+    }
+
+    /// Takes a listing that shows no mute.
+    pub(super) fn set_unmuted(&mut self, round: &Round<'_>) {
+        let Some(mute) = self.mute.take() else { return };
+        self.deadline.restart(Start::Unmuted, round);
+        // An inhibited alert often ends just after its source, so it gets its full time.
+        if !matches!(mute.cause, UpstreamMute::Silence(_)) {
+            self.muted_until(round.began_at);
+        }
     }
 
     /// Takes what the Alertmanagers listed in this round. The alert had paused for
@@ -176,7 +242,10 @@ impl Tracked {
         let length = deadline::length(&self.expected, round);
         match survey {
             Survey::Muted(url, cause) => {
-                self.set_muted(url, cause, round.began_at + length);
+                self.set_muted(
+                    Mute { url, cause, recheck_at: round.began_at + length },
+                    round.began_at,
+                );
                 Outcome::Open
             }
             Survey::NoEvidence(unknown) => {
@@ -188,9 +257,6 @@ impl Tracked {
                 Outcome::Open
             }
             Survey::Unmuted(unmuted) => {
-                if self.mute.take().is_some() {
-                    self.deadline.restart(Start::Unmuted, round);
-                }
                 self.end_blindness(length, round);
                 if let Some(earliest) = unmuted.starts_at {
                     let excess = resolved_for.saturating_sub(length);
@@ -203,7 +269,8 @@ impl Tracked {
 
     fn end_blindness(&mut self, deadline_length: Duration, round: &Round<'_>) {
         let since = std::mem::replace(&mut self.blind_since, Timestamp::MAX);
-        if round.began_at.since(since) >= deadline_length {
+        // The counters take over only after a whole deadline, and page only for a failure.
+        if round.began_at.since(since) >= deadline_length && !round.by_counters {
             self.deadline.restart(Start::EvidenceReturned, round);
         }
     }
@@ -214,16 +281,16 @@ impl Tracked {
         forwarded: &ForwardedAlert,
         round: &Round<'_>,
     ) -> Outcome {
-        self.presence.update(unmuted.starts_at.is_some(), round.began_at);
+        self.presence.update(unmuted.starts_at.is_some(), round);
         let liveness = self.presence.liveness(forwarded, self.evidence.resolved_at());
         if liveness == Liveness::MayHaveEnded {
             self.deadline.restart(Start::MayHaveEnded, round);
         }
-        let deadline = self.deadline.ends_at(forwarded.accepted_at, &self.expected, round);
+        let deadline = self.deadline.ends_at(&self.expected, round);
         if liveness == Liveness::Live && !unmuted.is_in_doubt && !self.is_confirmed(round) {
-            let absent_until = self.deadline.see_absent(round);
+            let absent_until = self.deadline.see_absent(unmuted.listed_at);
             if absent_until >= deadline {
-                return Outcome::Missed(deadline);
+                return self.past_deadline(deadline, absent_until, round);
             }
         }
         match unmuted.unknown {
@@ -231,6 +298,22 @@ impl Tracked {
             Some(failure) if deadline <= round.began_at => Outcome::Unknown(failure),
             _ => Outcome::Open,
         }
+    }
+
+    /// Without the log, an absent notification shows nothing: it also takes a failure.
+    fn past_deadline(
+        &mut self,
+        deadline: Timestamp,
+        absent_until: Timestamp,
+        round: &Round<'_>,
+    ) -> Outcome {
+        let needs_failure = round.by_counters && self.expected.integration().is_some();
+        let has_failure = self.has_failing_pager() || self.tally.has_failure;
+        if !needs_failure || has_failure || self.missed.is_some() {
+            return Outcome::Missed(deadline);
+        }
+        self.tally.is_settled = absent_until >= self.deadline.settles_at(&self.expected, round);
+        Outcome::NoFailureSeen
     }
 
     /// Ends the round. Returns the new state, and the push URL behind it if one stands out.
@@ -244,13 +327,13 @@ impl Tracked {
         let facts = RoundFacts {
             role,
             accepted_at,
-            deadline: self.deadline.ends_at(accepted_at, &self.expected, round),
+            deadline: self.deadline.ends_at(&self.expected, round),
             confirmed_by: self.confirmation(round),
             mute: self.mute.as_deref(),
-            outcome,
+            outcome: if self.tally.is_settled { Outcome::NoFailureSeen } else { outcome },
         };
-        let (state, url) = state::next(&self.state, facts);
-        self.state = state.clone();
+        let (state, url) = state::next(self.missed, facts);
+        self.missed = state.missed_deadline();
         (state, url)
     }
 }

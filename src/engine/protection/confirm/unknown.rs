@@ -6,6 +6,22 @@ use std::sync::Arc;
 
 const SEPARATOR: &str = "; ";
 
+/// Why an Alertmanager that responds has no notification log to offer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NoLog {
+    ClusteringOff(UnknownReason),
+    Unreadable(UnknownReason),
+}
+
+impl NoLog {
+    #[must_use]
+    pub const fn reason(&self) -> &UnknownReason {
+        match self {
+            Self::ClusteringOff(reason) | Self::Unreadable(reason) => reason,
+        }
+    }
+}
+
 /// What happened, and what to change. It is printed, and dereferences, as `CAUSE; FIX`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnknownReason {

@@ -102,7 +102,7 @@ impl FallbackState {
 
     /// Returns true if the Alertmanagers have paged for this firing.
     pub(crate) fn is_confirmed(&self, id: AlertId) -> bool {
-        matches!(self.evidence.mark(id), Some(Mark::Paged(_) | Mark::PagedOrMuted))
+        self.evidence.mark(id).is_some_and(Mark::counts_as_paged)
     }
 
     /// When the oldest push that no Alertmanager has accepted becomes too old, if there is one.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::engine::protection::failing::summary::FailingPagers;
 use crate::engine::protection::pagers::copies::Copies;
 use crate::engine::store::alerts::StoredAlert;
 use crate::model::{AlertId, Timestamp};
@@ -25,6 +26,17 @@ pub(in crate::engine) enum Mark {
     Ended(Timestamp),
     /// An Alertmanager routes it to other receivers than its configuration shows.
     RoutedOtherwise,
+    /// A pager has yet to deliver it. Its deadline began at this time.
+    Waiting(Timestamp),
+    /// Without the log: the deadline that began at this time has passed with a success of each
+    /// pager's series, and it is not overdue.
+    NoFailureSeen(Timestamp),
+}
+
+impl Mark {
+    pub(in crate::engine) const fn counts_as_paged(self) -> bool {
+        matches!(self, Self::Paged(_) | Self::PagedOrMuted | Self::NoFailureSeen(_))
+    }
 }
 
 /// When an alert did not fire.
@@ -51,6 +63,9 @@ pub(crate) struct StoredEvidence {
     pub(in crate::engine) copies: Copies,
     pub(in crate::engine) marks: BTreeMap<AlertId, Mark>,
     pub(in crate::engine) ends: Arc<Ends>,
+    /// Stored in a snapshot section of its own.
+    #[serde(skip)]
+    pub(in crate::engine) failing: FailingPagers,
 }
 
 /// The result of a round of confirmation. `None` removes an item.

@@ -132,7 +132,7 @@ impl Stranding<'_> {
         }
         let too_old_at = self.coverage.unaccepted_push(stored.id);
         match self.coverage.evidence.mark(stored.id)? {
-            Mark::Paged(_) | Mark::PagedOrMuted => {
+            Mark::Paged(_) | Mark::PagedOrMuted | Mark::NoFailureSeen(_) => {
                 let validity = stored.alert.ends_at.since(stored.alert.updated_at);
                 let until = too_old_at.map(|at| at + validity.saturating_sub(self.policy.after));
                 if until.is_some_and(|until| until <= self.now) {
@@ -151,7 +151,7 @@ impl Stranding<'_> {
                 }
                 Some(Spared::WasMuted { until })
             }
-            Mark::Ended(_) | Mark::RoutedOtherwise => None,
+            Mark::Ended(_) | Mark::RoutedOtherwise | Mark::Waiting(_) => None,
         }
     }
 

@@ -4,13 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use smol_str::SmolStr;
-
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Event, ListedAlert, PlanDefinition, Question, Reading,
-    UnknownReason, alert_hash,
+    Action, Cluster, ClusterState, Counters, DeliveryEvent, Event, ListedAlert, NoLog,
+    PlanDefinition, Question, Reading, Series, SeriesCounts, UnknownReason, alert_hash,
 };
 use crate::model::{
     Alert, Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute,
@@ -34,8 +32,14 @@ pub(super) struct Alertmanager {
     pub(super) started_at: Option<Timestamp>,
     pub(super) broken: BTreeSet<Link>,
     pub(super) reports_time_mutes: bool,
-    /// Whether `/metrics` can be read. Without it, only a misrouted alert gets the short deadline.
+    /// Whether `/metrics` can be read.
     pub(super) has_metrics: bool,
+    /// `--enable-feature=receiver-name-in-metrics`
+    pub(super) names_receivers: bool,
+    pub(super) is_clustered: bool,
+    reloads: u64,
+    /// The webhook requests that reloads have failed since its startup.
+    interrupted: u64,
     /// A request that would list more alerts fails.
     pub(super) max_listed: usize,
 }
@@ -51,6 +55,10 @@ impl Alertmanager {
             broken: BTreeSet::new(),
             reports_time_mutes: true,
             has_metrics: false,
+            names_receivers: false,
+            is_clustered: true,
+            reloads: 0,
+            interrupted: 0,
             max_listed: usize::MAX,
         }
     }
@@ -73,6 +81,12 @@ impl Alertmanager {
         self.sim.engine.delivery().plan().unwrap().definition().clone()
     }
 
+    pub(super) fn reload(&mut self, definition: &PlanDefinition) {
+        self.reloads += 1;
+        self.interrupted += self.sim.in_flight() as u64;
+        self.sim.apply(definition.clone());
+    }
+
     /// Starts with its log and silences. Alertmanager does not store alerts.
     pub(super) fn restart(&mut self, now: Timestamp) {
         self.restart_with(self.state(), now);
@@ -85,6 +99,7 @@ impl Alertmanager {
         sim.sent = std::mem::take(&mut self.sim.sent);
         state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));
         self.sim = sim;
+        self.interrupted = 0;
         self.started_at = Some(now);
     }
 
@@ -123,35 +138,55 @@ impl Alertmanager {
     }
 
     pub(super) fn read(&self) -> Result<Reading, UnknownReason> {
-        if !self.has(Link::ClusterPort) {
-            return Err("the cluster port is unreachable".into());
+        let unreachable = UnknownReason::from("the cluster port is unreachable");
+        if !self.has(Link::ClusterPort) && !self.has(Link::Status) {
+            return Err(unreachable);
         }
+        let state = if !self.is_clustered {
+            Err(NoLog::ClusteringOff("clustering is off".into()))
+        } else if self.has(Link::ClusterPort) {
+            Ok(ClusterState { log: self.log(), silences: self.silences() })
+        } else {
+            Err(NoLog::Unreadable(unreachable))
+        };
         Ok(Reading {
             started_at: self.started_at.unwrap(),
             plan: Arc::clone(self.sim.engine.delivery().plan().unwrap()),
             reports_time_mutes: self.reports_time_mutes,
-            log: self.log(),
-            silences: self.silences(),
-            failed_requests: if self.has_metrics { Some(self.failed_requests()) } else { None },
+            state,
+            counters: if self.has_metrics { Some(self.counters()) } else { None },
         })
     }
 
-    fn failed_requests(&self) -> BTreeMap<SmolStr, u64> {
-        let mut by_type = BTreeMap::new();
-        for (id, counts) in &self.sim.engine.delivery().counts().integrations {
-            *by_type.entry(SmolStr::new(&id.kind)).or_default() += counts.requests_failed;
+    /// Like Alertmanager's, they exist before the first request.
+    pub(super) fn counters(&self) -> Counters {
+        let delivery = self.sim.engine.delivery();
+        let plan = delivery.plan().unwrap();
+        let receivers = plan.definition().receivers.iter().filter_map(|it| plan.receiver(&it.name));
+        let mut series: BTreeMap<Series, SeriesCounts> = BTreeMap::new();
+        for (id, _) in receivers.flat_map(|receiver| &receiver.integrations) {
+            let receiver = self.names_receivers.then(|| Arc::clone(&id.receiver));
+            let sum = series.entry(Series { kind: (*id.kind).into(), receiver }).or_default();
+            let Some(counts) = delivery.counts().integrations.get(id) else { continue };
+            sum.requests += counts.requests;
+            sum.failed_requests += counts.requests_failed;
+            for (reason, count) in &counts.failed {
+                *sum.given_up.entry(reason.as_str().into()).or_default() += count;
+            }
         }
-        by_type
+        if let Some(sum) = series.get_mut(&Series { kind: "webhook".into(), receiver: None }) {
+            sum.requests += self.interrupted;
+            sum.failed_requests += self.interrupted;
+            *sum.given_up.entry("other".into()).or_default() += self.interrupted;
+        }
+        Counters { reloaded_at: self.reloads, series }
     }
 
     pub(super) fn list(&self, question: &Question) -> Result<Vec<ListedAlert>, UnknownReason> {
         if !self.has(Link::Groups) {
             return Err("the request timed out".into());
         }
-        let is_selected = |alert: &Alert| match question {
-            Question::Names(names) => names.contains(alert.name()),
-            Question::Alert(labels) => alert.labels == *labels,
-        };
+        let is_selected = |alert: &Alert| question.names.contains(alert.name());
         let (delivery, now) = (self.sim.engine.delivery(), self.sim.now);
         let (view, mut listed) = (delivery.view().unwrap(), Vec::new());
         for group in delivery.groups() {

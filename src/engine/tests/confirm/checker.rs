@@ -5,7 +5,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::alertmanager::{Alertmanager, Link};
-use super::world::{DEADLINE, FALLBACK_AFTER, MINUTE, SHORT_DEADLINE, STEP, World, labels_of};
+use super::world::{
+    DEADLINE, FAILING_DEADLINE, FALLBACK_AFTER, MINUTE, MISROUTED_DEADLINE, STEP, World, labels_of,
+};
 use crate::engine::tests::sim::{Answer, START, Sent, secs};
 use crate::model::Timestamp;
 
@@ -60,7 +62,7 @@ struct Watched {
     /// The start of the last firing that was accepted more than a deadline after that.
     renewed_at: Timestamp,
     was_overdue: bool,
-    /// Whether the short deadline has made it overdue, although the pager worked.
+    /// Whether a failing pager's deadline has made it overdue, although the pager worked.
     was_hurried: bool,
     was_demanded: bool,
 }
@@ -222,7 +224,7 @@ impl Checker {
             check_overdue(world, name, watched)?;
         }
         if watched.was_hurried && is_delivered_in_normal_time(world, name, watched) {
-            return Err("paged by the short deadline, although the pager works".to_owned());
+            return Err("paged by a failing pager's deadline, although the pager works".to_owned());
         }
         watched.was_overdue = is_overdue;
 
@@ -259,13 +261,20 @@ impl Checker {
         let is_misrouted = receiver(world, name) == "chat";
         let may_be_short = is_misrouted || world.alertmanagers[0].has_metrics;
         let since = watched.fired_at.max(watched.silenced_at);
-        if !may_be_short || now < since + secs(SHORT_DEADLINE - STEP) {
+        let shortest = if is_misrouted { MISROUTED_DEADLINE } else { FAILING_DEADLINE };
+        if !may_be_short || now < since + secs(shortest - STEP) {
             return Err("overdue before its deadline".to_owned());
         }
         if !is_misrouted {
             self.overdue_early += 1;
-            // A group that has failed keeps its rhythm until the next flush.
-            watched.was_hurried = self.pager_broken_at + secs(NORMAL_TIME) < watched.fired_at;
+            // A pager is failing until a log that can be read shows a delivery.
+            let readable = world.alertmanagers.iter().filter(|it| it.has(Link::ClusterPort));
+            let mut sent = readable.flat_map(|it| &it.sim.sent).filter(|sent| sent.is_confirmed);
+            watched.was_hurried = self.pager_broken_at.is_zero()
+                || sent.any(|sent| {
+                    &*sent.notification.integration.receiver == "team"
+                        && sent.at > self.pager_broken_at + secs(NORMAL_TIME)
+                });
         }
         Ok(())
     }

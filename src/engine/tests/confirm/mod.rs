@@ -1,8 +1,10 @@
 //! Confirmation in virtual time, with default timers: the deadline is 7m30s, and the logs are read
-//! every minute.
+//! every minute, or every 15s while an alert waits at a pager that has counters.
 
 mod alertmanager;
 mod checker;
+mod counter_simulation;
+mod failing_pagers;
 mod firings;
 mod must_page;
 mod outage_checker;
@@ -10,7 +12,7 @@ mod outage_simulation;
 mod outages;
 mod rules;
 mod scenarios;
-mod short_deadline;
+mod shared_series;
 mod simulation;
 mod storms;
 mod upgrades;

@@ -71,7 +71,8 @@ fn an_entry_that_has_only_kept_an_alert_does_not_confirm_it() {
     world.run(1);
     let (now, alertmanager) = (world.sidecar.now, &world.alertmanagers[0]);
     let mut reading = alertmanager.read().unwrap();
-    reading.log[0].1.firing = reading.log[0].1.firing.repeat(2).into();
+    let (_, entry) = &mut reading.state.as_mut().unwrap().log[0];
+    entry.firing = entry.firing.repeat(2).into();
     world.confirmer.begin(now, world.sidecar.engine.forwarded(now));
     world.confirmer.read(&alertmanager.destination, Ok(reading));
     let questions = world.confirmer.questions();
@@ -185,7 +186,7 @@ fn muted_alerts_are_asked_about_once_per_deadline_and_silenced_ones_never() {
     world.silence("b", 2 * 3600);
     world.fire("b");
     world.run(60);
-    assert_eq!(world.questions, vec![Question::Names(["a".into()].into()); 8]);
+    assert_eq!(world.questions, vec![Question { names: ["a".into()].into() }; 8]);
 }
 
 #[test]

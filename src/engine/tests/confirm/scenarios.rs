@@ -235,15 +235,14 @@ fn a_killed_sidecar_does_not_page_again_and_still_resolves() {
 }
 
 #[test]
-fn an_only_alertmanager_that_never_stays_up_for_a_deadline_is_not_detected() {
+fn restarts_of_the_alertmanager_and_of_tocsin_postpone_a_deadline_only_once() {
     let mut world = failing(&upstream());
     for minute in (5..60).step_by(5) {
         world.run(minute);
         world.alertmanagers[0].restart(world.sidecar.now);
+        world.kill_sidecar();
     }
-    assert_eq!(world.pages(), NOTHING);
-    world.run(70);
-    assert_eq!(world.pages(), ["63:00 a"]);
+    assert_eq!(world.pages(), ["15:00 a"]);
 }
 
 #[test]

@@ -27,7 +27,7 @@ enum Setting {
 }
 
 /// Returns true once in `minutes`, on average.
-fn every(random: &mut Rng, minutes: u64) -> bool {
+pub(super) fn every(random: &mut Rng, minutes: u64) -> bool {
     random.u64(..minutes * MINUTE / STEP) == 0
 }
 
@@ -146,7 +146,7 @@ fn only_undelivered_alerts_are_overdue_and_they_are_paged() {
 }
 
 #[test]
-fn the_short_deadline_pages_early_only_if_the_pager_fails() {
+fn an_alert_is_paged_early_only_if_the_pager_fails() {
     assert!(simulate(Setting::Metrics, 0..20) > 0);
 }
 
@@ -165,12 +165,12 @@ fn long_overdue_alerts() {
 
 #[test]
 #[ignore = "long"]
-fn long_short_deadlines_with_a_failing_pager() {
+fn long_runs_with_a_failing_pager() {
     simulate(Setting::Metrics, long_seeds());
 }
 
 #[test]
 #[ignore = "long"]
-fn long_short_deadlines_with_a_working_pager() {
+fn long_runs_with_a_working_pager() {
     simulate(Setting::OnlyAnotherReceiverFails, long_seeds());
 }

@@ -49,15 +49,6 @@ pub(super) fn push_storm(world: &mut World, alertname: &str, name: &str, numbers
     world.sidecar.handle(storm(alertname, name, numbers, world.sidecar.now));
 }
 
-/// The label `name` of each alert that was asked about by its labels.
-fn asked_singly(world: &World) -> Vec<&str> {
-    let names = world.questions.iter().filter_map(|question| match question {
-        Question::Alert(labels) => labels.get("name"),
-        Question::Names(_) => None,
-    });
-    names.collect()
-}
-
 #[test]
 fn names_are_asked_in_small_requests_and_those_for_the_views_last() {
     let mut world = broken_pager();
@@ -67,7 +58,8 @@ fn names_are_asked_in_small_requests_and_those_for_the_views_last() {
     world.answer("chat", Answer::Refuse);
     world.fire("a");
     world.run(1);
-    let names = |names: &[&str]| Question::Names(names.iter().map(|name| (*name).into()).collect());
+    let names =
+        |names: &[&str]| Question { names: names.iter().map(|name| (*name).into()).collect() };
     assert_eq!(world.questions, [names(&["a", "Medium"]), names(&["Large"]), names(&["Chat"])]);
 }
 
@@ -75,12 +67,13 @@ fn names_are_asked_in_small_requests_and_those_for_the_views_last() {
 fn an_alert_is_paged_beside_a_storm_of_its_name_that_only_alertmanager_knows() {
     let mut world = broken_pager();
     world.alertmanagers[0].max_listed = 50;
+    world.alertmanagers[0].has_metrics = true;
     world.alertmanagers[0].sim.handle(storm("a", "warning", 0..60, world.sidecar.now));
     world.fire("a");
     world.run(12);
-    assert_eq!(world.pages(), ["8:00 a"]);
-    // The name is retried at once, and then in every fifth round.
-    assert_eq!((world.questions.len(), asked_singly(&world).len()), (4 + 11, 11));
+    assert_eq!(world.pages(), ["1:15 a"]);
+    // The name is retried at once, and then at most once a minute.
+    assert_eq!(world.questions.len(), 2 + 10);
 }
 
 #[test]
@@ -91,45 +84,21 @@ fn a_name_is_asked_for_again_after_a_failure() {
     world.run(1);
     world.alertmanagers[0].broken.clear();
     world.run(8);
-    assert_eq!(asked_singly(&world).len(), 20);
     assert_eq!(world.sidecar.engine.delivery().stranded(), 30);
 }
 
 #[test]
-fn alerts_that_must_page_come_first_and_every_group_gets_its_turn() {
-    let mut world = broken_pager();
-    push_storm(&mut world, "a", "large", 0..1000);
-    push_storm(&mut world, "a", "small#", 0..30);
-    world.fire("a");
-    world.run(2);
-    let asked = asked_singly(&world);
-    assert_eq!((asked.len(), asked[0], asked[20]), (40, "a", "a"));
-    for number in 0..30 {
-        assert!(asked.contains(&&*format!("small{number}")), "{asked:?}");
+fn the_copied_rules_decide_for_a_misrouted_storm() {
+    for (has_source, stranded) in [(false, 1001), (true, 0)] {
+        let mut world = World::new(&by_name(), 1);
+        set_flags(&mut world, "team/.*", "name=warning");
+        if has_source {
+            world.fire("source");
+        }
+        push_storm(&mut world, "Many", "warning", 0..1001);
+        world.run(3);
+        assert_eq!(world.sidecar.engine.delivery().stranded(), stranded);
     }
-    world.run(8);
-    assert!(world.pages().contains(&"8:00 a".to_owned()));
-}
-
-#[test]
-fn large_groups_do_not_starve_a_small_one() {
-    let mut world = broken_pager();
-    push_storm(&mut world, "Many", "small", 0..1);
-    for group in 0..25 {
-        push_storm(&mut world, "Many", &format!("large{group}"), 0..40);
-    }
-    world.run(9);
-    let pages = world.pages();
-    assert!(pages.iter().any(|page| page.ends_with(" small")), "{pages:?}");
-}
-
-#[test]
-fn waiting_for_a_turn_does_not_restart_the_deadline() {
-    let mut world = broken_pager();
-    push_storm(&mut world, "Many", "many", 0..1001);
-    world.run(12);
-    // Each read from 8:00 on finds 20 more.
-    assert_eq!(world.sidecar.engine.delivery().stranded(), 100);
 }
 
 #[test]
@@ -141,6 +110,6 @@ fn an_alert_that_was_not_asked_about_waits_and_a_log_confirms_it() {
     world.fire("source");
     world.run(10);
     let counts = world.confirmer.decide_views().counts;
-    assert_eq!((counts.confirmed, counts.muted, counts.waiting), (1002, 200, 300));
+    assert_eq!((counts.confirmed, counts.muted, counts.waiting), (1002, 0, 500));
     assert_eq!(world.pages(), NOTHING);
 }

@@ -19,7 +19,8 @@ pub(super) const STEP: u64 = 5;
 pub(super) const MINUTE: u64 = 60;
 pub(super) const FALLBACK_AFTER: u64 = 2 * MINUTE;
 pub(super) const DEADLINE: u64 = 7 * MINUTE + 30;
-pub(super) const SHORT_DEADLINE: u64 = 2 * MINUTE + 30;
+pub(super) const MISROUTED_DEADLINE: u64 = 2 * MINUTE + 30;
+pub(super) const FAILING_DEADLINE: u64 = MINUTE + 15;
 
 pub(super) struct World {
     pub(super) sidecar: Sim,
@@ -241,7 +242,7 @@ impl World {
     }
 
     pub(super) fn reload(&mut self, definition: &PlanDefinition) {
-        self.alertmanagers.iter_mut().for_each(|it| it.sim.apply(definition.clone()));
+        self.alertmanagers.iter_mut().for_each(|it| it.reload(definition));
     }
 
     /// Makes one request to each Alertmanager, as the forwarder does: what is pending, or a probe.
@@ -309,7 +310,7 @@ impl World {
         }
     }
 
-    fn confirm(&mut self) {
+    pub(super) fn confirm(&mut self) {
         let now = self.sidecar.now;
         self.confirmer.begin(now, self.sidecar.engine.forwarded(now));
         let find = |url: &Arc<str>| self.alertmanagers.iter().find(|it| it.destination.url == *url);
@@ -357,7 +358,10 @@ impl World {
         if self.elapsed().is_multiple_of(2 * STEP) {
             self.forward();
         }
-        if self.elapsed() % MINUTE == self.read_phase {
+        let is_urgent = self.confirmer.urgent_from().is_some_and(|at| at <= self.sidecar.now);
+        if self.elapsed() % MINUTE == self.read_phase
+            || (is_urgent && self.elapsed() % 15 == self.read_phase % 15)
+        {
             self.confirm();
         }
     }
@@ -407,6 +411,7 @@ impl World {
             ConfirmationState::Overdue { .. } => "overdue".to_owned(),
             ConfirmationState::Excluded { .. } => "excluded".to_owned(),
             ConfirmationState::Misrouted { .. } => "misrouted".to_owned(),
+            ConfirmationState::NoFailureSeen { .. } => "no failure seen".to_owned(),
             ConfirmationState::Muted(mute) => format!("{mute:?}"),
             ConfirmationState::NoIntegrations => "no integrations".to_owned(),
             ConfirmationState::Unknown(reason) => format!("unknown: {reason}"),

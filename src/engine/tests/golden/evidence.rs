@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::values::{self, at};
 use crate::engine::Spared;
+use crate::engine::protection::failing::summary::{FailingPager, FailingPagers};
 use crate::engine::protection::fallback::evidence::{
     Ends, EvidenceChanges, Mark, Pauses, StoredEvidence,
 };
@@ -13,12 +14,16 @@ use crate::engine::protection::fallback::spared::SparedAlerts;
 use crate::engine::protection::pagers::copies::{ConfigCopy, Copies};
 use crate::model::AlertId;
 
+/// How many kinds of mark 0.5.0 has. Its samples do not change.
+const RELEASED_MARKS: usize = 5;
+
 fn pauses() -> Pauses {
     Pauses { ended_at: Some(at(70)), earlier: Some((at(71), at(72))) }
 }
 
 fn marks() -> impl Iterator<Item = (AlertId, Mark)> {
-    let marks = variants!(Mark: Paged(at(73)), PagedOrMuted, Muted, Ended(at(74)), RoutedOtherwise);
+    let marks = variants!(Mark: Paged(at(73)), PagedOrMuted, Muted, Ended(at(74)), RoutedOtherwise,
+        Waiting(at(78)), NoFailureSeen(at(79)));
     (1..).map(AlertId).zip(marks.into_iter().map(|(_, mark)| mark))
 }
 
@@ -32,15 +37,30 @@ fn copies() -> Copies {
 pub(super) fn changes() -> EvidenceChanges {
     EvidenceChanges {
         copies: Some(copies()),
-        marks: marks().map(|(id, mark)| (id, 8, Some(mark))).collect(),
+        marks: marks().take(RELEASED_MARKS).map(|(id, mark)| (id, 8, Some(mark))).collect(),
         pauses: vec![(9, Some(pauses())), (10, None)],
         newest: vec![(11, Some(at(75))), (12, None)],
     }
 }
 
+pub(super) fn later_marks() -> EvidenceChanges {
+    let marks = marks().skip(RELEASED_MARKS).map(|(id, mark)| (id, 8, Some(mark))).collect();
+    EvidenceChanges { marks, ..EvidenceChanges::default() }
+}
+
+pub(super) fn failing() -> FailingPagers {
+    let (pager, reason) = (values::integration(), Some("clientError".into()));
+    [([1; 16], vec![FailingPager { pager, since: at(80), reason, delivered_at: at(81) }])].into()
+}
+
 pub(super) fn evidence() -> StoredEvidence {
     let ends = Ends { pauses: [(9, pauses())].into(), newest: [(11, at(75))].into() };
-    StoredEvidence { copies: copies(), marks: marks().collect(), ends: Arc::new(ends) }
+    StoredEvidence {
+        copies: copies(),
+        marks: marks().take(RELEASED_MARKS).collect(),
+        ends: Arc::new(ends),
+        failing: failing(),
+    }
 }
 
 /// The fields are private, so they are set by name.

@@ -32,6 +32,11 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
     ];
     samples.extend(outcomes());
+    let marks = DeliveryEvent::Evidence(Box::new(super::evidence::later_marks()));
+    samples.push((
+        "deadline-marks".to_owned(),
+        record::delivery(at(10), &DeliveryRecord::Event(marks)),
+    ));
     for (name, sample_record) in delivery_records() {
         samples.push((format!("delivery/{name}"), record::delivery(at(10), &sample_record)));
     }
@@ -183,6 +188,7 @@ fn events() -> Named<DeliveryEvent> {
             reasons: Vec::new(),
         }),
         Evidence(Box::new(super::evidence::changes())),
+        FailingPagers(super::evidence::failing()),
         TimeoutsConfirmed(vec![AlertId(7)]),
     )
 }

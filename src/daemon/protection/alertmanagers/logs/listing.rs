@@ -11,10 +11,7 @@ use tokio::time::Instant;
 use super::blocking;
 use crate::daemon::protection::alertmanagers::{Client, MAX_RESPONSE_BYTES};
 use crate::engine::{ListedAlert, Question, UnknownReason, alert_hash};
-use crate::model::{
-    ApiTime, LabelSet, MatchType, SilenceMatcher, UpstreamMute, is_legacy_label_name,
-    truncate_for_display,
-};
+use crate::model::{ApiTime, MatchType, SilenceMatcher, UpstreamMute, truncate_for_display};
 
 /// The size of the filters in a URL. Proxies commonly reject a request line over 8 KiB.
 const MAX_FILTER_BYTES: usize = 4000;
@@ -62,18 +59,8 @@ struct Budget {
     bytes: usize,
 }
 
-/// Asks by name and by labels at the same time, so that neither kind of question can use up the
-/// time of the other. Each kind is asked in order.
+/// Asks in order, so that the most urgent questions get the time.
 pub(super) async fn ask(client: &Client, questions: Vec<Question>) -> Vec<Answer> {
-    let (by_name, by_labels): (Vec<_>, Vec<_>) =
-        questions.into_iter().partition(|question| matches!(question, Question::Names(_)));
-    let (mut answers, more) =
-        tokio::join!(ask_in_order(client, by_name), ask_in_order(client, by_labels));
-    answers.extend(more);
-    answers
-}
-
-async fn ask_in_order(client: &Client, questions: Vec<Question>) -> Vec<Answer> {
     let mut budget = Budget { deadline: Instant::now() + TIMEOUT, bytes: MAX_RESPONSE_BYTES };
     let mut answers = Vec::new();
     for question in questions {
@@ -88,20 +75,16 @@ async fn list(
     question: &Question,
     budget: &mut Budget,
 ) -> Result<Vec<ListedAlert>, UnknownReason> {
-    let requests = match question {
-        Question::Names(names) => filters(names).into_iter().map(|filter| vec![filter]).collect(),
-        Question::Alert(labels) => vec![label_filters(labels)],
-    };
     let timed_out = || failed(&format!("timed out after {TIMEOUT:?}"));
     let mut alerts = Vec::new();
-    for filters in requests {
+    for filter in filters(&question.names) {
         if budget.bytes == 0 {
             return Err(failed(&format!("the responses exceed {MAX_RESPONSE_BYTES} bytes")));
         }
         if Instant::now() >= budget.deadline {
             return Err(timed_out());
         }
-        let request = client.body(&["alerts", "groups"], &filters);
+        let request = client.body(&["alerts", "groups"], std::slice::from_ref(&filter));
         let body = tokio::time::timeout_at(budget.deadline, request).await;
         let body = body.map_err(|_elapsed| timed_out())?.map_err(|error| failed(&error))?;
         budget.bytes = budget.bytes.saturating_sub(body.len());
@@ -115,23 +98,6 @@ fn failed(error: &str) -> UnknownReason {
         format!("GET /api/v2/alerts/groups failed ({})", truncate_for_display(error)),
         "check that it reaches the Alertmanager, and how many alerts fire there",
     )
-}
-
-/// Matchers that select an alert. Labels that do not fit a URL are left out, so others may match too.
-fn label_filters(labels: &LabelSet) -> Vec<String> {
-    let mut filters = Vec::new();
-    let mut total = 0;
-    for (name, value) in labels {
-        let size = "&filter=%3D%22%22".len() + encoded_size(name) + encoded_size(value);
-        // Alertmanagers differ in whether they parse a quoted label name.
-        if total + size <= MAX_FILTER_BYTES && is_legacy_label_name(name) {
-            total += size;
-            let matcher =
-                SilenceMatcher { kind: MatchType::Equal, name: name.into(), value: value.into() };
-            filters.push(matcher.to_string());
-        }
-    }
-    filters
 }
 
 /// A byte may be escaped in the matcher, and then percent-encoded.
@@ -200,14 +166,6 @@ impl Status {
 mod tests {
     use super::*;
     use crate::model::MatcherMode;
-
-    #[test]
-    fn an_alert_is_selected_by_the_labels_that_fit_a_url() {
-        let long = "x".repeat(MAX_FILTER_BYTES);
-        let labels = [("alertname", "A"), ("dump", &*long), ("k8s.pod", "p"), ("zone", "\"eu\"")];
-        let filters = label_filters(&labels.into_iter().collect());
-        assert_eq!(filters, [r#"alertname="A""#, r#"zone="\"eu\"""#]);
-    }
 
     #[test]
     fn each_name_is_selected_by_exactly_one_short_filter() {

@@ -3,7 +3,7 @@
 //!
 //! It has its own task, and decodes and decides on blocking threads. Forwarding never waits for it.
 
-mod failed_requests;
+mod counters;
 mod listing;
 mod metrics;
 mod port;

@@ -1,16 +1,15 @@
 //! Reads one Alertmanager's status, cluster state and failure counters.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use smol_str::SmolStr;
 
 use super::port::ClusterPort;
 use super::status::{PlanCache, Status};
-use super::{blocking, failed_requests};
+use super::{blocking, counters};
 use crate::daemon::protection::alertmanagers::Client;
-use crate::engine::{ReadConfig, Reading, UnknownReason};
+use crate::engine::{ClusterState, Counters, ReadConfig, Reading, UnknownReason};
 use crate::gossip::{PulledState, StateKey, StateReader};
 use crate::model::statepb::{self, StateError};
 use crate::model::{NotifiedBy, Silence};
@@ -36,8 +35,7 @@ impl Source {
         client: &Client,
         reader: &StateReader,
     ) -> Result<Reading, UnknownReason> {
-        let (body, failed_requests) =
-            tokio::join!(client.body(&["status"], &[]), failed_requests::read(client));
+        let (body, counters) = tokio::join!(client.body(&["status"], &[]), counters::read(client));
         let body = body.map_err(|error| {
             let cause = format!("GET /api/v2/status failed ({error})");
             UnknownReason::new(cause, "check that it reaches the Alertmanager")
@@ -55,7 +53,7 @@ impl Source {
         let known = std::mem::take(&mut self.silences);
         let (reading, silences) = blocking(move || {
             let silences = decode_silences(&state, &known);
-            (decode(status, &state, &silences, failed_requests), silences.into_iter().collect())
+            (decode(status, &state, &silences, counters), silences.into_iter().collect())
         })
         .await?;
         self.silences = silences;
@@ -87,7 +85,7 @@ fn decode(
     status: Status,
     state: &PulledState,
     silences: &[(Bytes, Arc<Silence>)],
-    failed_requests: Option<BTreeMap<SmolStr, u64>>,
+    counters: Option<Counters>,
 ) -> Result<Reading, UnknownReason> {
     let invalid = |error: StateError| {
         UnknownReason::new(format!("invalid notification log ({error})"), "upgrade tocsin")
@@ -99,8 +97,10 @@ fn decode(
         started_at: status.started_at,
         plan: status.plan,
         reports_time_mutes: status.reports_time_mutes,
-        log: log.collect::<Result<_, _>>().map_err(invalid)?,
-        silences: silences.iter().map(|(_, silence)| Arc::clone(silence)).collect(),
-        failed_requests,
+        state: Ok(ClusterState {
+            log: log.collect::<Result<_, _>>().map_err(invalid)?,
+            silences: silences.iter().map(|(_, silence)| Arc::clone(silence)).collect(),
+        }),
+        counters,
     })
 }

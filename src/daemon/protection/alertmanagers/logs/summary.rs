@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use crate::engine::{
-    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, Paging,
-    UnknownReason,
+    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, PagerHealth,
+    Paging, UnknownReason,
 };
 use crate::model::{IntegrationId, Timestamp, Unreceived, printable_line};
 
@@ -33,6 +33,7 @@ pub(crate) struct Summary {
     pub(crate) alertmanagers: Vec<AlertmanagerStatus>,
     /// When each integration last delivered a firing alert.
     pub(crate) last_pages: BTreeMap<IntegrationId, Timestamp>,
+    pub(crate) health: PagerHealth,
 }
 
 impl Summary {
@@ -58,10 +59,11 @@ impl Summary {
             unreceived: confirmer.unreceived(),
             alertmanagers: confirmer.alertmanagers(),
             last_pages: confirmer.last_pages(),
+            health: confirmer.health(),
         }
     }
 
-    pub(super) fn by_state(&self) -> [(&'static str, usize); 7] {
+    pub(super) fn by_state(&self) -> [(&'static str, usize); 8] {
         let counts = &self.counts;
         [
             ("confirmed", counts.confirmed),
@@ -71,6 +73,7 @@ impl Summary {
             ("unknown", counts.unknown),
             ("excluded", counts.excluded),
             ("misrouted", counts.misrouted),
+            ("no_failure_seen", counts.no_failure_seen),
         ]
     }
 

@@ -1,4 +1,5 @@
-//! The task that reads every Alertmanager once per `--delivery.confirm-interval`.
+//! The task that reads every Alertmanager once per `--delivery.confirm-interval`, and more often
+//! while an alert waits at a pager.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use prometheus::Registry;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::MissedTickBehavior;
+use tokio::time::Instant;
 
 use super::listing::{self, Answer};
 use super::metrics::Metrics;
@@ -22,6 +23,8 @@ use crate::model::{Destination, Timestamp};
 
 const NO_CLIENT: &str = "a reload has just changed its entry in alerting.alertmanagers";
 const STOPPED: &str = "the engine has stopped";
+/// How many rounds an interval has while an alert waits at a pager.
+const URGENT_ROUNDS: u32 = 4;
 
 /// Each Alertmanager's response, or the reason why there is none.
 type Readings = BTreeMap<Destination, Result<Reading, UnknownReason>>;
@@ -76,13 +79,8 @@ impl ConfirmTask {
         let mut active = self.engine.active();
         let discovered = async { active.wait_for(|active| !active.is_empty()).await.is_ok() };
         let _waited = tokio::time::timeout(self.interval, discovered).await;
-        let mut ticks = tokio::time::interval(self.interval);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            tokio::select! {
-                _ = ticks.tick() => {}
-                () = self.upstream.rounds.requested() => {}
-            }
+            let began = Instant::now();
             let _waiting = self.upstream.rounds.take();
             confirmer = match self.round(confirmer).await {
                 Ok(confirmer) => confirmer,
@@ -95,6 +93,21 @@ impl ConfirmTask {
                     confirmer
                 }
             };
+            tokio::select! {
+                () = self.next_round(began, confirmer.urgent_from()) => {}
+                () = self.upstream.rounds.requested() => {}
+            }
+        }
+    }
+
+    /// Waits until the round is due that follows the one which `began`.
+    async fn next_round(&self, began: Instant, urgent_from: Option<Timestamp>) {
+        for step in 1..=URGENT_ROUNDS {
+            let due = self.interval / URGENT_ROUNDS * step;
+            tokio::time::sleep(due.saturating_sub(began.elapsed())).await;
+            if urgent_from.is_some() && urgent_from <= self.now().await {
+                return;
+            }
         }
     }
 

@@ -247,9 +247,8 @@ impl World {
                 started_at: *started_at,
                 plan: Arc::clone(plan),
                 reports_time_mutes: !self.setup.is_old,
-                log: Vec::new(),
-                silences: Vec::new(),
-                failed_requests: None,
+                state: Ok(Default::default()),
+                counters: None,
             };
             self.confirmer.read(&from, Ok(reading));
         } else {
@@ -271,10 +270,8 @@ impl World {
     fn listing(&self, question: &Question) -> Vec<ListedAlert> {
         let Some(starts_at) = self.firing_since else { return Vec::new() };
         let mut listing = Vec::new();
-        let asked = self.setup.rules.iter().filter(|rule| match question {
-            Question::Names(names) => names.contains(rule.labels.name),
-            Question::Alert(labels) => *labels == label_set(rule.labels),
-        });
+        let asked =
+            self.setup.rules.iter().filter(|rule| question.names.contains(rule.labels.name));
         for rule in asked {
             let routes = self.alertmanager.routes.matching(rule.labels);
             for route in &routes {

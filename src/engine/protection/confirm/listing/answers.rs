@@ -5,17 +5,14 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::protection::confirm::unknown::UnknownReason;
 use crate::model::{LabelSet, Timestamp, UpstreamMute};
 
 /// Which alerts an Alertmanager is to list. It may list more.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Question {
-    /// All alerts with these `alertname`s. An alert without one has `""`.
-    Names(BTreeSet<SmolStr>),
-    /// The alert with these labels.
-    Alert(LabelSet),
+pub struct Question {
+    /// The values of `alertname`. An alert without one has `""`.
+    pub names: BTreeSet<SmolStr>,
 }
 
 /// Why tocsin asks about an alert.
@@ -30,7 +27,7 @@ pub(in crate::engine::protection::confirm) enum Purpose {
 /// An alert in one group of `/api/v2/alerts/groups`.
 #[derive(Debug, Clone)]
 pub struct ListedAlert {
-    /// The [`alert_hash`] of its labels.
+    /// The hash of its labels, as in the notification log.
     pub hash: u64,
     pub starts_at: Timestamp,
     /// The earliest `startsAt` of the group's alerts in the same response.
@@ -41,70 +38,53 @@ pub struct ListedAlert {
     pub mute: Option<UpstreamMute>,
 }
 
+/// What became of the question about one name.
 #[derive(Debug)]
-pub(in crate::engine::protection::confirm) enum Answer<'a> {
-    /// One item for each of the alert's groups. Empty if the Alertmanager does not have the alert.
-    Listed(&'a [ListedAlert]),
-    Failed(&'a UnknownReason),
-    NotAsked,
+pub(in crate::engine::protection::confirm) enum Answer {
+    Listed,
+    Failed(UnknownReason),
+    /// The name has too many alerts, or two requests in a row have failed.
+    Unlistable(UnknownReason),
 }
 
 #[derive(Debug, Default)]
 pub(in crate::engine::protection::confirm) struct Answers {
-    by_name: HashMap<SmolStr, Result<(), UnknownReason>>,
-    by_hash: HashMap<u64, Result<(), UnknownReason>>,
+    by_name: HashMap<SmolStr, Answer>,
     /// Sorted by hash.
     listing: Vec<ListedAlert>,
-    has_succeeded: bool,
     /// The first failure that can cost a page.
     pub(in crate::engine::protection::confirm) failure: Option<UnknownReason>,
 }
 
 impl Answers {
-    pub(in crate::engine::protection::confirm) fn add(
-        &mut self,
-        question: &Question,
-        purpose: Purpose,
-        listed: Result<Vec<ListedAlert>, UnknownReason>,
-    ) {
-        let result = match listed {
-            Ok(alerts) => {
-                self.listing.extend(alerts);
-                self.listing.sort_by_key(|alert| alert.hash);
-                self.has_succeeded = true;
-                Ok(())
-            }
-            Err(reason) => {
-                if purpose == Purpose::Paging && self.failure.is_none() {
-                    self.failure = Some(reason.clone());
-                }
-                Err(reason)
-            }
-        };
-        match question {
-            Question::Names(names) => {
-                self.by_name.extend(names.iter().map(|name| (name.clone(), result.clone())));
-            }
-            Question::Alert(labels) => {
-                self.by_hash.insert(alert_hash(labels), result);
-            }
+    pub(super) fn set(&mut self, name: &SmolStr, answer: Answer) {
+        self.by_name.insert(name.clone(), answer);
+    }
+
+    pub(super) fn add(&mut self, alerts: Vec<ListedAlert>) {
+        self.listing.extend(alerts);
+        self.listing.sort_by_key(|alert| alert.hash);
+    }
+
+    pub(super) fn note_failure(&mut self, purpose: Purpose, reason: &UnknownReason) {
+        if purpose == Purpose::Paging && self.failure.is_none() {
+            self.failure = Some(reason.clone());
         }
     }
 
-    pub(in crate::engine::protection::confirm) fn about(
+    /// `None` if the round has not asked about the name.
+    pub(in crate::engine::protection::confirm) fn about(&self, name: &str) -> Option<&Answer> {
+        self.by_name.get(name)
+    }
+
+    /// Why names were not listed.
+    pub(in crate::engine::protection::confirm) fn gaps(
         &self,
-        labels: &LabelSet,
-        hash: u64,
-    ) -> Answer<'_> {
-        match (self.by_hash.get(&hash), self.by_name.get(alertname(labels))) {
-            (Some(Ok(())), _) | (_, Some(Ok(()))) => Answer::Listed(self.groups_of(hash)),
-            (Some(Err(reason)), _) | (_, Some(Err(reason))) => Answer::Failed(reason),
-            (None, None) => match &self.failure {
-                // Asking about this alert would have failed too.
-                Some(reason) if !self.has_succeeded => Answer::Failed(reason),
-                _ => Answer::NotAsked,
-            },
-        }
+    ) -> impl Iterator<Item = &UnknownReason> {
+        self.by_name.values().filter_map(|answer| match answer {
+            Answer::Listed => None,
+            Answer::Failed(reason) | Answer::Unlistable(reason) => Some(reason),
+        })
     }
 
     /// The alert's items in all answers.

@@ -2,4 +2,5 @@
 //! enough for any storm.
 
 pub(super) mod answers;
+pub(super) mod copied_mutes;
 pub(super) mod planner;

@@ -1,12 +1,10 @@
-//! A failing pager and a misrouted alert get the short deadline: 2m30s with default timers.
+//! Whose failure it is when a pager shares its series, and the log has to tell.
 
 use super::must_page::{route, routing, set_flags};
-use super::scenarios::NOTHING;
 use super::storms::{by_name, push_storm};
-use super::world::{MINUTE, STEP, World, labels_of, upstream};
+use super::world::{MINUTE, World, labels_of, upstream};
 use crate::engine::PlanDefinition;
-use crate::engine::tests::sim::{Answer, START, labels, receiver, secs};
-use crate::model::GroupBy;
+use crate::engine::tests::sim::{Answer, START, receiver, secs};
 
 /// One Alertmanager whose `/metrics` can be read. The receiver `team` is the pager.
 fn world(definition: &PlanDefinition) -> World {
@@ -25,46 +23,41 @@ fn with_failing_chat() -> World {
 }
 
 #[test]
-fn a_pager_that_fails_for_a_groups_first_alert_is_replaced_by_3m30s() {
-    let mut slow = upstream();
-    slow.routes[0].group_interval = Some(secs(12 * 3600));
-    for definition in [upstream(), slow] {
-        for answer in [Answer::Refuse, Answer::Retry] {
-            for (read_phase, page) in [(30, "2:30 a"), (0, "3:00 a"), (25, "3:25 a")] {
-                let mut world = world(&definition);
-                world.read_phase = read_phase;
-                world.answer("team", answer);
-                world.fire("a");
-                world.run(2);
-                assert_eq!(world.states("a"), ["waiting until 2:30"]);
-                assert!(world.confirmer.states().of(&labels_of("a"))[0].requests_failed);
-                world.run(4);
-                let reason = "Alertmanager has not notified team (webhook), and reports failed webhook requests";
-                assert_eq!(world.reasons(), [reason]);
-                assert_eq!(world.pages(), [page]);
-            }
-        }
-    }
+fn a_groups_first_alert_shows_that_its_pager_fails() {
+    let mut definition = routing("team", vec![route("name=noise", "chat")]);
+    definition.routes[0].group_interval = Some(secs(12 * 3600));
+    let mut world = world(&definition);
+    world.answer("team", Answer::Refuse);
+    world.fire("a");
+    world.run(1);
+    assert_eq!(world.states("a"), ["waiting until 1:15"]);
+    assert!(world.confirmer.states().of(&labels_of("a"))[0].requests_failed);
+    assert_eq!(world.confirmer.health().failing, []);
+    world.run(2);
+    world.fire("b");
+    world.run(4);
+    assert_eq!(world.pages(), ["1:15 a", "3:15 b"]);
 }
 
 #[test]
-fn the_deadline_stays_long_if_the_pager_hangs_or_the_metrics_are_blocked() {
-    for (answer, has_metrics) in [(Answer::Never, true), (Answer::Refuse, false)] {
-        let mut world = world(&upstream());
-        world.alertmanagers[0].has_metrics = has_metrics;
-        world.answer("team", answer);
-        world.fire("a");
-        world.run(5);
-        assert_eq!(world.states("a"), ["waiting until 7:30"]);
-        world.run(8);
-        assert_eq!(world.pages().len(), 1);
-    }
+fn a_resolve_that_is_logged_and_not_sent_is_no_delivery() {
+    let mut definition = by_name();
+    definition.receivers[0] = receiver("team", &[false]);
+    let mut world = world(&definition);
+    world.fire("b");
+    world.run(5);
+    world.answer("team", Answer::Refuse);
+    world.resolve("b");
+    world.fire("a");
+    world.run(7);
+    assert_eq!(world.pages(), ["6:15 a"]);
 }
 
 #[test]
 fn a_late_failure_does_not_move_the_deadline_into_the_past() {
     let mut world = world(&upstream());
     world.answer("team", Answer::Refuse);
+    world.confirm();
     world.alertmanagers[0].has_metrics = false;
     world.fire("a");
     world.run(4);
@@ -72,7 +65,10 @@ fn a_late_failure_does_not_move_the_deadline_into_the_past() {
     world.run(6);
     let states = world.confirmer.states();
     let deadline = states.of(&labels_of("a"))[0].state.missed_deadline();
-    assert_eq!((deadline, world.pages()), (Some(START + secs(5 * MINUTE)), vec!["5:00 a".into()]));
+    assert_eq!(
+        (deadline, world.pages()),
+        (Some(START + secs(4 * MINUTE + 15)), vec!["4:15 a".into()])
+    );
 }
 
 #[test]
@@ -96,7 +92,7 @@ fn a_counter_that_has_fallen_counts_from_zero() {
     world.answer("team", Answer::Refuse);
     world.fire("a");
     world.run(14);
-    assert_eq!(world.pages(), ["13:00 a"]);
+    assert_eq!(world.pages(), ["11:15 a"]);
 }
 
 #[test]
@@ -151,20 +147,6 @@ fn a_group_waits_for_group_interval_although_its_silenced_alert_has_ended() {
 }
 
 #[test]
-fn a_pager_that_recovers_within_a_minute_is_not_replaced() {
-    let mut world = world(&upstream());
-    world.answer("team", Answer::Retry);
-    world.fire("a");
-    while world.elapsed() < 90 {
-        world.step();
-    }
-    world.answer("team", Answer::Ok);
-    world.run(10);
-    assert!(world.states("a")[0].starts_with("confirmed"));
-    assert_eq!(world.pages(), NOTHING);
-}
-
-#[test]
 fn a_working_chat_of_the_same_receiver_does_not_delay_the_page() {
     let mut definition =
         PlanDefinition { receivers: vec![receiver("team", &[true, true])], ..upstream() };
@@ -173,18 +155,7 @@ fn a_working_chat_of_the_same_receiver_does_not_delay_the_page() {
     world.answer("team/webhook/0", Answer::Refuse);
     world.fire("a");
     world.run(4);
-    assert_eq!(world.pages(), ["3:00 a"]);
-}
-
-#[test]
-fn a_deadline_that_has_restarted_is_long() {
-    let mut world = world(&upstream());
-    world.answer("team", Answer::Retry);
-    world.fire("a");
-    world.run(1);
-    world.silence("a", MINUTE + 30);
-    world.run(10);
-    assert_eq!(world.pages(), ["9:00 a"]);
+    assert_eq!(world.pages(), ["1:15 a"]);
 }
 
 fn page_beside_inhibited_warnings(warnings: usize) {
@@ -195,7 +166,7 @@ fn page_beside_inhibited_warnings(warnings: usize) {
     push_storm(&mut world, "a", "warning", 0..warnings);
     world.fire("a");
     world.run(4);
-    assert_eq!(world.pages(), ["3:00 a"]);
+    assert_eq!(world.pages(), ["1:15 a"]);
 }
 
 #[test]
@@ -207,32 +178,6 @@ fn a_storm_of_the_same_name_does_not_delay_the_page() {
 #[ignore = "long"]
 fn long_storm_of_60_000_warnings() {
     page_beside_inhibited_warnings(60_000);
-}
-
-#[test]
-fn a_pager_that_works_through_its_rate_limit_is_not_replaced() {
-    let mut definition = upstream();
-    definition.routes[0].group_by = Some(GroupBy::Labels(vec!["number".into()]));
-    let mut world = world(&definition);
-    push_storm(&mut world, "Many", "many", 0..20);
-    world.step();
-    world.step();
-    push_storm(&mut world, "Many", "many", 20..500);
-    // The first groups are delivered, and the others meet the limit.
-    while world.alertmanagers[0].sim.sent.len() < 20 {
-        world.step();
-    }
-    world.answer("team", Answer::Retry);
-    world.run(4);
-    let last = labels(&[("alertname", "Many"), ("name", "many"), ("number", "499")]);
-    assert!(world.confirmer.states().of(&last)[0].state.missed_deadline().is_none());
-    assert!(world.alertmanagers[0].sim.sent.len() < 500);
-    world.answer("team", Answer::Ok);
-    world.run(9);
-    let sent = &world.alertmanagers[0].sim.sent;
-    assert_eq!(sent.len(), 500);
-    assert!(sent.iter().all(|sent| sent.at <= START + secs(5 * MINUTE + 30 + 2 * STEP)));
-    assert_eq!(world.pages(), NOTHING);
 }
 
 #[test]

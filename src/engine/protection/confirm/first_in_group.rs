@@ -1,17 +1,11 @@
-//! When a pager is evidently failing, so that its alert gets the short deadline.
+//! Whether an alert is the first of its group, so that Alertmanager flushes it after `group_wait`.
 //!
-//! All of these must hold:
-//!
-//! - An Alertmanager has counted failed requests of the pager's type since the acceptance.
-//! - The pager is not merely busy: it has delivered nothing since the acceptance.
-//! - Alertmanager is not waiting for `group_interval`: the alert is the first of its group.
-//!
-//! `ForwardedFiring::pace` combines them, and has the rule for a misrouted alert.
+//! If such an alert stays undelivered, a failure of a shared series is its pager's own. Any other
+//! alert may only be waiting for `group_interval`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::deadline::short_length;
 use super::expectation::{Expectation, group_keys, routes};
 use super::round::Round;
 use super::survey::Unmuted;
@@ -19,11 +13,9 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::group_key;
 use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, Timestamp};
 
-/// What the logs show about the pagers and the groups, as last read.
+/// What the logs show about the groups, as last read.
 #[derive(Debug, Default)]
 pub(super) struct LogActivity {
-    /// The timestamp of each integration's newest entry.
-    last_entries: HashMap<IntegrationId, Timestamp>,
     /// By group key: the receiver and the timestamp of each current entry that lists a firing alert.
     open_groups: HashMap<Arc<str>, Vec<(Arc<str>, Timestamp)>>,
 }
@@ -31,8 +23,6 @@ pub(super) struct LogActivity {
 impl LogActivity {
     /// Takes the newest entry of a group and integration.
     pub(super) fn add(&mut self, key: &LogKey, entry: &LogEntry) {
-        let last = self.last_entries.entry(key.integration.clone()).or_default();
-        *last = entry.timestamp.max(*last);
         if !entry.firing.is_empty() {
             let open = self.open_groups.entry(Arc::clone(&key.group_key)).or_default();
             open.push((Arc::clone(&key.integration.receiver), entry.timestamp));
@@ -47,29 +37,18 @@ struct Occupancy {
     until: Timestamp,
 }
 
-/// The evidence of one entry in one round.
+/// What is known about the groups of one entry in one round.
 #[derive(Debug)]
-pub(super) struct ShortDeadlines<'a> {
+pub(super) struct Groups<'a> {
     plans: &'a [Arc<Plan>],
     log: &'a LogActivity,
     /// By receiver and group key. A listing shows only the alerts of one name.
     occupied: HashMap<(Arc<str>, String), Occupancy>,
 }
 
-impl<'a> ShortDeadlines<'a> {
+impl<'a> Groups<'a> {
     pub(super) fn new(plans: &'a [Arc<Plan>], log: &'a LogActivity) -> Self {
         Self { plans, log, occupied: HashMap::new() }
-    }
-
-    /// Returns true if requests of the pager's type fail, and it has delivered nothing since then.
-    pub(super) fn is_failing(
-        &self,
-        pager: &IntegrationId,
-        accepted_at: Timestamp,
-        round: &Round<'_>,
-    ) -> bool {
-        let is_busy = self.log.last_entries.get(pager).is_some_and(|at| *at > accepted_at);
-        !accepted_at.is_zero() && !is_busy && round.has_failed_requests(&pager.kind, accepted_at)
     }
 
     /// Notes that an alert was in its groups at the pager's receiver during this time.
@@ -80,7 +59,7 @@ impl<'a> ShortDeadlines<'a> {
         since: Timestamp,
         until: Timestamp,
     ) {
-        for key in group_keys(self.plans, labels, Some(&pager.receiver)) {
+        for key in group_keys(self.plans, labels, &pager.receiver) {
             let known = self.occupied.entry((Arc::clone(&pager.receiver), key));
             let known = known.or_insert(Occupancy { since, until });
             known.since = known.since.min(since);
@@ -106,7 +85,7 @@ impl<'a> ShortDeadlines<'a> {
             return false;
         }
         // An entry from this time is another integration's notification of the alert's first flush.
-        let first_flush = accepted_at..accepted_at + short_length(expected, round);
+        let first_flush = accepted_at..accepted_at + expected.group_wait + round.fallback_after;
         let was_notified = |key: &str| {
             let mut entries = self.log.open_groups.get(key).into_iter().flatten();
             entries

@@ -1,0 +1,187 @@
+//! One Alertmanager's notification counters, and when they rose.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use smol_str::SmolStr;
+
+use crate::model::{IntegrationId, Timestamp};
+
+/// One read of an Alertmanager's `/metrics`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Counters {
+    /// The bits of `alertmanager_config_last_reload_success_timestamp_seconds`.
+    pub reloaded_at: u64,
+    pub series: BTreeMap<Series, SeriesCounts>,
+}
+
+/// The integrations that Alertmanager counts together.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Series {
+    /// The integration type, such as `pagerduty`.
+    pub kind: SmolStr,
+    /// Set with `--enable-feature=receiver-name-in-metrics`.
+    pub receiver: Option<Arc<str>>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SeriesCounts {
+    /// `alertmanager_notification_requests_total`
+    pub requests: u64,
+    /// `alertmanager_notification_requests_failed_total`
+    pub failed_requests: u64,
+    /// `alertmanager_notifications_failed_total` by `reason`, which Alertmanager 0.25 leaves empty.
+    pub given_up: BTreeMap<SmolStr, u64>,
+}
+
+impl SeriesCounts {
+    const fn successes(&self) -> u64 {
+        self.requests.saturating_sub(self.failed_requests)
+    }
+}
+
+/// The two reads between which a counter rose.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Increase {
+    pub(super) after: Timestamp,
+    pub(super) seen_at: Timestamp,
+}
+
+/// Alertmanager has given up on a notification, or has retried it for too long.
+#[derive(Debug, Clone)]
+pub(super) struct SeriesFailure {
+    pub(super) when: Increase,
+    pub(super) reason: Option<SmolStr>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct SeriesHistory {
+    counts: SeriesCounts,
+    /// The last reads that showed another successful request, and another failed one.
+    pub(super) succeeded_at: Timestamp,
+    pub(super) request_failed_at: Timestamp,
+    given_up: Option<SeriesFailure>,
+    /// The failed requests that Alertmanager still has time to retry, oldest first.
+    retrying: VecDeque<Increase>,
+    /// The latest failed request for which that time has passed.
+    retried: Option<Increase>,
+    /// Whether the last increase was put down to a reload, and no request has succeeded since.
+    was_excused: bool,
+}
+
+impl SeriesHistory {
+    fn update(&mut self, new: SeriesCounts, when: Increase, has_reloaded: bool) {
+        let mut old = std::mem::take(&mut self.counts);
+        if new.requests < old.requests || new.failed_requests < old.failed_requests {
+            old = SeriesCounts::default();
+        }
+        let has_succeeded = new.successes() > old.successes();
+        let has_failed_request = new.failed_requests > old.failed_requests;
+        let mut reasons = new.given_up.iter();
+        let risen =
+            reasons.find(|(reason, count)| *count > old.given_up.get(*reason).unwrap_or(&0));
+        let reason = risen.map(|(reason, _)| reason.clone());
+        self.counts = new;
+        if has_succeeded {
+            self.succeeded_at = when.seen_at;
+            self.was_excused = false;
+        }
+        if !has_failed_request && reason.is_none() {
+            return;
+        }
+        // A reload fails the requests in flight. But frequent reloads must not hide a broken pager.
+        if has_reloaded && !self.was_excused {
+            self.was_excused = !has_succeeded;
+            return;
+        }
+        self.was_excused &= has_reloaded;
+        if has_failed_request {
+            self.request_failed_at = when.seen_at;
+            self.retrying.push_back(when);
+        }
+        if let Some(reason) = reason {
+            let reason = if reason.is_empty() { None } else { Some(reason) };
+            self.given_up = Some(SeriesFailure { when, reason });
+        }
+    }
+
+    /// The latest failure. Failed requests are one only if nothing was delivered after them.
+    pub(super) fn failure(&self, delivered_at: Timestamp) -> Option<SeriesFailure> {
+        // Retries come up to 90s apart, so a read without a failed request does not show recovery.
+        let has_recovered = self.retrying.is_empty() && self.succeeded_at >= self.request_failed_at;
+        if let Some(when) = self.retried
+            && !has_recovered
+            && delivered_at <= when.after
+            && self.given_up.as_ref().is_none_or(|it| it.when.seen_at < when.seen_at)
+        {
+            return Some(SeriesFailure { when, reason: None });
+        }
+        self.given_up.clone()
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+struct LastRead {
+    at: Timestamp,
+    started_at: Timestamp,
+    reloaded_at: u64,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::engine) struct CounterHistory {
+    last: Option<LastRead>,
+    series: BTreeMap<Series, SeriesHistory>,
+}
+
+impl CounterHistory {
+    /// Takes a read of an Alertmanager that has run since `started_at`. The first read is only a
+    /// baseline, unless the Alertmanager has just started and tocsin was `running_since` before.
+    pub(in crate::engine) fn read(
+        &mut self,
+        counters: Counters,
+        started_at: Timestamp,
+        running_since: Timestamp,
+        fallback_after: Duration,
+        now: Timestamp,
+    ) {
+        let Counters { reloaded_at, series } = counters;
+        let last = self.last.replace(LastRead { at: now, started_at, reloaded_at });
+        let has_restarted = last.is_some_and(|last| last.started_at != started_at);
+        let is_baseline = match last {
+            None => started_at < running_since.max(now - fallback_after),
+            // The address has passed to an Alertmanager that was already running.
+            Some(last) => {
+                has_restarted && started_at < last.started_at.max(last.at - fallback_after)
+            }
+        };
+        let has_reloaded = !has_restarted && last.is_some_and(|it| it.reloaded_at != reloaded_at);
+        if has_restarted || has_reloaded {
+            self.series.retain(|known, _| series.contains_key(known));
+        }
+        let when = Increase { after: last.map_or(started_at, |last| last.at), seen_at: now };
+        for (series, counts) in series {
+            let history = self.series.entry(series).or_default();
+            if is_baseline {
+                history.counts = counts.clone();
+            } else if has_restarted {
+                history.counts = SeriesCounts::default();
+            }
+            history.update(counts, when, has_reloaded);
+            while history.retrying.front().is_some_and(|it| it.seen_at + fallback_after <= now) {
+                history.retried = history.retrying.pop_front();
+            }
+        }
+    }
+
+    pub(in crate::engine) fn was_read_at(&self, now: Timestamp) -> bool {
+        self.last.is_some_and(|last| last.at == now)
+    }
+
+    /// The series that counts an integration.
+    pub(super) fn of(&self, id: &IntegrationId) -> Option<(&Series, &SeriesHistory)> {
+        let named = Series { kind: (*id.kind).into(), receiver: Some(Arc::clone(&id.receiver)) };
+        let found = self.series.get_key_value(&named);
+        found.or_else(|| self.series.get_key_value(&Series { receiver: None, ..named }))
+    }
+}

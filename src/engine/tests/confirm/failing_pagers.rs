@@ -1,0 +1,436 @@
+//! A failing pager under `--delivery.pagers`, with the notification log and without it.
+
+use super::alertmanager::Link;
+use super::must_page::{route, routing};
+use super::scenarios::NOTHING;
+use super::storms::push_storm;
+use super::world::{MINUTE, World};
+use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
+use crate::engine::{PlanDefinition, RouteDefinition, Series, SeriesCounts};
+use crate::model::Regex;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Setup {
+    /// Two clustered Alertmanagers.
+    Log,
+    /// One, with clustering off.
+    Counters,
+}
+
+const SETUPS: [Setup; 2] = [Setup::Log, Setup::Counters];
+
+/// The pager `team` is a webhook. `noise` and `Watchdog` go to `chat`, which has this type. The alert
+/// `apart` has a group of its own, and the others share one.
+fn config(chat: &str) -> PlanDefinition {
+    let routes = vec![route("name=~noise|Watchdog", "chat"), route("name=apart", "team")];
+    let mut definition = routing("team", routes);
+    // Alertmanager waits for a hung request until the flush ends.
+    definition.receivers[0].integrations[0].has_timeout = true;
+    definition.receivers[1].integrations[0].kind = chat.into();
+    definition
+}
+
+fn site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
+    println!("{setup:?}, {answer:?}");
+    let mut world = World::new(definition, if setup == Setup::Log { 2 } else { 1 });
+    for alertmanager in &mut world.alertmanagers {
+        alertmanager.has_metrics = true;
+        alertmanager.is_clustered = setup == Setup::Log;
+    }
+    world.pagers = Some(Regex::matcher("team/webhook").unwrap());
+    world.start();
+    world.confirm();
+    world.answer("team", answer);
+    world
+}
+
+/// Both setups, with the reads at the best and the worst moment. The pager has a series of its own.
+fn sites(answer: Answer) -> impl Iterator<Item = World> {
+    SETUPS.into_iter().flat_map(move |setup| {
+        [0, 55].into_iter().map(move |read_phase| {
+            let mut world = site(setup, &config("slack"), answer);
+            world.read_phase = read_phase;
+            world
+        })
+    })
+}
+
+fn wait(world: &mut World, seconds: u64) {
+    let until = world.elapsed() + seconds;
+    while world.elapsed() < until {
+        world.step();
+    }
+}
+
+fn pages_for(world: &World, name: &str) -> usize {
+    world.sidecar.sent.iter().filter(|sent| sent.names().iter().any(|it| it == name)).count()
+}
+
+#[track_caller]
+fn assert_paged_within(world: &mut World, name: &str, seconds: u64) {
+    assert_eq!(pages_for(world, name), 0);
+    wait(world, seconds);
+    assert_eq!(pages_for(world, name), 1, "{:?}", world.states(name));
+}
+
+/// The failing pagers' receivers, and the types of the other failing series.
+fn warnings(world: &World) -> Vec<String> {
+    let health = world.confirmer.health();
+    let pagers = health.failing.iter().map(|it| it.pager.receiver.to_string());
+    pagers.chain(health.failing_series.iter().map(|it| it.series.kind.to_string())).collect()
+}
+
+/// The integration tests assert the same of real Alertmanagers.
+#[test]
+fn the_models_counters_move_as_alertmanagers_do() {
+    // Whether a request has succeeded, whether one has failed, and how many flushes gave up.
+    for (answer, during_flush, after_flush) in [
+        (Answer::Ok, (true, false, 0), (true, false, 0)),
+        (Answer::Refuse, (false, true, 1), (false, true, 2)),
+        (Answer::Retry, (false, true, 0), (false, true, 1)),
+        (Answer::Never, (false, false, 0), (false, true, 1)),
+    ] {
+        let mut world = site(Setup::Counters, &config("slack"), answer);
+        world.fire("a");
+        for (minute, expected) in [(5, during_flush), (6, after_flush)] {
+            world.run(minute);
+            let series = world.alertmanagers[0].counters().series;
+            let SeriesCounts { requests, failed_requests, given_up } =
+                &series[&Series { kind: "webhook".into(), receiver: None }];
+            let given_up: u64 = given_up.values().sum();
+            assert_eq!((requests > failed_requests, *failed_requests > 0, given_up), expected);
+        }
+    }
+}
+
+#[test]
+fn only_the_first_alert_has_to_show_that_the_pager_fails() {
+    for (answer, first) in [(Answer::Refuse, 90), (Answer::Retry, 210), (Answer::Never, 390)] {
+        for mut world in sites(answer) {
+            world.silence("c", 20 * MINUTE + 10);
+            world.fire("a");
+            world.fire("c");
+            assert_paged_within(&mut world, "a", first);
+            assert_eq!(warnings(&world), ["team"]);
+            world.fire("b");
+            assert_paged_within(&mut world, "b", 90);
+            world.run(20);
+            assert_paged_within(&mut world, "c", 10 + 90);
+            assert!(world.reasons().iter().all(|it| it.contains("has not notified team")));
+        }
+    }
+}
+
+#[test]
+fn an_inhibited_alert_is_paged_only_after_its_source_ends() {
+    for mut world in sites(Answer::Refuse) {
+        world.fire("source");
+        world.fire("a");
+        world.run(10);
+        world.resolve("source");
+        assert_paged_within(&mut world, "a", MINUTE + 90);
+    }
+}
+
+#[test]
+fn a_pager_that_recovers_within_a_minute_is_not_failing() {
+    for mut world in sites(Answer::Retry) {
+        world.fire("a");
+        wait(&mut world, 90);
+        world.answer("team", Answer::Ok);
+        world.fire("b");
+        world.run(20);
+        assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
+    }
+}
+
+#[test]
+fn a_failed_resolve_or_a_failing_chat_only_warns() {
+    for mut world in sites(Answer::Ok) {
+        world.answer("chat", Answer::Refuse);
+        ["a", "b", "noise"].into_iter().for_each(|name| world.fire(name));
+        world.run(14);
+        assert_eq!(warnings(&world), ["slack"]);
+        world.answer("chat", Answer::Ok);
+        world.answer("team", Answer::Refuse);
+        world.resolve("b");
+        world.run(20);
+        world.kill_sidecar();
+        world.run(40);
+        assert_eq!((world.pages(), warnings(&world)), (vec![], vec!["team".into()]));
+    }
+}
+
+#[test]
+fn a_pager_is_failing_until_it_delivers_even_after_a_restart() {
+    for mut world in sites(Answer::Refuse) {
+        world.fire("a");
+        world.run(2);
+        world.resolve("a");
+        world.run(10);
+        world.answer("team", Answer::Ok);
+        world.kill_sidecar();
+        world.run(60);
+        assert_eq!(world.pages().len(), 2);
+        assert_eq!(world.confirmer.health().failing[0].reason.as_deref(), Some("clientError"));
+        world.fire("apart");
+        world.run(80);
+        assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
+    }
+}
+
+#[test]
+fn a_pager_that_leaves_the_configuration_is_not_failing() {
+    let mut world = site(Setup::Log, &config("slack"), Answer::Refuse);
+    world.fire("a");
+    world.run(2);
+    assert_eq!(warnings(&world), ["team"]);
+    world.reload(&routing("null", vec![]));
+    world.run(3);
+    assert_eq!(warnings(&world), NOTHING);
+}
+
+#[test]
+fn one_replica_that_cannot_reach_the_pager_is_no_failure() {
+    for is_port_blocked in [false, true] {
+        let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
+        world.alertmanagers[0].sim.answers.insert("team".to_owned(), Answer::Refuse);
+        if is_port_blocked {
+            world.alertmanagers.iter_mut().for_each(|it| it.broken = [Link::ClusterPort].into());
+            world.start();
+        }
+        world.fire("a");
+        world.run(2);
+        world.fire("b");
+        world.run(20);
+        assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
+    }
+}
+
+#[test]
+fn another_receivers_failures_page_only_if_nothing_tells_the_two_apart() {
+    for (setup, names_receivers, pages) in
+        [(Setup::Log, false, 0), (Setup::Counters, true, 0), (Setup::Counters, false, 2)]
+    {
+        let mut world = site(setup, &config("webhook"), Answer::Ok);
+        world.alertmanagers[0].names_receivers = names_receivers;
+        world.answer("chat", Answer::Refuse);
+        world.fire("noise");
+        world.fire("a");
+        world.run(2);
+        world.fire("b");
+        world.run(30);
+        assert!(world.reasons().iter().all(|it| it.contains("may not have notified team")));
+        assert_eq!(world.sidecar.engine.delivery().stranded(), pages);
+        assert_eq!(world.confirmer.health().sharing.len(), pages / 2);
+        world.answer("chat", Answer::Ok);
+        world.run(39);
+        assert_eq!(world.sidecar.engine.delivery().stranded(), 0);
+        assert_eq!(world.pages().len(), pages);
+    }
+}
+
+#[test]
+fn a_pager_that_works_through_its_rate_limit_is_not_failing() {
+    let mut definition = config("slack");
+    definition.routes[0] = root(&["number"]);
+    let groups = crate::seeds::count(500) as usize;
+    for setup in SETUPS {
+        let mut world = site(setup, &definition, Answer::Retry);
+        push_storm(&mut world, "Many", "many", 0..groups);
+        for minute in 1..4 {
+            world.run(minute);
+            // A group whose flush meets the open limit gets through.
+            world.alertmanagers[0].sim.fire(&[("number", &format!("lucky{minute}"))]);
+            wait(&mut world, 25);
+            world.answer("team", Answer::Ok);
+            world.step();
+            world.answer("team", Answer::Retry);
+        }
+        assert!(world.alertmanagers[0].sim.sent.len() < groups);
+        world.answer("team", Answer::Ok);
+        world.run(9);
+        assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
+    }
+}
+
+#[test]
+fn a_request_that_a_reload_interrupts_is_no_failure() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+    world.alertmanagers[0].sim.latency = secs(20);
+    world.fire("a");
+    wait(&mut world, 35);
+    world.reload(&config("slack"));
+    assert!(world.alertmanagers[0].counters().series.values().any(|it| it.failed_requests == 1));
+    world.run(20);
+    assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
+    assert_eq!(world.states("a"), ["no failure seen"]);
+}
+
+#[test]
+fn constant_reloads_do_not_hide_a_broken_pager() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
+    world.fire("a");
+    while world.elapsed() < 6 * MINUTE {
+        world.reload(&config("slack"));
+        world.step();
+    }
+    assert_eq!(pages_for(&world, "a"), 1);
+}
+
+#[test]
+fn failures_from_before_the_first_read_do_not_count() {
+    for mut world in sites(Answer::Refuse) {
+        world.fire_elsewhere("b");
+        world.run(1);
+        world.answer("team", Answer::Ok);
+        world.start_without_data();
+        world.fire("a");
+        world.run(20);
+        assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
+    }
+}
+
+#[test]
+fn a_watchdog_of_the_same_type_does_not_hide_a_broken_pager() {
+    let mut definition = config("webhook");
+    definition.routes[1].group_interval = Some(secs(MINUTE));
+    definition.routes[1].repeat_interval = Some(secs(50));
+    for (setup, limit) in [(Setup::Log, 90), (Setup::Counters, 510)] {
+        let mut world = site(setup, &definition, Answer::Refuse);
+        world.fire("Watchdog");
+        world.run(3);
+        world.fire("a");
+        assert_paged_within(&mut world, "a", limit);
+        assert!(world.confirmer.last_pages().is_empty());
+    }
+}
+
+#[test]
+fn a_sidecar_that_keeps_crashing_pages_once() {
+    for (setup, chat) in SETUPS.into_iter().flat_map(|it| [(it, "slack"), (it, "webhook")]) {
+        let mut world = site(setup, &config(chat), Answer::Refuse);
+        world.fire("a");
+        for minute in (1..40).step_by(5) {
+            world.run(minute);
+            world.kill_sidecar();
+            world.confirm();
+        }
+        assert_eq!(pages_for(&world, "a"), 1);
+        assert!(world.sidecar.sent[0].at <= START + secs(17 * MINUTE));
+    }
+}
+
+#[test]
+fn an_alertmanager_that_always_dies_before_it_notifies_is_replaced() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+    world.alertmanagers[0].is_clustered = true;
+    // It waits for its peers for longer than it lives.
+    world.alertmanagers[0].sim.cluster.position = 2;
+    world.fire("a");
+    while world.elapsed() < 16 * MINUTE {
+        world.alertmanagers[0].restart(world.sidecar.now);
+        wait(&mut world, 10);
+        world.alertmanagers[0].started_at = None;
+        wait(&mut world, 15);
+    }
+    assert_eq!((world.alertmanagers[0].sim.sent.len(), pages_for(&world, "a")), (0, 1));
+}
+
+fn inhibiting_many() -> PlanDefinition {
+    let mut definition = config("slack");
+    definition.inhibit_rules[0].target_matchers = vec![matcher("name=many")];
+    definition.routes.push(route("name=source", "null"));
+    definition
+}
+
+#[test]
+fn a_storm_of_one_name_makes_one_complete_page() {
+    for setup in SETUPS {
+        let mut world = site(setup, &config("slack"), Answer::Refuse);
+        push_storm(&mut world, "Many", "many", 0..5000);
+        assert_paged_within(&mut world, "many", 10 + 90);
+        assert_eq!(world.sidecar.sent[0].names().len(), 5000);
+    }
+}
+
+#[test]
+fn an_alert_is_paged_without_the_inhibited_storm_of_its_name() {
+    for setup in SETUPS {
+        let mut world = site(setup, &inhibiting_many(), Answer::Refuse);
+        world.fire("source");
+        push_storm(&mut world, "a", "many", 0..1200);
+        world.fire("a");
+        world.run(3);
+        assert_eq!(world.pages(), ["1:15 a"]);
+    }
+}
+
+#[test]
+fn a_storm_that_another_prometheus_inhibits_is_unknown() {
+    for setup in SETUPS {
+        let mut world = site(setup, &inhibiting_many(), Answer::Ok);
+        world.fire_elsewhere("source");
+        push_storm(&mut world, "Many", "many", 0..1200);
+        world.run(9);
+        assert_eq!(world.pages(), NOTHING);
+        let reasons = world.confirmer.states().unknown_reasons();
+        assert_eq!((reasons.len(), world.confirmer.health().unlisted), (1, reasons));
+    }
+}
+
+#[test]
+fn another_groups_delivery_does_not_excuse_a_later_failure() {
+    for mut world in sites(Answer::Ok) {
+        world.fire("a");
+        world.run(1);
+        world.fire("b");
+        world.fire("apart");
+        world.run(3);
+        world.answer("team", Answer::Refuse);
+        assert_paged_within(&mut world, "b", 510 - 2 * MINUTE);
+    }
+}
+
+#[test]
+fn the_counters_take_over_after_a_deadline_without_the_log() {
+    let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
+    world.fire("a");
+    world.run(2);
+    world.alertmanagers.iter_mut().for_each(|it| it.broken = [Link::ClusterPort].into());
+    world.answer("team", Answer::Refuse);
+    world.fire("b");
+    world.run(9);
+    assert_eq!(world.states("b"), ["unknown: the cluster port is unreachable"]);
+    assert_paged_within(&mut world, "b", MINUTE);
+    assert_eq!(world.states("a"), ["confirmed at 0:30"]);
+}
+
+#[test]
+fn without_the_log_a_short_outage_repeats_no_page_that_had_a_success() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+    world.fire("a");
+    world.run(20);
+    world.kill_sidecar();
+    world.run(22);
+    world.alertmanagers[0].started_at = None;
+    world.fire("b");
+    world.run(25);
+    assert_eq!(world.pages(), ["24:00 b"]);
+}
+
+#[test]
+fn the_fastest_unmuted_route_to_a_pager_sets_the_deadline() {
+    for (intervals, page) in [(vec![], "1:15 a"), (vec!["noon".into()], "10:45 a")] {
+        let fast = RouteDefinition {
+            continues: true,
+            mute_time_intervals: intervals,
+            ..route("name=a", "team")
+        };
+        let slow = RouteDefinition { group_wait: Some(secs(600)), ..route("name=~a", "team") };
+        let mut world = site(Setup::Log, &routing("team", vec![fast, slow]), Answer::Refuse);
+        world.fire("a");
+        world.run(12);
+        assert_eq!(world.pages(), [page]);
+    }
+}
