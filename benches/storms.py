@@ -9,20 +9,18 @@ has no presets, so it cannot run 15-feishu.
 import asyncio
 import json
 import resource
-import socket
 import subprocess
 import sys
 import tempfile
 import time
-import urllib.error
-import urllib.request
 from collections import Counter
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from pathlib import Path
 
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+from processes import Response, call, free_address, listen_at, spawn, wait_for
+
 GROUP_WAIT = 1
 CLUSTER_SETTLES = 15
 NGINX = """daemon off; pid nginx.pid; error_log /dev/null; worker_rlimit_nofile 16384;
@@ -116,19 +114,6 @@ SCENARIOS = {
 }
 
 
-USED_PORTS: set[int] = set()
-
-
-def free_address() -> str:
-    """Never repeats a port, because its process may not be listening yet."""
-    while True:
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            port = probe.getsockname()[1]
-        if port not in USED_PORTS:
-            USED_PORTS.add(port)
-            return f"127.0.0.1:{port}"
-
-
 def parse(content: bytes) -> tuple[str, list[str]]:
     """Return the group of a webhook or a PagerDuty event, and its firing alerts."""
     body = json.loads(content)
@@ -136,29 +121,6 @@ def parse(content: bytes) -> tuple[str, list[str]]:
         return body["payload"]["group"], body["payload"].get("class", "").split()
     firing = [it["labels"]["key"] for it in body["alerts"] if it["status"] == "firing"]
     return body["groupLabels"]["alertname"], firing
-
-
-async def call(url: str, body: object = None) -> int:
-    """Send a POST, or a GET without a body. Return the status, or 0 for none."""
-
-    def send() -> int:
-        data = None if body is None else json.dumps(body).encode()
-        headers = {"Content-Type": "application/json"}
-        try:
-            with OPENER.open(urllib.request.Request(url, data, headers), timeout=60):
-                return 200
-        except OSError as error:
-            return error.code if isinstance(error, urllib.error.HTTPError) else 0
-
-    return await asyncio.to_thread(send)
-
-
-async def wait_for(url: str) -> None:
-    for _ in range(600):
-        if await call(url) == 200:
-            return
-        await asyncio.sleep(0.1)
-    sys.exit(f"{url} does not respond")
 
 
 class Run:
@@ -185,11 +147,7 @@ class Run:
 
     def spawn(self, *command: str) -> None:
         limit = ["prlimit", f"--nofile={self.scenario.open_files}"]
-        process = subprocess.Popen(
-            [*limit, *command], cwd=self.directory, stderr=subprocess.DEVNULL
-        )
-        self.stack.callback(process.wait)
-        self.stack.callback(process.terminate)
+        spawn(self.stack, self.directory, Path(command[0]).name, *limit, *command)
 
     def service_of(self, name: str) -> tuple[str, float]:
         it = self.scenario
@@ -223,8 +181,7 @@ class Run:
             await self.never.wait()
         return 200
 
-    async def respond(self, path: str, content: bytes) -> tuple[int, str, str]:
-        """Return the status, any further header, and the body."""
+    async def respond(self, path: str, content: bytes) -> Response:
         if "gettoken" in path:
             return 200, "", '{"access_token":"token"}'
         self.requests.append(self.now())
@@ -242,25 +199,9 @@ class Run:
         wait = RETRY_AFTER.get(self.service_of(name)[0])
         return status, f"Retry-After: {wait}\r\n" if wait and status == 429 else "", ""
 
-    async def connected(
-        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-    ) -> None:
-        with suppress(OSError, EOFError, asyncio.CancelledError):
-            while True:
-                head = (await reader.readuntil(b"\r\n\r\n")).decode().lower()
-                length = int(
-                    (head + "content-length:0").split("content-length:")[1].split()[0]
-                )
-                content = await reader.readexactly(length)
-                status, header, body = await self.respond(head.split()[1], content)
-                header += f"Content-Length: {len(body)}\r\n"
-                writer.write(f"HTTP/1.1 {status} -\r\n{header}\r\n{body}".encode())
-        writer.close()
-
     async def start_receiver(self) -> str:
         upstream = free_address()
-        host, port = upstream.split(":")
-        server = await asyncio.start_server(self.connected, host, port, backlog=4096)
+        server = await listen_at(upstream, self.respond)
         self.stack.callback(server.close)
         self.stack.callback(self.never.set)
         if self.scenario.service == "ntfy":
