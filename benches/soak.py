@@ -1,0 +1,221 @@
+#!/usr/bin/env python3
+"""Count lost and needless pages: soak.py TOCSIN log|counters DIRECTORY [SETUP...].
+
+Seeded alerts fire for 35m. A firing should page if a separate, undisturbed Prometheus
+and Alertmanager page it. Only what the receivers get counts as delivered.
+
+`log` runs two clustered Alertmanagers, and `counters` one with clustering off. With
+`none` for TOCSIN, there is no sidecar. The new DIRECTORY keeps each setup's logs,
+notifications and report. Needs root and TOCSIN_PEERS.
+"""
+
+import asyncio
+import json
+import random
+import statistics
+import sys
+from collections import Counter
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from deployment import Deployment, Fault, Rule, minutes, next_start, timed_rule
+from processes import Response, listen_at, stop
+
+MINUTE = 60
+END = 35 * MINUTE
+UPGRADE_AT = 9 * MINUTE
+# An alert ends at the next evaluation, and a notification can be in flight then.
+END_SLACK = 45
+# A setup's name is also its seed. The pager's status while it is broken:
+BROKEN = {
+    f"{kind}-{number}": status
+    for kind, status in {"rejects": 403, "errors": 500, "hangs": None}.items()
+    for number in (1, 2)
+}
+# The seconds that Prometheus needs to start after an upgrade, if there is one:
+CALM = {"calm": None, "upgrade": 20, "slow-upgrade": 210}
+
+
+@dataclass
+class Firing:
+    name: str
+    start: int
+    end: int
+    labels: dict[str, str]
+
+
+@dataclass
+class Result:
+    counts: Counter[str] = field(default_factory=Counter)
+    delays: list[float] = field(default_factory=list)
+
+    def __str__(self) -> str:
+        text = ", ".join(f"{count} {name}" for name, count in self.counts.items())
+        if self.delays:
+            median, longest = statistics.median(self.delays), max(self.delays)
+            text += f"; backup after {minutes(median)}, at most {minutes(longest)}"
+        return text
+
+
+def firings(setup: str) -> dict[str, Firing]:
+    """40 that page, 5 for chat and 5 inhibited ones, of 2m to 20m (log-uniform)."""
+    rng, found = random.Random(setup), {}
+    for number in range(50):
+        length = round(2 * MINUTE * 10 ** rng.random())
+        start = rng.randrange(MINUTE, END - 4 * MINUTE - length)
+        labels = {
+            "key": f"{setup}/{number:02}",
+            "namespace": f"{setup}/{rng.choice('abcdefgh')}",
+            "severity": "warning" if number < 5 else "critical",
+            "muted": "true" if 5 <= number < 10 else "false",
+        }
+        name = f"Alert{rng.randrange(12)}"
+        found[labels["key"]] = Firing(name, start, start + length, labels)
+    return found
+
+
+def rules(setup: str, began: int) -> list[Rule]:
+    return [
+        timed_rule(it.name, began + it.start, began + it.end, **it.labels)
+        for it in firings(setup).values()
+    ]
+
+
+async def upgrade(site: Deployment, startup: int) -> None:
+    """Roll the Alertmanagers and Prometheus's pod together, as a chart upgrade does."""
+
+    async def not_ready(_path: str, _body: bytes) -> Response:
+        return 503, "Connection: close\r\n", "Service Unavailable"
+
+    if site.has_log:
+        await site.replace_alertmanager(1)
+    await asyncio.sleep(30)
+    pod = ["prometheus", "tocsin"] if site.program else ["prometheus"]
+    await asyncio.gather(*(stop(site.processes[name]) for name in pod))
+    # Stands in for a Prometheus that replays its write-ahead log.
+    replaying = await listen_at(site.prometheus_api, not_ready)
+    ready_at = site.now() + startup
+    await site.replace_alertmanager(0)
+    if site.program:
+        await site.start_tocsin()
+    await site.sleep_until(ready_at)
+    replaying.close()
+    await site.start_prometheus()
+
+
+async def run(site: Deployment, setup: str) -> None:
+    if setup in BROKEN:
+        start = random.Random(setup).randrange(4 * MINUTE, 8 * MINUTE)
+        site.fault = Fault(BROKEN[setup], start, start + 18 * MINUTE)
+    startup = CALM.get(setup)
+    if startup and site.has_old_recipe:
+        # The Kubernetes examples of that release have this flag.
+        site.flags.append("--alerts.timeout-grace=15m")
+    await site.start(rules(setup, site.began))
+    if startup:
+        await site.sleep_until(UPGRADE_AT)
+        await upgrade(site, startup)
+    await site.sleep_until(END)
+
+
+async def print_memory(sites: list[Deployment]) -> None:
+    """Leaves out file-backed pages, which the kernel reclaims on a busy machine."""
+    for at in range(5 * MINUTE, END + 1, 5 * MINUTE):
+        sizes = []
+        for site in sites:
+            await site.sleep_until(at)
+            status = Path(f"/proc/{site.processes['tocsin'].pid}/status").read_text()
+            sizes.append(int(status.split("RssAnon:")[1].split()[0]) / 1024)
+        if sizes:
+            median = statistics.median(sizes)
+            print(
+                f"Anonymous RSS at {minutes(at)}: median {median:.1f} MiB", flush=True
+            )
+
+
+def reopened_incidents(site: Deployment) -> int:
+    """Pages that open a resolved incident for an alert that it has already listed."""
+    count, listed, closed = 0, set[str](), dict[str, bool]()
+    for it in site.messages:
+        if it.receiver == "pager":
+            count += closed.get(it.group, False) and not listed.isdisjoint(it.firing)
+            closed[it.group] = not it.firing
+            listed.update(it.firing)
+    return count
+
+
+async def reported(site: Deployment) -> set[str]:
+    """The firings that `tocsin report` lists as having reached no one."""
+    text = await site.tocsin("report", "--since=1h", "--json") if site.program else "{}"
+    (site.directory / "report.json").write_text(text)
+    rows = json.loads(text).get("shouldHavePaged") or []
+    lost = (it for row in rows if row["got"] == "no_one" for it in row["examples"])
+    return {it["labels"].get("key", "") for it in lost}
+
+
+async def observe(site: Deployment, setup: str, reference: Deployment) -> Result:
+    fired = firings(setup)
+    pager, backup = site.first_pages("pager"), site.first_pages("backup")
+    backup.pop("TocsinTestNotification", None)
+
+    def in_time(pages: dict[str, float]) -> set[str]:
+        keys = pages.keys() & fired.keys()
+        return {key for key in keys if pages[key] <= fired[key].end + END_SLACK}
+
+    def is_needless(key: str) -> bool:
+        labels = fired[key].labels if key in fired else {}
+        pages = labels.get("severity") == "critical" and labels["muted"] == "false"
+        return not pages or pager.get(key, END) < backup[key]
+
+    expected = in_time(reference.first_pages("pager"))
+    missed = expected - in_time(pager)
+    lost = missed - in_time(backup)
+    needless = set(filter(is_needless, backup))
+    first = backup.keys() - needless
+    keys = {
+        "should page": expected,
+        "lost by Alertmanager": missed,
+        "lost": lost,
+        "lost and not reported": lost - await reported(site),
+        "backup pages": set(backup),
+        "needless": needless,
+        "delivered later by the pager": first & pager.keys(),
+        "skipped by the reference": first - pager.keys() - expected,
+    }
+    site.write("observed.json", {name: sorted(it) for name, it in keys.items()})
+    counts = Counter({name: len(it) for name, it in keys.items()})
+    counts["reopened incidents"] = reopened_incidents(site)
+    return Result(counts, [backup[key] - site.fired_at[key] for key in first])
+
+
+async def main() -> None:
+    known = [*BROKEN, *CALM]
+    setups = sys.argv[4:] or known
+    is_valid = len(sys.argv) >= 4 and sys.argv[2] in ("log", "counters")
+    if not is_valid or not set(setups) <= set(known):
+        sys.exit(f"{__doc__}\nSetups: {' '.join(known)}")
+    program = "" if sys.argv[1] == "none" else str(Path(sys.argv[1]).resolve())
+    has_log, root, began = sys.argv[2] == "log", Path(sys.argv[3]), next_start()
+    with ExitStack() as stack:
+        reference = Deployment(stack, root / "reference", began, "", has_log=False)
+        sites = {
+            it: Deployment(stack, root / it, began, program, has_log) for it in setups
+        }
+        await asyncio.gather(
+            reference.start([rule for it in setups for rule in rules(it, began)]),
+            print_memory([sites[it] for it in setups if program and not CALM.get(it)]),
+            *(run(site, setup) for setup, site in sites.items()),
+        )
+        broken, calm = Result(), Result()
+        for setup, site in sites.items():
+            result = await observe(site, setup, reference)
+            print(f"{setup}: {result}")
+            total = broken if setup in BROKEN else calm
+            total.counts.update(result.counts)
+            total.delays += result.delays
+        print(f"All broken pagers: {broken}\nAll calm setups: {calm}", flush=True)
+
+
+if __name__ == "__main__":
+    asyncio.run(main())
