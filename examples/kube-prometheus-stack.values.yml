@@ -12,6 +12,8 @@
 #
 #   kubectl create secret generic tocsin-fallback -n YOUR-NAMESPACE --from-file=tocsin/
 #
+# These values do not change Alertmanager. If you applied those of tocsin 0.5.0 or earlier, read docs/upgrading.md first.
+#
 # Your own values need prometheus.prometheusSpec.storageSpec, or the data volume is an emptyDir.
 #
 # Also install the alert rules and the dashboard. With tocsin in Prometheus's list of Alertmanagers, the chart's
@@ -19,28 +21,13 @@
 #
 #   ./kubernetes-monitoring.sh release=YOUR-RELEASE | kubectl apply -n YOUR-NAMESPACE -f -
 
-alertmanager:
-  alertmanagerSpec:
-    # tocsin reads the cluster port, which a single replica does not open otherwise. Changing this restarts such a
-    # replica, and on an emptyDir it loses its silences: export them first, as docs/kubernetes.md shows.
-    forceEnableClusterMode: true
-  # Applies only if you have enabled the chart's network policy.
-  networkPolicy:
-    additionalIngress:
-      - from:
-          - podSelector:
-              matchLabels:
-                app.kubernetes.io/name: prometheus
-        ports:
-          - port: 9094
-            protocol: TCP
-
 prometheus:
   prometheusSpec:
     # The containers of a pod share 127.0.0.1. Prometheus has already added external labels and relabeled the alerts.
     additionalAlertManagerConfigs:
       - static_configs:
           - targets: ["127.0.0.1:9095"]
+        timeout: 2s # so that a hung tocsin does not hold up Prometheus
 
     additionalScrapeConfigs:
       - job_name: tocsin
@@ -75,12 +62,8 @@ prometheus:
           - --config.file=/etc/tocsin/tocsin.yml
           - --heartbeat.url-file=/etc/tocsin/heartbeat.url
           - --storage.path=/data
-          # Keeps a restart of the pod from resolving its alerts.
-          - --alerts.timeout-grace=15m
           # The same as the operator gives your Alertmanagers.
           - --cluster.label={{ .Values.alertmanager.alertmanagerSpec.clusterLabel | default (printf "%s/%s" (include "kube-prometheus-stack-alertmanager.namespace" .) (include "kube-prometheus-stack.alertmanager.crname" .)) }}
-          # Links in notifications work through `kubectl port-forward POD 9095`.
-          - --web.external-url=http://localhost:9095
           - --web.listen-address=127.0.0.1:9095
         # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
         # any container, including this one, is not running.

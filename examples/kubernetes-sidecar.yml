@@ -1,6 +1,5 @@
 # Prometheus with tocsin as its sidecar. Prometheus sends to 127.0.0.1:9095 and to the Alertmanagers. tocsin forwards to
 # the same Alertmanagers, which deduplicate the two copies. If none delivers a page, tocsin pages the backup.
-# Network policies must let this pod reach their port 9094.
 #
 # First create the ConfigMap with tocsin's alert rules:
 #
@@ -33,6 +32,7 @@ data:
       alertmanagers:
         - static_configs:
             - targets: ["127.0.0.1:9095"]
+          timeout: 2s # so that a hung tocsin does not hold up Prometheus
         - dns_sd_configs:
             - names: [_web._tcp.alertmanager-operated.monitoring.svc.cluster.local]
     scrape_configs:
@@ -49,7 +49,8 @@ stringData:
   fallback.yml: |
     route:
       receiver: backup
-      group_by: [alertname, namespace]
+      group_by: [alertname]
+      group_interval: 1m
     receivers:
       - name: backup
         webhook_configs:
@@ -136,12 +137,8 @@ spec:
             - --config.file=/etc/tocsin/tocsin.yml
             - --heartbeat.url-file=/etc/tocsin/heartbeat.url
             - --storage.path=/var/lib/tocsin
-            # Keeps a restart of the pod from resolving its alerts.
-            - --alerts.timeout-grace=15m
             # The same as your Alertmanagers' flag. Remove it if they have none.
             - --cluster.label=monitoring/main
-            # Links in notifications work through `kubectl port-forward POD 9095`.
-            - --web.external-url=http://localhost:9095
             - --web.listen-address=127.0.0.1:9095
             # Rule engines in other containers of the pod mount this directory.
             - --web.listen-address=unix:/run/tocsin/tocsin.sock

@@ -3,8 +3,7 @@
 # two, append to the Secret that it names instead.
 #
 # Prometheus sends to the Alertmanagers and to tocsin. Alertmanager deduplicates the two copies. If no Alertmanager delivers
-# a page, tocsin pages the backup. A single Alertmanager needs `forceEnableClusterMode: true`, which
-# restarts it: export its silences first, as docs/kubernetes.md shows. Network policies must let Prometheus reach its port 9094.
+# a page, tocsin pages the backup. Alertmanager needs no change.
 #
 # Also install the alert rules and the dashboard, with a label that your `ruleSelector` matches:
 #
@@ -20,6 +19,7 @@ stringData:
   alertmanagers.yml: |
     - static_configs:
         - targets: ["127.0.0.1:9095"]
+      timeout: 2s # so that a hung tocsin does not hold up Prometheus
   scrape.yml: |
     - job_name: tocsin
       static_configs:
@@ -36,7 +36,8 @@ stringData:
   fallback.yml: |
     route:
       receiver: backup
-      group_by: [alertname, namespace]
+      group_by: [alertname]
+      group_interval: 1m
     receivers:
       - name: backup
         webhook_configs:
@@ -99,12 +100,8 @@ spec:
         - --config.file=/etc/tocsin/tocsin.yml
         - --heartbeat.url-file=/etc/tocsin/heartbeat.url
         - --storage.path=/data
-        # Keeps a restart of the pod from resolving its alerts.
-        - --alerts.timeout-grace=15m
         # The same as your Alertmanagers' flag. The operator sets it to NAMESPACE/NAME of the Alertmanager resource.
         - --cluster.label=monitoring/main
-        # Links in notifications work through `kubectl port-forward POD 9095`.
-        - --web.external-url=http://localhost:9095
         - --web.listen-address=127.0.0.1:9095
       # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
       # any container, including this one, is not running.

@@ -9,16 +9,16 @@ global:
 rule_files:
   # Alert rules for tocsin itself. Add your own rule files.
   - tocsin.rules.yml
-  # If tocsin has an alertmanager.yml, add alertmanager.rules.yml too.
+  # If tocsin has receivers, such as a backup, add alertmanager.rules.yml too.
 
 alerting:
   alertmanagers:
+    # Keep every Alertmanager in the list, so that you are paged while tocsin is down. Alertmanager deduplicates the two copies.
     - static_configs:
-        # tocsin
-        - targets: ["127.0.0.1:9095"]
-        # Keep every Alertmanager in the list, so that you are paged while tocsin is down. Alertmanager deduplicates the
-        # two copies.
         - targets: ["alertmanager-0:9093", "alertmanager-1:9093"]
+    - static_configs:
+        - targets: ["127.0.0.1:9095"]
+      timeout: 2s # so that a hung tocsin does not hold up Prometheus
 
 scrape_configs:
   - job_name: prometheus

@@ -18,7 +18,7 @@ services:
       - ./prometheus:/etc/prometheus:ro
       - prometheus-data:/prometheus
 
-  # tocsin reads the cluster port, 9094, over Compose's network. Do not publish it, and do not turn clustering off.
+  # tocsin reads the cluster port, 9094, over Compose's network. Do not publish it.
   alertmanager:
     image: prom/alertmanager:v0.33.1
     restart: unless-stopped
@@ -35,6 +35,7 @@ services:
     pull_policy: never
     restart: unless-stopped
     stop_grace_period: 30s
+    networks: [default] # the same as your Prometheus service
     command:
       - --prometheus.url=http://prometheus:9090
       - --config.file=/etc/tocsin/fallback.yml
@@ -43,7 +44,6 @@ services:
       - --heartbeat.url-file=/etc/tocsin/heartbeat.url
       - --storage.path=/data
       - --web.listen-address=:9095 # other containers cannot reach the default, 127.0.0.1
-      - --web.external-url=http://localhost:9095 # for the links in a page
     ports: ["127.0.0.1:9095:9095"]
     volumes:
       - ./tocsin:/etc/tocsin:ro

@@ -9,6 +9,7 @@ alerting:
   alertmanagers:
     - static_configs: [{targets: ["alertmanager:9093"]}]
     - static_configs: [{targets: ["tocsin:9095"]}]
+      timeout: 2s
 
 scrape_configs:
   - job_name: alertmanager

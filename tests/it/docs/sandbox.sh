@@ -156,6 +156,8 @@ class Handler(BaseHTTPRequestHandler):
             return self.respond(403)
         print(body + "\n", end="")
         self.respond(200)
+        if self.path == "/chat":
+            self.wfile.write(b"ok")
 
 ThreadingHTTPServer(("hooks.example.org", 80), Handler).serve_forever()
 ' >"$work/webhook.log" 2>/dev/null &
@@ -172,8 +174,9 @@ before_getting_started() {
   ip -n alertmanagers link set lo up
   ip -n alertmanagers route add default dev remote
   save paging.yml '
-route: {receiver: nobody, group_by: [alertname], group_wait: 0s, group_interval: 1s, routes: [{matchers: [severity=critical], receiver: on-call}]}
-receivers: [{name: nobody}, {name: on-call, pagerduty_configs: [{routing_key: key, url: "http://hooks.example.org/revoked"}]}]
+route: {receiver: chat, group_by: [alertname], group_wait: 0s, group_interval: 1s, routes: [{matchers: [severity=critical], receiver: on-call}]}
+receivers: [{name: chat, slack_configs: [{api_url: "http://hooks.example.org/chat"}]},
+  {name: on-call, pagerduty_configs: [{routing_key: key, url: "http://hooks.example.org/revoked"}]}]
 '
   for index in 0 1; do
     ip -n alertmanagers address add 10.0.1.1$index/24 dev remote
@@ -184,7 +187,10 @@ receivers: [{name: nobody}, {name: on-call, pagerduty_configs: [{routing_key: ke
   done
   save /etc/prometheus/rules.yml 'groups: [{name: all, rules: [{alert: LowDisk, expr: vector(1), labels: {severity: warning}},
     {alert: DiskFull, expr: vector(0) > 1, labels: {severity: critical}}]}]'
-  save /etc/prometheus/prometheus.yml ''
+  save /etc/prometheus/prometheus.yml '
+rule_files: [rules.yml]
+alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "alertmanager-1:9093"]}]}]}
+'
   "$PROMETHEUS" --config.file=/etc/prometheus/prometheus.yml --storage.tsdb.path="$work/tsdb" --rules.alert.resend-delay=5s \
     2>"$work/prometheus.log" &
   prometheus_pid=$!

@@ -10,7 +10,7 @@ use crate::harness::{
     Alertmanager, Prometheus, Release, Reply, Sink, Tocsin, ago, eventually_within,
 };
 
-const MANUAL: &str = include_str!("../../../docs/fallback.md");
+const MANUAL: &str = include_str!("../../../docs/reference/fallback-on.md");
 const RULES: &str = include_str!("../../../examples/fallback.rules.yml");
 
 /// The manual's code block that contains `text`, without its language.
