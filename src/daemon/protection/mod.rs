@@ -6,3 +6,4 @@
 pub(super) mod alertmanagers;
 pub(super) mod check;
 pub(super) mod prometheus;
+mod timers;

@@ -12,12 +12,12 @@ use url::Url;
 
 use super::verdict::{Finding, ago};
 use crate::config::{SecretUrl, text_file};
+use crate::daemon::protection::timers::scaled;
 use crate::daemon::{Options, clock};
 use crate::model::Timestamp;
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
 
-/// The period in polls of Prometheus: 1m by default.
-const PERIOD: u32 = 4;
+const PERIOD: Duration = Duration::from_mins(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone)]
@@ -50,7 +50,7 @@ impl Heartbeat {
         Ok(Some(Self {
             target,
             client: HttpClient::plain(ClientOptions::default())?,
-            period: options.prometheus_interval * PERIOD,
+            period: scaled(PERIOD, options.prometheus_interval),
             next_at: None,
             running: JoinSet::new(),
             last: None,

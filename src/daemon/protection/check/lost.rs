@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::verdict::Verdict;
 use crate::daemon::protection::prometheus::{Raised, own_labels};
+use crate::daemon::protection::timers::scaled;
 use crate::daemon::{Handle, Options};
 use crate::model::LabelSet;
 
 const ALERT_NAME: &str = "ProtectionLost";
-// Periods in polls of Prometheus. At the default interval they are 15m and 1m.
-const DELAY: u32 = 60;
-const RESEND_PERIOD: u32 = 4;
+const DELAY: Duration = Duration::from_mins(15);
+const RESEND_PERIOD: Duration = Duration::from_mins(1);
 
 /// This is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ impl Loss {
             }
             return;
         }
-        let delay = options.prometheus_interval * DELAY;
+        let delay = scaled(DELAY, options.prometheus_interval);
         self.lost_for = (self.lost_for + elapsed).min(delay);
         if self.raised.is_some() {
             self.resend_in = self.resend_in.saturating_sub(elapsed);
@@ -53,7 +53,7 @@ impl Loss {
         } else if self.lost_for < delay || !may_raise(daemon) {
             return;
         }
-        self.resend_in = options.prometheus_interval * RESEND_PERIOD;
+        self.resend_in = scaled(RESEND_PERIOD, options.prometheus_interval);
         let raised = self
             .raised
             .get_or_insert_with(|| Raised::new(&own_labels(daemon, ALERT_NAME, "warning")));

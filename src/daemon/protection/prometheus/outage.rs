@@ -10,13 +10,13 @@ use super::fault::Fault;
 use super::observation::Observation;
 use super::own_alert::{Raised, silent_labels};
 use super::timeouts::TimedOut;
+use crate::daemon::protection::timers::scaled;
 use crate::daemon::{Handle, clock};
 use crate::engine::SilentRuleEngine;
 use crate::model::Timestamp;
 
-// Periods in polls. At the default interval they are 12m and 1m.
-const SILENCE_DELAY: u32 = 48;
-const RESEND_PERIOD: u32 = 4;
+const SILENCE_DELAY: Duration = Duration::from_mins(12);
+const RESEND_PERIOD: Duration = Duration::from_mins(1);
 
 pub(super) struct Outage {
     interval: Duration,
@@ -69,12 +69,12 @@ impl Outage {
         };
         let now = Instant::now();
         let elapsed = now - self.fault_at.replace(now).unwrap_or(now);
-        let limit = self.interval * SILENCE_DELAY;
+        let limit = scaled(SILENCE_DELAY, self.interval);
         // A suspended process was not running.
         let silent_for = observed.state.silent_for + elapsed.min(self.interval * 2);
         observed.state.silent_for = silent_for.min(limit);
         if silent_for >= limit && now >= self.resend_at {
-            self.resend_at = now + self.interval * RESEND_PERIOD;
+            self.resend_at = now + scaled(RESEND_PERIOD, self.interval);
             let fault = self.fault_to_name(fault);
             self.raise(daemon, observed, &fault).await;
         }
@@ -99,7 +99,7 @@ impl Outage {
     }
 
     async fn raise(&self, daemon: &Handle, observed: &mut Observation, fault: &Fault) {
-        let limit = self.interval * SILENCE_DELAY;
+        let limit = scaled(SILENCE_DELAY, self.interval);
         let annotations = fault.annotations(&observed.url, limit);
         if observed.silent.is_none() {
             let last_push_at = observed.last_push_at.unwrap_or_else(|| clock::now() - limit);
