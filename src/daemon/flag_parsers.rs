@@ -103,7 +103,15 @@ fn selector_advice(text: &str) -> String {
     }
 }
 
-/// An empty value only removes the default.
+pub(super) fn parse_alert_name(text: &str) -> Result<String, String> {
+    let name = text.trim();
+    if name.is_empty() || name.contains(['=', '{', '"', '\'', '“', '‘']) {
+        return Err("write only the alert's name, without quotes or matchers".to_owned());
+    }
+    Ok(name.to_owned())
+}
+
+/// An empty value exempts no further alert.
 pub(super) fn parse_exception(text: &str) -> Result<Matchers, String> {
     if text.is_empty() { Ok(Matchers::default()) } else { parse_one_selector(text) }
 }

@@ -12,8 +12,8 @@ use url::Url;
 use super::clock;
 use super::features::Features;
 use super::flag_parsers::{
-    HeartbeatUrl, PrometheusUrl, negative_is_zero, parse_exception, parse_grace, parse_mode,
-    parse_one_selector, parse_poll_interval, parse_trigger,
+    HeartbeatUrl, PrometheusUrl, negative_is_zero, parse_alert_name, parse_exception, parse_grace,
+    parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
 };
 use super::host::{memory, open_files};
 use super::storage::fallback_name;
@@ -22,7 +22,7 @@ use crate::config::{PagerList, SecretUrl};
 use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::model::{
-    MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
+    MatchType, Matcher, MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
     parse_positive_duration as parse_positive, parse_size,
 };
 use crate::net::{ListenAddress, UserSource};
@@ -269,18 +269,25 @@ pub struct Options {
         value_parser = parse_positive)]
     pub alerts_gc_interval: Option<Duration>,
 
-    /// Keep a firing alert firing for this long after its endsAt, in tocsin and in the
-    /// Alertmanagers, so that a restart of Prometheus does not resolve it. 15m suits Prometheus's
-    /// defaults. An explicit resolve applies at once.
+    /// Keep a firing alert firing for this long after its endsAt, so that a restart of Prometheus
+    /// does not resolve it. 15m suits Prometheus's defaults. An explicit resolve applies at once.
+    /// In a sidecar, this also changes what the Alertmanagers send.
     #[arg(long = "alerts.timeout-grace", help_heading = ALERTS, value_name = "DURATION",
         default_value = "0s", value_parser = parse_grace)]
     pub timeout_grace: Duration,
 
-    /// Alerts that --alerts.timeout-grace does not extend, such as a dead man's switch: AlertName
-    /// or 'Name{label="value"}'. Repeatable. It replaces the default.
+    /// Alerts that --alerts.timeout-grace does not extend, besides the dead man's switches:
+    /// AlertName or 'Name{label="value"}'. Repeatable.
     #[arg(long = "alerts.timeout-grace-except", help_heading = ALERTS, value_name = "SELECTOR",
         default_value = "Watchdog", value_parser = parse_exception)]
     pub timeout_grace_except: Vec<Matchers>,
+
+    /// Names of alerts that always fire to feed a dead man's switch, besides Watchdog and
+    /// DeadMansSwitch. They never page with --delivery.pagers, and get no --alerts.timeout-grace.
+    /// Repeatable, or separated by commas.
+    #[arg(long = "alerts.dead-mans-switch", help_heading = ALERTS, value_name = "NAME",
+        value_delimiter = ',', value_parser = parse_alert_name)]
+    pub dead_mans_switches: Vec<String>,
 
     /// Queue capacity per Alertmanager, in alerts. Alerts that overflow stay in the store and are
     /// sent later.
@@ -491,6 +498,7 @@ impl Options {
             pagers,
             must_page: self.must_page.clone(),
             fallback_on: self.fallback_on.clone(),
+            dead_mans_switches: self.dead_mans_switches.clone(),
         }
     }
 
@@ -516,6 +524,11 @@ impl Options {
     /// The limits of the alert store.
     pub fn store(&self) -> StoreLimits {
         let except = self.timeout_grace_except.iter().filter(|matchers| !matchers.is_empty());
+        let flags = self.paging_flags();
+        let switches = flags
+            .switch_names()
+            .filter_map(|name| Matcher::new(MatchType::Equal, "alertname", name).ok())
+            .map(|matcher| Matchers::from(vec![matcher]));
         StoreLimits {
             max_alerts: self.alerts_max,
             max_bytes: self.alerts_max_bytes.unwrap_or_else(|| memory::available() / 2),
@@ -525,7 +538,7 @@ impl Options {
                 .alerts_gc_interval
                 .unwrap_or_else(|| StoreLimits::default().resolved_retention),
             timeout_grace: self.timeout_grace,
-            timeout_grace_except: except.cloned().collect(),
+            timeout_grace_except: except.cloned().chain(switches).collect(),
         }
     }
 
@@ -547,6 +560,7 @@ impl Options {
             confirms: false,
             pagers: None,
             must_page: Vec::new(),
+            dead_mans_switches: Vec::new(),
             shadow: self.local == DeliveryMode::Shadow,
             max_requests: open_files::max_requests(),
         }
@@ -566,6 +580,7 @@ impl Options {
         if let Some(pagers) = &self.pagers {
             options.pagers = Some(pagers.regex.source().to_owned());
             options.must_page = self.must_page.iter().map(definitions).collect();
+            options.dead_mans_switches.clone_from(&self.dead_mans_switches);
         }
         options
     }

@@ -56,7 +56,7 @@ pub use protection::failing::counters::{Counters, Series};
 pub use protection::fallback::policy::probe_interval;
 pub use protection::fallback::spared::Spared;
 pub use protection::pagers::flags::{Pagers, PagingFlags};
-pub use protection::pagers::paging::{NoPage, Pages, Paging};
+pub use protection::pagers::paging::{NoPage, PROTECTION_LOST, Pages, Paging};
 pub use report::{
     GroupOrigin, MutedAlert, MutedBy, NotifyRequest, PeerNotification, Report, ReportLevel,
     RequestStatus,
@@ -68,7 +68,7 @@ pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;
 pub use store::disagreements::Disagreement;
 pub use store::limits::StoreLimits;
-pub use store::rule_engines::SilentRuleEngine;
+pub use store::rule_engines::{RULE_ENGINE_SILENT, SilentRuleEngine};
 pub use view::delivery::{AlertView, DeliveryView, GroupView};
 pub use view::escalation::NextEscalation;
 pub use view::live::{ForwardStatus, MuteReason, StatusView, muted_in_all};

@@ -174,6 +174,9 @@ pub struct Options {
     /// `--delivery.must-page`; set together with `pagers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub must_page: Vec<Vec<MatcherDefinition>>,
+    /// `--alerts.dead-mans-switch`; set together with `pagers`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dead_mans_switches: Vec<String>,
     /// `--delivery.local=shadow`: decide everything, but send nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
@@ -200,6 +203,7 @@ impl Default for Options {
             confirms: false,
             pagers: None,
             must_page: Vec::new(),
+            dead_mans_switches: Vec::new(),
             shadow: false,
             peer_timeout: Duration::from_secs(15),
             max_requests: usize::MAX,

@@ -21,7 +21,8 @@ use std::time::Duration;
 use super::alerts::Alerts;
 use crate::model::{Alert, Change, LabelSet, Timestamp};
 
-pub(super) const ALERT_NAME: &str = "RuleEngineSilent";
+/// The name of tocsin's alert about a dead rule engine.
+pub const RULE_ENGINE_SILENT: &str = "RuleEngineSilent";
 /// A push can name any number of rule engines, so the number watched is limited.
 pub(in crate::engine) const MAX_RULE_ENGINES: usize = 100;
 /// The characters that end the host of a URL.
@@ -250,7 +251,7 @@ pub(crate) fn resolved_silent_alert(rule_engine: &str, now: Timestamp) -> Alert 
 
 fn labels_of(rule_engine: &str) -> LabelSet {
     LabelSet::from_iter([
-        ("alertname", ALERT_NAME),
+        ("alertname", RULE_ENGINE_SILENT),
         ("rule_engine", rule_engine),
         ("severity", "critical"),
     ])

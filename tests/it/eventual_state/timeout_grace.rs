@@ -37,18 +37,20 @@ async fn sidecar(alertmanager: &Sink, flags: &[&str]) -> Tocsin {
 
 #[tokio::test]
 async fn every_alert_but_the_exceptions_is_extended() {
-    let cases: [(&[&str], &[&str]); 3] = [
+    let cases: [(&[&str], &[&str]); 4] = [
         (&[], &["Down", "Slow", "Source"]),
-        (&["--alerts.timeout-grace-except=Slow"], &["Down", "Source", "Watchdog"]),
-        (&["--alerts.timeout-grace-except="], &["Down", "Slow", "Source", "Watchdog"]),
+        (&["--alerts.timeout-grace-except=Slow"], &["Down", "Source"]),
+        (&["--alerts.timeout-grace-except="], &["Down", "Slow", "Source"]),
+        (&["--alerts.dead-mans-switch=Down,Slow"], &["Source"]),
     ];
     for (flags, extended) in cases {
         let alertmanager = Sink::start().await;
         let tocsin = sidecar(&alertmanager, flags).await;
         let end = from_now(240.0);
-        let alerts = ["Down", "Slow", "Source", "Watchdog"].map(|name| alert(name, &end));
+        let alerts =
+            ["Down", "Slow", "Source", "Watchdog", "DeadMansSwitch"].map(|name| alert(name, &end));
         assert_eq!(tocsin.push(&json!(alerts)).await, Ok(200));
-        for forwarded in alertmanager.wait_for(4).await {
+        for forwarded in alertmanager.wait_for(5).await {
             let added = ends_at(&forwarded).duration_since(ends_at(&alerts[0])).as_secs();
             let expected = if extended.contains(&name(&forwarded)) { 900 } else { 0 };
             assert_eq!(added, expected, "{flags:?}: {forwarded}");

@@ -131,7 +131,7 @@ impl Audit {
         self.users.routed += usize::from(must_page && spread.may_reach_pager);
         for (best, selector) in self.users.selected.iter_mut().zip(&judge.paging.flags().must_page)
         {
-            *best = selects(selector, labels).max(*best);
+            *best = selects(judge.paging, selector, labels).max(*best);
         }
     }
 
@@ -155,8 +155,8 @@ impl Audit {
     }
 }
 
-fn selects(selector: &Matchers, labels: &RuleLabels) -> Selected {
-    let is_exempt = Paging::is_exempt(&labels.known);
+fn selects(paging: &Paging, selector: &Matchers, labels: &RuleLabels) -> Selected {
+    let is_exempt = paging.is_exempt(&labels.known);
     if is_exempt || Class::of(&labels.known).matches(selector) == Some(false) {
         Selected::Never
     } else if selector.matches(&labels.known) {

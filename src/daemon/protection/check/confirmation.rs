@@ -158,7 +158,7 @@ fn unread_logs(up: &[String], summary: &Summary) -> Vec<Gap> {
 fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
     let is_promised = |labels: &LabelSet| {
         (paging.flags().pagers.flag().is_some() || paging.must_page(labels))
-            && !Paging::is_exempt(labels)
+            && !paging.is_exempt(labels)
     };
     let mut gaps = Vec::new();
     for reason in &summary.other_reasons {

@@ -8,8 +8,7 @@ use super::facts::{Facts, Rules};
 use super::fate::{Fate, Judge, is_timed};
 use super::routes::{Class, cases, describe};
 use super::verdict::{Finding, list};
-use crate::daemon::protection::prometheus::SILENT_ALERT;
-use crate::engine::{Pagers, Paging, Plan};
+use crate::engine::{Pagers, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers, format_label_set};
 
 /// How many failing rules get a finding of their own.
@@ -81,7 +80,9 @@ impl RuleCoverage {
                 format!(
                     "the fallback does not route {alert}, so a dead Prometheus may page no one"
                 ),
-                &format!("Add a route for alertname=\"{SILENT_ALERT}\" to the fallback's pager."),
+                &format!(
+                    "Add a route for alertname=\"{RULE_ENGINE_SILENT}\" to the fallback's pager."
+                ),
             ));
         }
         if let Some(summary) = &facts.confirmation

@@ -6,8 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::routes::Class;
-use crate::daemon::protection::prometheus::SILENT_ALERT;
-use crate::engine::{Pages, Paging, Plan};
+use crate::engine::{Pages, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,7 +50,7 @@ impl Judge<'_> {
             return Fate::Timed;
         }
         let may_opt_out =
-            !self.paging.must_page(labels) && labels.get("alertname") != Some(SILENT_ALERT);
+            !self.paging.must_page(labels) && labels.get("alertname") != Some(RULE_ENGINE_SILENT);
         if may_opt_out && routes.iter().all(|route| self.fallback.discards(*route)) {
             Fate::Quiet
         } else {
@@ -103,7 +102,7 @@ impl<'a> RuleJudge<'a> {
     }
 
     pub(super) fn spread(&self, known: &LabelSet) -> Spread {
-        if Paging::is_exempt(known) {
+        if self.judge.paging.is_exempt(known) {
             return Spread::default();
         }
         if self.entry_inputs.iter().any(|name| known.get(name).is_none()) {

@@ -8,9 +8,9 @@ use super::verdict::Verdict;
 use crate::daemon::protection::prometheus::{Raised, own_labels};
 use crate::daemon::protection::timers::scaled;
 use crate::daemon::{Handle, Options};
+use crate::engine::PROTECTION_LOST;
 use crate::model::LabelSet;
 
-const ALERT_NAME: &str = "ProtectionLost";
 const DELAY: Duration = Duration::from_mins(15);
 const RESEND_PERIOD: Duration = Duration::from_mins(1);
 
@@ -56,7 +56,7 @@ impl Loss {
         self.resend_in = scaled(RESEND_PERIOD, options.prometheus_interval);
         let raised = self
             .raised
-            .get_or_insert_with(|| Raised::new(&own_labels(daemon, ALERT_NAME, "warning")));
+            .get_or_insert_with(|| Raised::new(&own_labels(daemon, PROTECTION_LOST, "warning")));
         let description =
             "If a pager fails now, tocsin may not page in its place. Run `tocsin check`.";
         let annotations =

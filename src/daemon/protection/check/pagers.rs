@@ -137,7 +137,7 @@ fn scan<'a>(
                 ConfirmationState::Overdue { .. } => overdue.extend(pager),
                 ConfirmationState::Muted(
                     UpstreamMute::Silence(_) | UpstreamMute::Inhibition(_),
-                ) if !Paging::is_exempt(labels) => {
+                ) if !paging.is_exempt(labels) => {
                     muted.extend(labels.get("alertname"));
                 }
                 _ => {}

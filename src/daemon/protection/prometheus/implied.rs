@@ -3,9 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::own_alert::SILENT_ALERT;
 use crate::config::{Config, ConfigError, FileKind, PrometheusConfig};
-use crate::engine::EntryDefinition;
+use crate::engine::{EntryDefinition, RULE_ENGINE_SILENT};
 use crate::model::{NameValidation, Regex, RelabelAction, RelabelConfig};
 
 /// What stands in for a missing `prometheus.yml`: one entry, whose targets the polling task
@@ -27,7 +26,7 @@ pub(crate) fn is_implied(config: &Config) -> bool {
 pub(crate) fn unproven_entry(set: [u8; 16]) -> EntryDefinition {
     let keep = RelabelConfig {
         source_labels: Some(vec!["alertname".into()]),
-        regex: Regex::relabel(&format!("{SILENT_ALERT}|ExpectedAlertMissing")).ok(),
+        regex: Regex::relabel(&format!("{RULE_ENGINE_SILENT}|ExpectedAlertMissing")).ok(),
         action: Some(RelabelAction::Keep),
         ..RelabelConfig::default()
     };

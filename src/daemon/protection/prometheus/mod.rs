@@ -27,7 +27,7 @@ mod timeouts;
 pub(crate) use self::client::{ReadError, ReadErrorKind};
 pub(crate) use self::implied::{implied_config, is_implied, unproven_entry};
 pub(crate) use self::observation::{List, Observation};
-pub(crate) use self::own_alert::{Raised, SILENT_ALERT, silent_labels};
+pub(crate) use self::own_alert::{Raised, silent_labels};
 pub(crate) use self::proof::needs_credentials;
 pub(crate) use self::pushes::Pushes;
 pub(crate) use self::queries::{PolledRules, own_labels};

@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::{IntakeRules, clock};
+use crate::engine::RULE_ENGINE_SILENT;
 use crate::history::PushOrigin;
 use crate::model::{Alert, LabelSet, Timestamp};
 use crate::net::host_name;
 
-pub(crate) const SILENT_ALERT: &str = "RuleEngineSilent";
 /// Long, so that the alert does not look resolved while tocsin is down.
 const VALIDITY: Duration = Duration::from_hours(24);
 
@@ -21,7 +21,7 @@ pub(super) static HOST: LazyLock<String> = LazyLock::new(|| host_name().unwrap_o
 
 /// The labels of `RuleEngineSilent` for the polled Prometheus.
 pub(crate) fn silent_labels(rule_engine: &str, rules: &IntakeRules) -> LabelSet {
-    labels(SILENT_ALERT, "critical", rule_engine, rules)
+    labels(RULE_ENGINE_SILENT, "critical", rule_engine, rules)
 }
 
 /// Labels an alert as Prometheus would, and keeps the labels from before a rule that would drop it.

@@ -176,7 +176,7 @@ impl Entry {
         }
         if round.sources.iter().any(|(_, source)| source.has_log()) {
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();
-            self.notifications = self.logs.apply(firings, &self.plans, &round);
+            self.notifications = self.logs.apply(firings, &self.plans, pagers.paging, &round);
         }
         if self.failure().is_none() {
             self.health.update(&routed(&self.plans, &self.logs, pagers, clock), &round.reads());

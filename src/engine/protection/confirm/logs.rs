@@ -75,6 +75,7 @@ impl Logs {
         &mut self,
         mut firings: Vec<&mut ForwardedFiring>,
         plans: &[Arc<Plan>],
+        paging: &Paging,
         round: &Round<'_>,
     ) -> Vec<UpstreamNotification> {
         firings.sort_by_key(|firing| firing.hash);
@@ -85,6 +86,9 @@ impl Logs {
             // Later entries of a key come last.
             self.newest.insert(key.clone(), seen.get(key).map_or(*at, |seen| *seen.max(at)));
         }
+        // Before a switch's first push, only its group key identifies it.
+        let switches = paging.flags().switch_names().map(|name| format!("alertname={name:?}"));
+        let switches: Vec<String> = switches.collect();
         self.last_pages.clear();
         self.deliveries.clear();
         self.activity = LogActivity::default();
@@ -97,7 +101,8 @@ impl Logs {
                 let last = self.deliveries.entry(key.integration.clone()).or_default();
                 *last = (*last).max(*at);
             }
-            if entry.firing.iter().any(|hash| !index.is_exempt(*hash)) {
+            let is_switch = switches.iter().any(|label| key.group_key.contains(label.as_str()));
+            if !is_switch && entry.firing.iter().any(|hash| !index.is_exempt(*hash, paging)) {
                 let last = self.last_pages.entry(key.integration.clone()).or_default();
                 *last = (*last).max(*at);
             }
@@ -135,10 +140,10 @@ impl Index<'_> {
         !self.positions(hash).is_empty()
     }
 
-    fn is_exempt(&self, hash: u64) -> bool {
+    fn is_exempt(&self, hash: u64, paging: &Paging) -> bool {
         self.firings[self.positions(hash)]
             .iter()
-            .any(|it| Paging::is_exempt(&it.forwarded.alert.labels))
+            .any(|it| paging.is_exempt(&it.forwarded.alert.labels))
     }
 
     /// Passes an entry to the alerts that it lists. Returns what the history lacks of it.

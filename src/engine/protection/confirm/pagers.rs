@@ -41,7 +41,7 @@ impl PagerRouting<'_> {
 
     /// Returns true if the fallback takes over when this integration does not deliver the alert.
     pub(super) fn is_pager(&self, integration: &IntegrationId, stored: &LabelSet) -> bool {
-        let is_exempt = self.paging.flags().pagers.are_followed() && Paging::is_exempt(stored);
+        let is_exempt = self.paging.flags().pagers.are_followed() && self.paging.is_exempt(stored);
         !is_exempt && self.paging.is_pager(integration)
     }
 

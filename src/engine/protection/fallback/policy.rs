@@ -69,6 +69,7 @@ fn paging_flags(options: &Options) -> Result<Option<PagingFlags>, PlanError> {
         pagers: Pagers::Followed(Regex::matcher(pagers).map_err(PlanError::Pagers)?),
         must_page: selectors(&options.must_page)?,
         fallback_on: selectors(&options.fallback_on)?,
+        dead_mans_switches: options.dead_mans_switches.clone(),
     }))
 }
 

@@ -114,7 +114,7 @@ impl Stranding<'_> {
         let Some(followed) = &self.followed else { return true };
         let labels = &stored.alert.labels;
         followed.paging.of(labels).may_page()
-            || (self.is_routed_otherwise(stored) && !Paging::is_exempt(labels))
+            || (self.is_routed_otherwise(stored) && !followed.paging.is_exempt(labels))
     }
 
     fn has_ended(&self, stored: &StoredAlert) -> bool {

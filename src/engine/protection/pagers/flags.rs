@@ -52,4 +52,14 @@ pub struct PagingFlags {
     pub must_page: Vec<Matchers>,
     /// `--delivery.fallback-on`
     pub fallback_on: Vec<Matchers>,
+    /// `--alerts.dead-mans-switch`
+    pub dead_mans_switches: Vec<String>,
+}
+
+impl PagingFlags {
+    /// The names of the alerts that always fire, to feed a dead man's switch.
+    pub fn switch_names(&self) -> impl Iterator<Item = &str> {
+        let added = self.dead_mans_switches.iter().map(String::as_str);
+        ["Watchdog", "DeadMansSwitch"].into_iter().chain(added)
+    }
 }

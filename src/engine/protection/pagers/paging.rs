@@ -7,12 +7,11 @@ use super::copies::{ConfigCopy, Copies};
 use super::flags::PagingFlags;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
+use crate::engine::store::rule_engines::RULE_ENGINE_SILENT;
 use crate::model::{IntegrationId, LabelSet, MatchType, Matcher, Matchers};
 
-/// A dead man's switch that reached the backup would hide the outage. `ProtectionLost` is a warning.
-const NEVER_PAGING: [&str; 3] = ["Watchdog", "DeadMansSwitch", "ProtectionLost"];
-/// tocsin's alert about a dead Prometheus, for which few configurations have a route.
-const RULE_ENGINE_SILENT: &str = "RuleEngineSilent";
+/// tocsin's warning about a failing check.
+pub const PROTECTION_LOST: &str = "ProtectionLost";
 
 /// Whether an alert pages, and why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -170,15 +169,17 @@ impl Paging {
         plan.integrations_of(route).any(|id| self.is_pager(id))
     }
 
-    /// Returns true if the alert never pages, whatever its routes.
+    /// Returns true if the alert never pages, whatever its routes. A dead man's switch that reached
+    /// the backup would hide the outage.
     #[must_use]
-    pub fn is_exempt(labels: &LabelSet) -> bool {
-        labels.get("alertname").is_some_and(|name| NEVER_PAGING.contains(&name))
+    pub fn is_exempt(&self, labels: &LabelSet) -> bool {
+        let Some(name) = labels.get("alertname") else { return false };
+        name == PROTECTION_LOST || self.flags.switch_names().any(|switch| switch == name)
     }
 
     #[must_use]
     pub fn of(&self, labels: &LabelSet) -> Pages {
-        if Self::is_exempt(labels) {
+        if self.is_exempt(labels) {
             return Pages::No(NoPage::Exempt);
         }
         let receiving = self.receiving(labels);
@@ -273,6 +274,7 @@ impl Paging {
         if is_followed && self.flags.fallback_on.iter().any(|trigger| trigger.matches(labels)) {
             return true;
         }
+        // Few configurations have a route for this alert.
         if labels.get("alertname") == Some(RULE_ENGINE_SILENT)
             && (is_followed || !self.flags.must_page.is_empty())
             && !routes(plans, received).any(|(plan, route)| discards_by_name(plan, route))

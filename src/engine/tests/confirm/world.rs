@@ -115,7 +115,12 @@ impl World {
         };
         let compile = |it: &MatcherDefinition| Matchers::from(vec![it.compile().unwrap()]);
         let fallback_on = self.fallback_on.iter().map(compile).collect();
-        let flags = PagingFlags { pagers, must_page: self.must_page.clone(), fallback_on };
+        let flags = PagingFlags {
+            pagers,
+            must_page: self.must_page.clone(),
+            fallback_on,
+            ..PagingFlags::default()
+        };
         self.confirmer = confirmer(flags, self.sidecar.now);
         self.sidecar.engine.limits.timeout_grace = secs(self.grace);
         let definition = self.definition();

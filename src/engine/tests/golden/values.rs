@@ -234,6 +234,7 @@ pub(super) fn plan() -> Plan {
             confirms: false,
             pagers: None,
             must_page: Vec::new(),
+            dead_mans_switches: Vec::new(),
             shadow: true,
             peer_timeout: secs(15),
             max_requests: 512,
