@@ -1,9 +1,11 @@
 //! Parses the values of the server's flags that need more than `FromStr`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::TypedValueParser;
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::error::ErrorKind;
+use http::Method;
 use url::Url;
 
 use crate::config::SecretUrl;
@@ -62,6 +64,36 @@ impl TypedValueParser for HeartbeatUrl {
         let message = "--heartbeat.url must be an HTTP or HTTPS URL, without quotes around it\n";
         SecretUrl::new(&value.to_string_lossy())
             .map_err(|_invalid| clap::Error::raw(ErrorKind::ValueValidation, message))
+    }
+}
+
+/// Parses `--heartbeat.url-file`. Errors name the path, so it must not be the secret itself.
+#[derive(Clone)]
+pub(super) struct HeartbeatUrlFile;
+
+impl TypedValueParser for HeartbeatUrlFile {
+    type Value = PathBuf;
+
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        flag: Option<&clap::Arg>,
+        value: &std::ffi::OsStr,
+    ) -> Result<PathBuf, clap::Error> {
+        if value.to_string_lossy().contains("://") {
+            let message = "--heartbeat.url-file must be a path, not a URL. Put the URL in a file, \
+                           or use --heartbeat.url\n";
+            return Err(clap::Error::raw(ErrorKind::ValueValidation, message));
+        }
+        PathBufValueParser::new().parse_ref(command, flag, value)
+    }
+}
+
+pub(super) fn parse_method(text: &str) -> Result<Method, String> {
+    match text.to_ascii_uppercase().as_str() {
+        "GET" => Ok(Method::GET),
+        "POST" => Ok(Method::POST),
+        _ => Err("expected GET or POST".to_owned()),
     }
 }
 

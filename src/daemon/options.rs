@@ -7,13 +7,15 @@ use std::time::Duration;
 
 use clap::builder::{ArgPredicate, OsStringValueParser, TypedValueParser};
 use clap::{Args, FromArgMatches as _};
+use http::Method;
 use url::Url;
 
 use super::clock;
 use super::features::Features;
 use super::flag_parsers::{
-    HeartbeatUrl, PrometheusUrl, negative_is_zero, parse_alert_name, parse_exception, parse_grace,
-    parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
+    HeartbeatUrl, HeartbeatUrlFile, PrometheusUrl, negative_is_zero, parse_alert_name,
+    parse_exception, parse_grace, parse_method, parse_mode, parse_one_selector,
+    parse_poll_interval, parse_trigger,
 };
 use super::host::{memory, open_files};
 use super::storage::fallback_name;
@@ -390,8 +392,18 @@ pub struct Options {
     /// File that contains --heartbeat.url, which keeps it out of the process list. It is read for
     /// each request.
     #[arg(long = "heartbeat.url-file", help_heading = HEARTBEAT, value_name = "FILE",
-        conflicts_with = "heartbeat_url")]
+        conflicts_with = "heartbeat_url", value_parser = HeartbeatUrlFile)]
     pub heartbeat_url_file: Option<PathBuf>,
+
+    /// HTTP method of the heartbeat: GET or POST.
+    #[arg(long = "heartbeat.method", help_heading = HEARTBEAT, value_name = "METHOD",
+        default_value = "GET", value_parser = parse_method)]
+    pub heartbeat_method: Method,
+
+    /// File with the credentials for the heartbeat, in http_config format. The proxy and the CA
+    /// default to those in the receivers' global.http_config.
+    #[arg(long = "heartbeat.http.config.file", help_heading = HEARTBEAT, value_name = "FILE")]
+    pub heartbeat_http_config: Option<PathBuf>,
 
     /// Maximum number of silences, including expired ones. 0 means unlimited.
     #[arg(long = "silences.max-silences", help_heading = NOTIFICATIONS, value_name = "N",

@@ -5,10 +5,13 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use super::{paging, wait_for_check};
-use crate::harness::{MockServer, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing};
+use crate::harness::{
+    Authority, LOOPBACK, MockServer, Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, ok,
+};
 
 /// With this, the heartbeat is due at every verdict.
 const FAST: &str = "--prometheus.poll-interval=100ms";
+const SENT: &[&str] = &["✓ Heartbeat      last sent"];
 
 /// An external dead man's switch.
 pub(crate) struct Switch {
@@ -60,7 +63,7 @@ async fn the_heartbeat_follows_the_verdict() {
     wait_for_check(&tocsin, 1, &["✓ Heartbeat      starts once tocsin is protected"]).await;
     assert_eq!(switch.beats(), 0);
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    wait_for_check(&tocsin, 0, &["✓ Heartbeat      last sent"]).await;
+    wait_for_check(&tocsin, 0, SENT).await;
     switch.wait_for_beat().await;
 
     sink.set_reply_at("/pager", Reply::Status(401));
@@ -84,7 +87,7 @@ async fn a_failed_heartbeat_is_a_warning_that_keeps_the_url_secret() {
     tocsin.set_file("url", &format!("{}\n", switch.url("hunter2")));
     shown += &wait_for_check(&tocsin, 0, &["! Heartbeat", "failed: 404 Not Found"]).await;
     switch.status.store(200, Ordering::Relaxed);
-    wait_for_check(&tocsin, 0, &["✓ Heartbeat      last sent"]).await;
+    wait_for_check(&tocsin, 0, SENT).await;
     assert_eq!(switch.server.requests()[0].uri.path(), "/ping/hunter2");
 
     let builder = TocsinBuilder::new(&paging(&sink, "/pager"));
@@ -94,4 +97,117 @@ async fn a_failed_heartbeat_is_a_warning_that_keeps_the_url_secret() {
     assert!(quoted.log().contains("without quotes"), "{}", quoted.log());
     shown += &(tocsin.log() + &quoted.log());
     assert!(!shown.contains("hunter2"), "{shown}");
+}
+
+#[tokio::test]
+async fn two_urls_or_a_url_in_place_of_the_file_are_errors_that_keep_it_secret() {
+    let (sink, switch) = (Sink::start().await, Switch::start().await);
+    let url = switch.url("hunter2");
+    let mut shown = String::new();
+    for separator in ["\n", " "] {
+        let tocsin = protected(beating(&sink, "", &format!("{url}{separator}{url}\n"))).await;
+        shown += &wait_for_check(&tocsin, 0, &["! Heartbeat", "only one URL"]).await;
+        shown += &tocsin.log();
+    }
+    assert_eq!(switch.beats(), 0);
+
+    let builder = TocsinBuilder::new(&paging(&sink, "/pager"));
+    let mut tocsin = builder.flag(format!("--heartbeat.url-file={url}")).build();
+    tocsin.spawn();
+    assert_eq!(tocsin.exit_code().await, Some(2));
+    shown += &tocsin.log();
+    assert!(shown.contains("a path, not a URL") && !shown.contains("hunter2"), "{shown}");
+}
+
+/// `http_config` holds the keys of `global.http_config`.
+fn beating(sink: &Sink, http_config: &str, url: &str) -> TocsinBuilder {
+    let config = format!("global: {{http_config: {{{http_config}}}}}\n{}", paging(sink, "/pager"));
+    TocsinBuilder::new(&config).file("url", url).flag(FAST).flag("--heartbeat.url-file=url")
+}
+
+async fn protected(builder: TocsinBuilder) -> Tocsin {
+    let tocsin = builder.start().await;
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    tocsin
+}
+
+#[tokio::test]
+async fn the_receivers_proxy_is_used_without_their_credentials_and_bypassed_if_it_fails() {
+    let (sink, switch, proxy) = (Sink::start().await, Switch::start().await, Switch::start().await);
+    let global = format!(
+        "proxy_url: 'http://{}', authorization: {{credentials: hunter2}}, \
+         http_headers: {{X-Key: {{secrets: [hunter2]}}}}",
+        proxy.server.address()
+    );
+    let tocsin = protected(beating(&sink, &global, &switch.url("a"))).await;
+    wait_for_check(&tocsin, 0, SENT).await;
+    assert_eq!(switch.beats(), 0);
+    assert_eq!(proxy.server.requests()[0].uri.to_string(), switch.url("a"));
+
+    proxy.status.store(403, Ordering::Relaxed);
+    switch.status.store(404, Ordering::Relaxed);
+    wait_for_check(&tocsin, 0, &["403 Forbidden; without the proxy: 404"]).await;
+    switch.status.store(200, Ordering::Relaxed);
+    wait_for_check(&tocsin, 0, SENT).await;
+    for request in [proxy.server.requests(), switch.server.requests()].concat() {
+        assert_eq!([request.header("authorization"), request.header("x-key")], ["", ""]);
+    }
+}
+
+#[tokio::test]
+async fn the_receivers_ca_is_trusted_beside_the_system_s_but_their_certificate_is_not_sent() {
+    let (sink, switch) = (Sink::start().await, Switch::start().await);
+    let (private, public) = (Authority::new("private"), Authority::new("public"));
+    let client = private.issue(LOOPBACK);
+    switch.server.set_tls(&private.issue(LOOPBACK), None);
+    let global = "tls_config: {ca_file: ca.pem, cert_file: cert.pem, key_file: key.pem}";
+    let builder = beating(&sink, global, &switch.url("a").replace("http:", "https:"))
+        .file("ca.pem", &private.pem)
+        .file("cert.pem", &client.cert)
+        .file("key.pem", &client.key)
+        .file("system.pem", &public.pem)
+        .environment("SSL_CERT_FILE", "system.pem");
+    let tocsin = protected(builder).await;
+    wait_for_check(&tocsin, 0, SENT).await;
+    switch.server.set_tls(&private.issue(LOOPBACK), Some(&private));
+    wait_for_check(&tocsin, 0, &["! Heartbeat"]).await;
+    switch.server.set_tls(&public.issue(LOOPBACK), None);
+    wait_for_check(&tocsin, 0, SENT).await;
+}
+
+#[tokio::test]
+async fn a_heartbeat_can_be_a_post_with_its_own_token() {
+    let (sink, switch) = (Sink::start().await, Switch::start().await);
+    let builder = beating(&sink, "authorization: {credentials: other}", &switch.url("a"))
+        .file("http.yml", "authorization: {credentials_file: token}")
+        .file("token", "own\n")
+        .flag("--heartbeat.method=POST")
+        .flag("--heartbeat.http.config.file=http.yml");
+    wait_for_check(&protected(builder).await, 0, SENT).await;
+    let request = &switch.server.requests()[0];
+    assert_eq!(request.method, "POST");
+    assert_eq!(request.header("authorization"), "Bearer own");
+    assert_eq!(request.header("content-length"), "0");
+}
+
+#[tokio::test]
+async fn a_200_that_records_no_ping_is_a_warning() {
+    let switch = MockServer::start(|request| match request.uri.path() {
+        "/unknown" => ok("OK (not found)"),
+        "/paused" => ok(r#"{"ok":false}"#),
+        "/private" => (302, vec![("location", "/login".to_owned())], String::new()),
+        "/login" => ok("<!DOCTYPE html><title>Sign in</title>"),
+        _ => (200, vec![("content-type", "text/html".to_owned())], "OK".to_owned()),
+    });
+    let (switch, sink) = (switch.await, Sink::start().await);
+    let tocsin = protected(beating(&sink, "", "")).await;
+    for (path, shown) in [
+        ("unknown", &["! Heartbeat", "did not record it: OK (not found)"][..]),
+        ("paused", &["! Heartbeat", "\"ok\" is false"]),
+        ("private", &["! Heartbeat", "login page"]),
+        ("known", SENT),
+    ] {
+        tocsin.set_file("url", &format!("http://{}/{path}", switch.address()));
+        wait_for_check(&tocsin, 0, shown).await;
+    }
 }

@@ -117,7 +117,9 @@ impl CheckTask {
             log_change(was_protected, &verdict);
             was_protected = verdict.protected;
             match &mut self.heartbeat {
-                Some(heartbeat) if verdict.keeps_heartbeat() => heartbeat.beat(),
+                Some(heartbeat) if verdict.keeps_heartbeat() => {
+                    heartbeat.beat(&daemon.prepared.borrow())
+                }
                 Some(heartbeat) => heartbeat.stop(),
                 None => {}
             }
