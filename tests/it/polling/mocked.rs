@@ -19,6 +19,8 @@ struct Facts {
     /// Further keys of its one entry.
     entry: &'static str,
     reloads: u32,
+    /// The health of each rule.
+    rules: Vec<&'static str>,
     denies_config: bool,
     denies_metrics: bool,
     /// How many bytes are added to its metrics.
@@ -50,7 +52,10 @@ impl Facts {
             }
             "/api/v1/status/flags" => json!({ "web.listen-address": ":9090" }),
             "/api/v1/status/runtimeinfo" => json!({ "hostname": self.host }),
-            _ => json!({ "groups": [] }),
+            _ => {
+                let rule = |health| json!({ "type": "alerting", "name": "A", "health": health, "lastError": "EOF" });
+                json!({ "groups": [{ "rules": Vec::from_iter(self.rules.iter().map(rule)) }] })
+            }
         };
         ok(json!({ "data": data }).to_string())
     }
@@ -198,6 +203,19 @@ async fn a_push_does_not_vouch_for_a_later_url() {
     wait_for_check(&tocsin, 1, &["✓ Prometheus     ready, and last pushed"]).await;
     mock.change(|facts| facts.listed = vec![format!("{}/wrong", tocsin.address())]);
     wait_for_check(&tocsin, 1, &["? Prometheus", "or at that path"]).await;
+}
+
+#[tokio::test]
+async fn a_rule_engine_is_silent_while_all_its_rules_fail() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    mock.change(|facts| facts.rules = vec!["err", "err"]);
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    let is_silent = async || tocsin.firing("alertname").await == ["RuleEngineSilent"];
+    eventually("the alert", || async { is_silent().await.then_some(()) }).await;
+    tocsin.wait_for_log(&["cannot evaluate its rules"]).await;
+    wait_for_check(&tocsin, 1, &["all its rules fail: EOF", "Check the database"]).await;
+    mock.change(|facts| facts.rules = vec!["err", "ok"]);
+    eventually("its resolve", || async { (!is_silent().await).then_some(()) }).await;
 }
 
 #[tokio::test]

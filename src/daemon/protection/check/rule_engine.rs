@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use super::verdict::{Finding, ago};
 use crate::daemon::Handle;
 use crate::daemon::protection::prometheus::{
-    List, Observation, OwnTarget, ReadError, ReadErrorKind,
+    List, Observation, OwnTarget, ReadError, ReadErrorKind, error_of_all,
 };
 use crate::model::Timestamp;
 
@@ -69,6 +69,10 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
     if let Some(error) = observed.read_error() {
         let message = format!("cannot read {}", error.message);
         return Finding::unknown(message, read_fix(observed, error));
+    }
+    if let Some(error) = error_of_all(observed.rules.as_deref().unwrap_or_default()) {
+        let fix = "Check the database that it queries, such as vmalert's -datasource.url.";
+        return Finding::failed(format!("all its rules fail: {error}"), fix);
     }
     let target = observed.own_target();
     if observed.lists_tocsin() == Some(false) {

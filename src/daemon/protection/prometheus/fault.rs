@@ -5,7 +5,11 @@ use std::time::Duration;
 
 use super::client::ReadErrorKind;
 use super::observation::{List, Observation};
+use super::rules::{Rule, RuleHealth};
 use crate::model::{LabelSet, format_duration};
+
+/// The last success of a rule with a longer interval may be from before an outage.
+const MAX_CURRENT_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Evidence that new problems would go unnoticed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +21,8 @@ pub(super) enum Fault {
     /// It has pushed before, and this rule is firing, but no push arrives.
     NoPush(String),
     StoresNoSamples,
+    /// All its rules fail. This is the error of one.
+    RulesFail(String),
 }
 
 impl Fault {
@@ -42,6 +48,9 @@ impl Fault {
             }
             return Some(Self::Down(error.message.clone()));
         }
+        if let Some(error) = error_of_all(observed.rules.as_deref().unwrap_or_default()) {
+            return Some(Self::RulesFail(error.to_owned()));
+        }
         if observed.has_pushed() && observed.lists_tocsin() != Some(false) {
             return Some(Self::NoPush(observed.expected_push.as_ref()?.rule.clone()));
         }
@@ -62,6 +71,10 @@ impl Fault {
                 "has stopped sending alerts",
                 format!("{rule} is firing, but no push reaches tocsin. Check Prometheus's log."),
             ),
+            Self::RulesFail(error) => (
+                "cannot evaluate its rules",
+                format!("Check the database that it queries ({error})."),
+            ),
             Self::StoresNoSamples => {
                 ("stores no samples", "Writes to its WAL fail. Check its disk.".to_owned())
             }
@@ -75,6 +88,20 @@ impl Fault {
             ),
         ])
     }
+}
+
+/// If all rules fail, returns the error of one. A minority may have no current result. A lone rule
+/// that fails is more likely to be wrong than the rule engine.
+pub(crate) fn error_of_all(rules: &[Rule]) -> Option<&str> {
+    let mut errors = Vec::new();
+    for rule in rules {
+        match &rule.health {
+            RuleHealth::Failing { error, .. } => errors.push(error.as_str()),
+            RuleHealth::Ok if rule.interval <= MAX_CURRENT_INTERVAL => return None,
+            RuleHealth::Ok | RuleHealth::Unknown => {}
+        }
+    }
+    if errors.len() > 1 && errors.len() * 2 > rules.len() { errors.pop() } else { None }
 }
 
 #[cfg(test)]
@@ -137,6 +164,32 @@ mod tests {
             it.url = "http://other".to_owned();
         };
         assert_eq!(faults(wrong_url), [None, None]);
+    }
+
+    /// Each character is a rule that is failing, healthy (`.`), or healthy and slow.
+    #[test]
+    fn failing_rules_are_a_fault_only_if_there_are_several_and_none_is_known_to_work() {
+        let rule = |kind: char| {
+            let mut rule = Rule::for_test("A", &[]);
+            match kind {
+                'f' => rule.health = RuleHealth::Failing { error: "e".into(), is_repeated: true },
+                's' => rule.interval = Duration::from_hours(1),
+                _ => {}
+            }
+            rule
+        };
+        let faults_of = |rules: &str| {
+            faults(|it| {
+                it.expected_push = None;
+                it.rules = Ok(rules.chars().map(rule).collect());
+            })
+        };
+        for rules in ["ff", "ffs"] {
+            assert_eq!(faults_of(rules), [Some(Fault::RulesFail("e".into())), None], "{rules}");
+        }
+        for rules in ["", "f", "fff.", "ffss"] {
+            assert_eq!(faults_of(rules), [None, None], "{rules}");
+        }
     }
 
     #[test]

@@ -25,6 +25,7 @@ mod task;
 mod timeouts;
 
 pub(crate) use self::client::{ReadError, ReadErrorKind};
+pub(crate) use self::fault::error_of_all;
 pub(crate) use self::implied::{implied_config, is_implied, unproven_entry};
 pub(crate) use self::observation::{List, Observation};
 pub(crate) use self::own_alert::{Raised, silent_labels};

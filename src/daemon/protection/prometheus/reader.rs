@@ -8,6 +8,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::client::{Client, ReadError, ReadErrorKind};
+use super::fault::error_of_all;
 use super::metrics::Metrics;
 use super::observation::{ExpectedPush, List, Observation};
 use super::proof::Proof;
@@ -293,7 +294,7 @@ impl Reader {
         let previous = self.observed.rules.clone().unwrap_or_default();
         let read = self.client.rules(Arc::clone(&self.observed.settings), previous).await;
         let is_retried = match &read {
-            Ok(_) => are_new,
+            Ok(rules) => are_new || error_of_all(rules).is_some(),
             Err(error) => error.kind != ReadErrorKind::TooLarge,
         };
         self.read_rules_at = self.after(if is_retried { RETRY_DELAY } else { READ_PERIOD });
