@@ -6,13 +6,17 @@ rule_files:
 evaluation_interval: 1m
 
 tests:
-  - name: only a tocsin that was set up to protect is reported
+  - name: only a tocsin that was set up to protect, and lacks more than a drill, is reported
     interval: 1m
     input_series:
       - series: 'tocsin_protected{job="tocsin", instance="a", expected="true"}'
         values: 0x20
       - series: 'tocsin_protected{job="tocsin", instance="b", expected="false"}'
         values: 0x20
+      - series: 'tocsin_protected{job="tocsin", instance="renamed", expected="true"}'
+        values: 0x20
+      - series: 'tocsin_backup_untested{job="tocsin", instance="renamed"}'
+        values: 1x20
     alert_rule_test:
       - eval_time: 14m
         alertname: TocsinNotProtected
@@ -173,11 +177,15 @@ tests:
       - eval_time: 20m
         alertname: TocsinStorageUnreadable
 
-  - name: a receiver fails for ten minutes
+  - name: a receiver fails for ten minutes, and another rejects only resolves
     interval: 1m
     input_series:
       - series: 'tocsin_receiver_failing{job="tocsin", instance="a", receiver="oncall", integration="slack"}'
         values: 0 1x9 0x5
+      - series: 'tocsin_receiver_failing{job="tocsin", instance="a", receiver="backup", integration="jira"}'
+        values: 1x15
+      - series: 'tocsin_receiver_rejects_resolves{job="tocsin", instance="a", receiver="backup", integration="jira"}'
+        values: 1x15
     alert_rule_test:
       - eval_time: 5m
         alertname: TocsinReceiverFailing

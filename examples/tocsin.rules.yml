@@ -18,7 +18,9 @@ groups:
           runbook: docs/runbooks.md#tocsindown
 
       - alert: TocsinNotProtected
-        expr: tocsin_protected{job="tocsin", expected="true"} == 0
+        expr: |
+          tocsin_protected{job="tocsin", expected="true"} == 0
+            unless on (job, instance) tocsin_backup_untested{job="tocsin"} == 1
         for: 15m
         labels:
           severity: warning
@@ -178,7 +180,7 @@ groups:
           runbook: docs/runbooks.md#tocsinruleenginesilent
 
       - alert: TocsinReceiverFailing
-        expr: tocsin_receiver_failing{job="tocsin"} == 1
+        expr: tocsin_receiver_failing{job="tocsin"} == 1 unless tocsin_receiver_rejects_resolves{job="tocsin"} == 1
         for: 5m
         labels:
           severity: critical

@@ -56,18 +56,29 @@ pub struct LastFailure {
     pub reason: FailureReason,
     /// Whether the request was rejected in a way that a retry cannot fix.
     pub is_permanent: bool,
+    /// Whether all requests that have failed since the last success were resolves.
+    pub only_resolves: bool,
     pub error: String,
 }
 
 impl LastFailure {
     /// `None` for a success.
-    pub(super) fn of(outcome: &DeliveryOutcome, at: Timestamp) -> Option<Self> {
+    pub(super) fn of(outcome: &DeliveryOutcome, is_resolve: bool, at: Timestamp) -> Option<Self> {
         Some(Self {
             at,
             reason: outcome.reason()?,
             is_permanent: matches!(outcome, DeliveryOutcome::Failed { .. }),
+            only_resolves: is_resolve,
             error: outcome.error()?.to_owned(),
         })
+    }
+
+    /// Returns true if pages should still arrive. Bad credentials or an outage would stop them too.
+    #[must_use]
+    pub fn is_rejected_resolve(&self) -> bool {
+        let is_about_request =
+            matches!(self.reason, FailureReason::ClientError | FailureReason::Other);
+        self.only_resolves && self.is_permanent && is_about_request
     }
 }
 
@@ -110,8 +121,9 @@ impl IntegrationCounts {
         self.add_result(failure, now);
     }
 
-    fn add_result(&mut self, failure: Option<LastFailure>, now: Timestamp) {
-        if let Some(failure) = &failure {
+    fn add_result(&mut self, mut failure: Option<LastFailure>, now: Timestamp) {
+        if let Some(failure) = &mut failure {
+            failure.only_resolves &= self.last_failure.as_ref().is_none_or(|it| it.only_resolves);
             let streak = self.failure_streak.get_or_insert_with(|| FailureStreak::new(now));
             streak.requests += 1;
             streak.failed_at = now;

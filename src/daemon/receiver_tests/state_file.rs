@@ -40,6 +40,8 @@ struct StoredFailure {
     at: i64,
     reason: FailureReason,
     is_permanent: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    only_resolves: bool,
     error: String,
 }
 
@@ -67,6 +69,7 @@ impl Results {
             at: failure.at.unix_millis(),
             reason: failure.reason,
             is_permanent: failure.is_permanent,
+            only_resolves: failure.only_resolves,
             error: failure.error.clone(),
         });
         if delivered_at.is_none() && failed_test.is_none() && last_failure.is_none() {
@@ -80,6 +83,7 @@ impl Results {
             at: Timestamp::from_unix_millis(stored.at),
             reason: stored.reason,
             is_permanent: stored.is_permanent,
+            only_resolves: stored.only_resolves,
             error: stored.error.clone(),
         })
     }

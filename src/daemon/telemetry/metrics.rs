@@ -29,6 +29,7 @@ pub(crate) struct DaemonMetrics {
     silent: IntGaugeVec,
     heartbeats: IntGaugeVec,
     receivers_failing: IntGaugeVec,
+    rejects_resolves: IntGaugeVec,
     last_delivered: IntGaugeVec,
     unreadable: IntGaugeVec,
     pub(crate) reload: ReloadMetrics,
@@ -90,6 +91,11 @@ impl DaemonMetrics {
                 "tocsin_expected_alert_last_received_timestamp_seconds",
                 "Unix time of the last push that matched an entry of expected_alerts; 0 if none has.",
                 &["expected"],
+            )?,
+            rejects_resolves: instruments.gauges(
+                "tocsin_receiver_rejects_resolves",
+                "1 if tocsin_receiver_failing is 1 only because resolves were rejected.",
+                &["receiver", "integration"],
             )?,
             receivers_failing: instruments.gauges(
                 "tocsin_receiver_failing",
@@ -153,13 +159,20 @@ impl DaemonMetrics {
 
     pub(crate) fn set_engine(&self, stats: &EngineStats) {
         self.store.set(stats);
-        let mut failing = BTreeMap::<[&str; 2], bool>::new();
+        let mut failing = BTreeMap::<[&str; 2], (bool, bool)>::new();
         for (id, counts) in &stats.delivery.pipeline.integrations {
-            *failing.entry([&id.receiver, &id.kind]).or_default() |=
-                counts.failure_streak.is_some();
+            let (is_failing, loses_pages) = failing.entry([&id.receiver, &id.kind]).or_default();
+            if counts.failure_streak.is_some() {
+                *is_failing = true;
+                *loses_pages |=
+                    !counts.last_failure.as_ref().is_some_and(|it| it.is_rejected_resolve());
+            }
         }
-        for (labels, is_failing) in failing {
+        for (labels, (is_failing, loses_pages)) in failing {
             self.receivers_failing.with_label_values(&labels).set(i64::from(is_failing));
+            self.rejects_resolves
+                .with_label_values(&labels)
+                .set(i64::from(is_failing && !loses_pages));
         }
         self.last_delivered.reset();
         for (labels, seconds) in stats.delivery.last_delivered.by_type() {

@@ -17,9 +17,10 @@ impl Engine {
         now: Timestamp,
         integration: IntegrationId,
         outcome: &DeliveryOutcome,
+        is_resolve: bool,
     ) {
         let counts = self.delivery.counts.integrations.entry(integration).or_default();
-        counts.add_result(LastFailure::of(outcome, now), now);
+        counts.add_result(LastFailure::of(outcome, is_resolve, now), now);
         if let Some(streak) = &mut counts.failure_streak {
             streak.has_failed_test = true;
         }
@@ -46,6 +47,10 @@ impl Engine {
         let failed_at = counts.last_failure.as_ref().map(|known| known.at);
         if Some(failure.at) >= counts.succeeded_at.max(failed_at) {
             counts.last_failure = Some(failure);
+        } else if let Some(later) = &mut counts.last_failure
+            && Some(failure.at) >= counts.succeeded_at
+        {
+            later.only_resolves &= failure.only_resolves;
         }
     }
 

@@ -54,7 +54,7 @@ fn the_last_failure_outlasts_the_streak_until_a_later_success() {
     assert!(failing_minutes(&mut sim, 120).is_some());
     assert_eq!(counts(&sim).last_failure.as_ref(), Some(&failure));
 
-    sim.engine.count_test(sim.now, webhook(), &DeliveryOutcome::Delivered(None));
+    sim.engine.count_test(sim.now, webhook(), &DeliveryOutcome::Delivered(None), false);
     sim.engine.restore_failure(webhook(), failure.clone());
     assert_eq!(counts(&sim).last_failure, None);
     let later = LastFailure { at: sim.now + secs(1), ..failure };
@@ -79,9 +79,24 @@ fn a_silenced_notification_is_not_pending() {
 }
 
 #[test]
+fn a_rejected_resolve_is_harmless_unless_a_page_or_the_login_has_failed() {
+    let is_harmless = |sim: &Sim| counts(sim).last_failure.as_ref().unwrap().is_rejected_resolve();
+    let mut sim = rejected(300);
+    sim.engine.count_test(sim.now, webhook(), &not_found(), true);
+    assert!(!is_harmless(&sim));
+    sim.engine.count_test(sim.now, webhook(), &DeliveryOutcome::Delivered(None), false);
+    sim.engine.count_test(sim.now, webhook(), &not_found(), true);
+    assert!(is_harmless(&sim));
+    let (error, reason) = ("401".to_owned(), FailureReason::AuthError);
+    let denied = DeliveryOutcome::Failed { error, reason, unconfirmed: false };
+    sim.engine.count_test(sim.now, webhook(), &denied, true);
+    assert!(!is_harmless(&sim));
+}
+
+#[test]
 fn a_successful_test_ends_a_failure_and_is_no_notification() {
     let mut sim = rejected(300);
-    sim.engine.count_test(sim.now, webhook(), &DeliveryOutcome::Delivered(None));
+    sim.engine.count_test(sim.now, webhook(), &DeliveryOutcome::Delivered(None), false);
     let counts = counts(&sim);
     assert_eq!((&counts.failure_streak, counts.succeeded_at), (&None, Some(sim.now)));
     assert_eq!((counts.requests, counts.requests_failed), (1, 1));
@@ -90,12 +105,12 @@ fn a_successful_test_ends_a_failure_and_is_no_notification() {
 #[test]
 fn a_failed_test_lasts_until_a_success_or_until_its_entry_is_removed() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
-    sim.engine.count_test(sim.now, webhook(), &not_found());
+    sim.engine.count_test(sim.now, webhook(), &not_found(), false);
     assert_eq!(failing_minutes(&mut sim, 600), None);
     sim.fire(&[("name", "a")]);
     assert_eq!(failing_minutes(&mut sim, 600), Some(0));
 
-    sim.engine.count_test(sim.now, webhook(), &not_found());
+    sim.engine.count_test(sim.now, webhook(), &not_found(), false);
     sim.engine.expire_failures(sim.now + secs(3600), |_| false);
     assert_eq!(counts(&sim).failure_streak, None);
 }
@@ -104,7 +119,12 @@ fn a_failed_test_lasts_until_a_success_or_until_its_entry_is_removed() {
 fn the_latest_result_wins_after_a_restart() {
     for (failed_ago, is_failing) in [(10, true), (30, false)] {
         let mut sim = Sim::new(plan(vec![root(&[])]));
-        sim.engine.count_test(sim.now - secs(20), webhook(), &DeliveryOutcome::Delivered(None));
+        sim.engine.count_test(
+            sim.now - secs(20),
+            webhook(),
+            &DeliveryOutcome::Delivered(None),
+            false,
+        );
         let streak = FailureStreak::new(sim.now - secs(failed_ago));
         sim.engine.restore_results(webhook(), Some(sim.now - secs(40)), Some(streak));
         assert_eq!(counts(&sim).failure_streak.is_some(), is_failing);

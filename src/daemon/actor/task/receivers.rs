@@ -31,7 +31,8 @@ impl EngineTask {
 
     fn record_test(&mut self, now: Timestamp, result: TestResult) {
         let TestResult { notification, outcome, receipt } = result;
-        self.deps.engine.count_test(now, notification.integration.clone(), &outcome);
+        let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
+        self.deps.engine.count_test(now, notification.integration.clone(), &outcome, is_resolve);
         // The history resumes from the time of its last event, so earlier decisions must come first.
         self.run_actions();
         let Some(history) = &self.deps.history else { return };

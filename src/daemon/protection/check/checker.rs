@@ -108,7 +108,12 @@ impl Checker {
             return Vec::new();
         }
         let Facts { integrations, counts, now, .. } = facts;
-        let receivers = Receivers { integrations, counts, now: *now };
+        let receivers = Receivers {
+            integrations,
+            counts,
+            now: *now,
+            was_protected: self.evidence.loss.was_protected,
+        };
         if facts.fallback().is_none() {
             return receivers.findings(None);
         }

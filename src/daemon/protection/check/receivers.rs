@@ -57,6 +57,7 @@ pub(super) struct Receivers<'a> {
     pub(super) integrations: &'a [RoutedIntegration],
     pub(super) counts: &'a BTreeMap<IntegrationId, IntegrationCounts>,
     pub(super) now: Timestamp,
+    pub(super) was_protected: bool,
 }
 
 impl Receivers<'_> {
@@ -110,11 +111,19 @@ impl Receivers<'_> {
         if let Err(problem) = &integration.settings {
             return Finding::failed(format!("{name} is unusable: {problem}"), "");
         }
-        if let Some(streak) = &counts.failure_streak {
+        let rejected_resolve = counts.last_failure.as_ref().filter(|it| it.is_rejected_resolve());
+        if let Some(streak) = &counts.failure_streak
+            && rejected_resolve.is_none()
+        {
             return Finding::failed(format!("{name} is failing: {}", streak.error), REPAIR);
         }
         let delivered = |at| Finding::ok(format!("{name} delivered {}", ago(self.now, at)));
         let Some(versions) = versions else {
+            if let Some(failure) = rejected_resolve
+                && counts.failure_streak.is_some()
+            {
+                return self.failure(&name, failure);
+            }
             let idle = || Finding::ok(format!("{name} has not failed"));
             return counts.succeeded_at.map_or_else(idle, delivered);
         };
@@ -125,7 +134,8 @@ impl Receivers<'_> {
             return finding.clone();
         }
         let Some(at) = counts.succeeded_at else {
-            return Finding::unknown(format!("{name} has never delivered"), DRILL);
+            let finding = Finding::unknown(format!("{name} has never delivered"), DRILL);
+            return if self.was_protected { finding.keeping_heartbeat() } else { finding };
         };
         if !versions.get(&id.name()).is_some_and(|version| version.has_delivered_at(at)) {
             let message = format!("{name} has not delivered with its present settings");
@@ -137,6 +147,10 @@ impl Receivers<'_> {
     /// Nothing may be sent for weeks, so the last result counts until the next one.
     fn failure(&self, name: &str, failure: &LastFailure) -> Finding {
         let (when, error) = (ago(self.now, failure.at), &failure.error);
+        if failure.is_rejected_resolve() {
+            let message = format!("{name} rejected a resolve {when}: {error}");
+            return Finding::warning(message, "Close its incident by hand, if it is still open.");
+        }
         if failure.is_permanent || failure.reason == FailureReason::AuthError {
             return Finding::failed(
                 format!("{name} rejected its last request {when}: {error}"),

@@ -29,6 +29,7 @@ const MAX_WAITING: usize = 64;
 pub(crate) struct CheckHandle {
     requests: mpsc::Sender<oneshot::Sender<Arc<Verdict>>>,
     gauge: IntGauge,
+    untested: IntGauge,
     /// Held by the drill that is running.
     pub(super) drill: Arc<Semaphore>,
     /// Notified when the engine has a result of a drill, so that it is stored.
@@ -87,6 +88,10 @@ impl CheckTask {
         let handle = CheckHandle {
             requests: sender,
             gauge: gauges.with_label_values(&[is_expected.to_string()]),
+            untested: Instruments(registry).gauge(
+                "tocsin_backup_untested",
+                "1 for up to a day while `tocsin check` fails only because a changed backup is untested.",
+            )?,
             drill: Arc::new(Semaphore::new(1)),
             drilled: Arc::default(),
             poll_interval: options.prometheus_interval,
@@ -127,6 +132,9 @@ impl CheckTask {
             let elapsed = checked_at.elapsed().min(interval * 2);
             checked_at = Instant::now();
             checker.evidence.loss.update(&daemon, &self.options, &verdict, elapsed).await;
+            let is_chore =
+                checker.evidence.loss.is_chore(&verdict, self.options.prometheus_interval);
+            daemon.check.untested.set(is_chore.into());
             if *stored.borrow() != checker.evidence {
                 stored.send_replace(checker.evidence.clone());
             }
@@ -160,6 +168,7 @@ impl CheckTask {
         }
         // A secret file may be on a disk that hangs.
         daemon.check.gauge.set(0);
+        daemon.check.untested.set(0);
         job.await.ok()
     }
 }

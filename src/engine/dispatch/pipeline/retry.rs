@@ -182,7 +182,10 @@ pub(super) fn attempt_ended(
     context: &mut FlushContext<'_>,
 ) {
     let now = context.now;
-    context.counts_of(&run.integration).add_request(LastFailure::of(&outcome, now), now);
+    let is_resolve = batch.firing(run.bit).next().is_none();
+    context
+        .counts_of(&run.integration)
+        .add_request(LastFailure::of(&outcome, is_resolve, now), now);
     context.scheduler.ended(run, &outcome, now);
     run.ticket.is_limited = outcome.rate_limit().is_some() && !context.scheduler.is_suspended;
     let retry_at = run.back_off(&outcome, now);
@@ -196,9 +199,7 @@ pub(super) fn attempt_ended(
     }
     let is_new_error = run.last_error.as_ref().is_none_or(|(last, _)| *last != error);
     run.last_error = Some((error.clone(), reason));
-    let is_abandoned = unconfirmed
-        && run.attempts >= MAX_UNCONFIRMED_RESOLVES
-        && batch.firing(run.bit).next().is_none();
+    let is_abandoned = unconfirmed && run.attempts >= MAX_UNCONFIRMED_RESOLVES && is_resolve;
     let retry_at = if may_retry && !is_abandoned { retry_at } else { None };
     let status = RequestStatus::Failed {
         error: error.clone(),
@@ -261,8 +262,13 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
             run.set_unconfirmed();
             let error = "no response in time".to_owned();
             let reason = FailureReason::ContextDeadlineExceeded;
-            let failure =
-                LastFailure { at: now, reason, is_permanent: false, error: error.clone() };
+            let failure = LastFailure {
+                at: now,
+                reason,
+                is_permanent: false,
+                only_resolves: flush.batch.firing(run.bit).next().is_none(),
+                error: error.clone(),
+            };
             context.counts_of(&run.integration).add_request(Some(failure), now);
             let status =
                 RequestStatus::Failed { error, reason, is_retried: false, unconfirmed: true };

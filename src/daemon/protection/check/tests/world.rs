@@ -182,7 +182,7 @@ impl World {
     pub(super) fn drill(&mut self) {
         self.verdict();
         let outcome = self.backup_failure.clone().unwrap_or(DeliveryOutcome::Delivered(None));
-        self.engine.count_test(self.now, backup(), &outcome);
+        self.engine.count_test(self.now, backup(), &outcome, false);
     }
 
     pub(super) fn fire_every_rule(&mut self) {
