@@ -43,28 +43,10 @@ tests:
         alertname: TocsinAlertsStranded
       - eval_time: 3m
         alertname: TocsinAlertsStranded
-        exp_alerts:
-          - exp_labels: { job: tocsin, instance: a, severity: warning }
-            exp_annotations:
-              summary: "tocsin a is sending fallback notifications"
-              description: "4 firing alerts are stranded. Run `tocsin check` to see why."
-              runbook: docs/runbooks.md#tocsinalertsstranded
       - eval_time: 7m
         alertname: TocsinAlertsStranded
-        exp_alerts:
-          - exp_labels: { job: tocsin, instance: a, severity: warning }
-            exp_annotations:
-              summary: "tocsin a is sending fallback notifications"
-              description: "4 firing alerts are stranded. Run `tocsin check` to see why."
-              runbook: docs/runbooks.md#tocsinalertsstranded
       - eval_time: 7m
         alertname: TocsinAlertsOverdue
-        exp_alerts:
-          - exp_labels: { job: tocsin, instance: a, state: overdue, severity: warning }
-            exp_annotations:
-              summary: "An Alertmanager has accepted alerts and not delivered them"
-              description: "4 alerts are overdue, so the fallback of tocsin a takes over. `tocsin history` names them and their receivers."
-              runbook: docs/runbooks.md#tocsinalertsoverdue
       - eval_time: 13m
         alertname: TocsinAlertsStranded
 
@@ -98,12 +80,6 @@ tests:
               runbook: docs/runbooks.md#tocsinalertsoverdue
       - eval_time: 13m
         alertname: TocsinAlertsStranded
-        exp_alerts:
-          - exp_labels: { job: tocsin, instance: a, severity: warning }
-            exp_annotations:
-              summary: "tocsin a is sending fallback notifications"
-              description: "4 firing alerts are stranded. Run `tocsin check` to see why."
-              runbook: docs/runbooks.md#tocsinalertsstranded
 
   - name: an alert that resolved before an Alertmanager accepted it
     interval: 1m

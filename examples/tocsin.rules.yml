@@ -101,20 +101,9 @@ groups:
           description: "At this rate it will be full within 30m. Alerts then wait in the store of tocsin {{ $labels.instance }}."
           runbook: docs/runbooks.md#tocsinqueuerunningfull
 
-      # The next two alerts are warnings while the fallback delivers the pages, so that they do not page a second time.
-      # They are critical if a page has reached no one for 6m, which outlasts the fallback's default group_interval.
-      # Without a fallback, tocsin_fallback_unreached_alerts has no series, and an overdue alert is critical at once.
-      - alert: TocsinAlertsStranded
-        expr: |
-          tocsin_fallback_stranded_alerts{job="tocsin"} > 0
-            and on (job, instance) min_over_time(tocsin_fallback_unreached_alerts{job="tocsin"}[6m]) == 0
-        labels:
-          severity: warning
-        annotations:
-          summary: "tocsin {{ $labels.instance }} is sending fallback notifications"
-          description: "{{ $value }} firing alerts are stranded. Run `tocsin check` to see why."
-          runbook: docs/runbooks.md#tocsinalertsstranded
-
+      # The next two alerts stay quiet while the fallback delivers the pages, so that one missed page is one backup page.
+      # They fire if a page has reached no one for 6m, which outlasts the fallback's default group_interval.
+      # Without a fallback, tocsin_fallback_unreached_alerts has no series, and an overdue alert counts at once.
       - alert: TocsinAlertsStranded
         expr: |
           tocsin_fallback_stranded_alerts{job="tocsin"} > 0
@@ -125,17 +114,6 @@ groups:
           summary: "Neither an Alertmanager nor tocsin {{ $labels.instance }} has delivered a page"
           description: "{{ $value }} firing alerts are stranded, and at least one has reached no one. Run `tocsin check` to see why."
           runbook: docs/runbooks.md#tocsinalertsstranded
-
-      - alert: TocsinAlertsOverdue
-        expr: |
-          tocsin_confirmation_alerts{job="tocsin", state=~"overdue|misrouted"} > 0
-            and on (job, instance) min_over_time(tocsin_fallback_unreached_alerts{job="tocsin"}[6m]) == 0
-        labels:
-          severity: warning
-        annotations:
-          summary: "An Alertmanager has accepted alerts and not delivered them"
-          description: "{{ $value }} alerts are {{ $labels.state }}, so the fallback of tocsin {{ $labels.instance }} takes over. `tocsin history` names them and their receivers."
-          runbook: docs/runbooks.md#tocsinalertsoverdue
 
       - alert: TocsinAlertsOverdue
         expr: |
