@@ -200,7 +200,7 @@ tests:
       - eval_time: 5m
         alertname: TocsinAlertsOverdue
 
-  - name: one cluster port is blocked, and another Alertmanager is down
+  - name: one cluster port is blocked, one Alertmanager is down, and one has clustering off
     interval: 1m
     input_series:
       - series: 'tocsin_confirmation_log_readable{job="tocsin", instance="a", alertmanager="blocked"}'
@@ -213,6 +213,10 @@ tests:
         values: 1x20
       - series: 'tocsin_confirmation_log_readable{job="tocsin", instance="a", alertmanager="healthy"}'
         values: 1x20
+      - series: 'tocsin_confirmation_log_readable{job="tocsin", instance="a", alertmanager="single"}'
+        values: 0x20
+      - series: 'tocsin_confirmation_log_expected{job="tocsin", instance="a", alertmanager="single"}'
+        values: 0x20
     alert_rule_test:
       - eval_time: 10m
         alertname: TocsinNotificationLogUnreadable
@@ -222,7 +226,7 @@ tests:
           - exp_labels: { job: tocsin, instance: a, alertmanager: blocked, severity: warning }
             exp_annotations:
               summary: "tocsin a cannot read the notification log of blocked"
-              description: "It cannot detect undelivered alerts. /-/ready?verbose shows the reason."
+              description: "It can detect undelivered alerts only by the failure counters, if at all. `tocsin check` shows the reason."
               runbook: docs/runbooks.md#tocsinnotificationlogunreadable
 
   - name: a reload removes the receiver of two escalation rules
@@ -241,3 +245,21 @@ tests:
               summary: "Escalation rules of tocsin a name an unknown receiver"
               description: "2 rules do not escalate as configured. /-/ready?verbose names them."
               runbook: docs/runbooks.md#tocsinescalationrulesbroken
+
+  - name: only tocsin is locked out until minute 9, and then Prometheus is too
+    interval: 1m
+    input_series:
+      - series: 'tocsin_alertmanager_failing{job="tocsin", instance="a", alertmanager="one"}'
+        values: 1x20
+      - series: 'tocsin_locked_out{job="tocsin", instance="a"}'
+        values: 0x2 1x6 0x10
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="TocsinAlertmanagersUnreachable", alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{severity="warning"}', value: 1 }
+      - expr: count by (severity) (ALERTS{alertname="TocsinAlertmanagersUnreachable", alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{severity="warning"}', value: 1 }
+          - { labels: '{severity="critical"}', value: 1 }

@@ -59,8 +59,21 @@ groups:
           description: "Alerts wait until one is discovered. Check /api/v1/alertmanagers and the discovery configuration."
           runbook: docs/runbooks.md#tocsinnoalertmanagers
 
+      # The warning comes first. If Prometheus can deliver it, only tocsin is locked out, and the critical alert stays quiet.
       - alert: TocsinAlertmanagersUnreachable
         expr: min by (job, instance) (tocsin_alertmanager_failing{job="tocsin"}) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "tocsin {{ $labels.instance }} cannot reach any Alertmanager"
+          description: "`tocsin check` shows whether Prometheus still can."
+          runbook: docs/runbooks.md#tocsinalertmanagersunreachable
+
+      - alert: TocsinAlertmanagersUnreachable
+        expr: |
+          min by (job, instance) (tocsin_alertmanager_failing{job="tocsin"}) == 1
+            unless on (job, instance) tocsin_locked_out{job="tocsin"} == 1
         for: 5m
         labels:
           severity: critical
@@ -126,17 +139,18 @@ groups:
           description: "{{ $value }} alerts from tocsin {{ $labels.instance }} are {{ $labels.state }}. `tocsin history` names them and their receivers."
           runbook: docs/runbooks.md#tocsinalertsoverdue
 
-      # An Alertmanager that is down has its own alert.
+      # An Alertmanager that is down has its own alert. One without clustering has no log to read.
       - alert: TocsinNotificationLogUnreadable
         expr: |
           tocsin_confirmation_log_readable{job="tocsin"} == 0
+            unless tocsin_confirmation_log_expected{job="tocsin"} == 0
             unless on (job, instance, alertmanager) tocsin_alertmanager_failing{job="tocsin"} == 1
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: "tocsin {{ $labels.instance }} cannot read the notification log of {{ $labels.alertmanager }}"
-          description: "It cannot detect undelivered alerts. /-/ready?verbose shows the reason."
+          description: "It can detect undelivered alerts only by the failure counters, if at all. `tocsin check` shows the reason."
           runbook: docs/runbooks.md#tocsinnotificationlogunreadable
 
       - alert: TocsinAlertsUnnoticed
