@@ -86,7 +86,7 @@ pub struct Options {
         requires = "prometheus_url")]
     pub prometheus_http_config: Option<PathBuf>,
 
-    /// Interval between polls of --prometheus.url, for tests. Its other timers are multiples of it.
+    /// Interval between polls of --prometheus.url, for tests. Other timers scale with it.
     #[arg(long = "prometheus.poll-interval", help_heading = CONFIGURATION, value_name = "DURATION",
         default_value = "15s", value_parser = parse_poll_interval, hide = true)]
     pub prometheus_interval: Duration,
@@ -330,7 +330,8 @@ pub struct Options {
     pub local: DeliveryMode,
 
     /// How long an Alertmanager may accept nothing, or an alert may stay unaccepted, before the
-    /// fallback notifies. With --delivery.confirm, also how late a notification may be.
+    /// fallback notifies. With --delivery.confirm, also how late a notification may be. At a pager
+    /// that is known to fail, three eighths of it apply.
     #[arg(long = "delivery.fallback-after", help_heading = DELIVERY, value_name = "DURATION",
         default_value = "2m", value_parser = parse_positive)]
     pub fallback_after: Duration,
@@ -355,9 +356,10 @@ pub struct Options {
         conflicts_with = "confirm_only")]
     pub pagers: Option<PagerList>,
 
-    /// Read the Alertmanagers' notification logs from their cluster ports, to confirm that they
-    /// delivered each alert. The fallback also notifies the alerts that are overdue. The connection
-    /// uses --cluster.label and --cluster.tls-config, and tocsin does not join their cluster.
+    /// Confirm that the Alertmanagers delivered each alert. The fallback also notifies the alerts
+    /// that are overdue. tocsin reads their notification logs from their cluster ports, with
+    /// --cluster.label and --cluster.tls-config, and does not join their cluster. With
+    /// --delivery.pagers, their failure counters decide where there is no log.
     #[arg(long = "delivery.confirm", help_heading = DELIVERY, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", default_value_t = false,
         default_value_if("prometheus_url", ArgPredicate::IsPresent, "true"),
@@ -365,7 +367,8 @@ pub struct Options {
         action = clap::ArgAction::Set, value_name = "BOOL")]
     pub confirm: bool,
 
-    /// Interval between reads of the notification logs.
+    /// Interval between reads of the Alertmanagers' failure counters and notification logs. tocsin
+    /// reads four times as often while a page is due.
     #[arg(long = "delivery.confirm-interval", help_heading = DELIVERY, value_name = "DURATION",
         default_value = "1m", value_parser = parse_positive)]
     pub confirm_interval: Duration,
