@@ -1,6 +1,7 @@
 //! `--prometheus.url` and `tocsin check`.
 
 mod changes;
+mod chores;
 pub(crate) mod heartbeat;
 mod mistakes;
 mod modes;

@@ -13,7 +13,7 @@ const CONFIRM_ONLY: &str = "--delivery.confirm-only=pager/webhook";
 const HEARTBEAT_PERIOD: Duration = Duration::from_secs(2);
 
 /// The README's fallback.
-fn backup(sink: &Sink) -> String {
+pub(super) fn backup(sink: &Sink) -> String {
     format!(
         "route: {{receiver: backup, group_by: [alertname], group_wait: 0s, group_interval: 1s}}
 receivers: [{{name: backup, webhook_configs: [{{url: 'http://{}/fallback'}}]}}]
@@ -23,7 +23,7 @@ receivers: [{{name: backup, webhook_configs: [{{url: 'http://{}/fallback'}}]}}]
 }
 
 /// `Always` fires and does not page. The other rules are `(name, severity, is_firing)`.
-fn rules(rules: &[(&str, &str, bool)]) -> String {
+pub(super) fn rules(rules: &[(&str, &str, bool)]) -> String {
     let rules =
         [("Always", "info", true)].iter().chain(rules).map(|(name, severity, is_firing)| {
             let value = u8::from(*is_firing);
@@ -46,7 +46,7 @@ async fn start(release: Release, edit: impl Fn(String) -> String, rules: &str) -
 }
 
 /// The README's recipe, after its drill.
-async fn recipe(flags: &[&str]) -> (Site, Tocsin) {
+pub(super) async fn recipe(flags: &[&str]) -> (Site, Tocsin) {
     let site = start(Release::Newest, |config| config, &disk_full(false)).await;
     let tocsin = site.listed_with(&backup(&site.sink), &[&[PAGERS], flags].concat()).await;
     prove(&tocsin).await;
