@@ -5,11 +5,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::instance::{
-    Instance, Reply, assert_verdict, at, destination, question, rendered, timeline,
-};
+use super::instance::{Instance, assert_verdict, at, destination, question, rendered, timeline};
 use crate::engine::{
-    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, Report, Spared,
+    ConfirmSettings, Confirmer, DeliveryEvent, EntryDefinition, Event, Options, Report,
     VirtualRun as _, alert_hash,
 };
 use crate::explain::{Question, Sources, gather};
@@ -24,7 +22,7 @@ fn integration(receiver: &str) -> IntegrationId {
     IntegrationId { receiver: receiver.into(), kind: "pagerduty".into(), index: 0 }
 }
 
-fn of(receiver: &str, state: State) -> Confirmation {
+pub(super) fn of(receiver: &str, state: State) -> Confirmation {
     let subject = match state {
         State::NoIntegrations => Subject::Receiver(receiver.into()),
         State::Unknown(_) => Subject::Alert,
@@ -34,34 +32,34 @@ fn of(receiver: &str, state: State) -> Confirmation {
     Confirmation::new(destination("am").url, subject, state)
 }
 
-fn waiting() -> State {
+pub(super) fn waiting() -> State {
     State::Waiting { accepted_at: at(0), deadline: at(450) }
 }
 
-fn overdue() -> State {
+pub(super) fn overdue() -> State {
     State::Overdue { accepted_at: at(0), deadline: at(450) }
 }
 
 /// Fires an alert that the Alertmanager accepts.
-fn forward(tocsin: &mut Instance, name: &str) -> Arc<Alert> {
+pub(super) fn forward(tocsin: &mut Instance, name: &str) -> Arc<Alert> {
     let Accepted { id, sequence, change, alert, .. } = tocsin.fire(name);
     let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
     tocsin.handle(Event::Outcomes { destination: destination("am"), outcomes, notifies: true });
     alert
 }
 
-fn sidecar() -> (Instance, Arc<Alert>) {
+pub(super) fn sidecar() -> (Instance, Arc<Alert>) {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let alert = forward(&mut tocsin, "Disk");
     (tocsin, alert)
 }
 
-fn set(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, state: State) {
+pub(super) fn set(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, state: State) {
     let changed = vec![of(receiver, state)];
     tocsin.note(Report::Confirmations { alert: Arc::clone(alert), changed });
 }
 
-fn notify(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, second: u64) {
+pub(super) fn notify(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, second: u64) {
     tocsin.note(Report::NotifiedByAlertmanager(Box::new(UpstreamNotification {
         sends_resolved: true,
         url: destination("am").url,
@@ -75,7 +73,7 @@ fn notify(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, second: u64
     set(tocsin, alert, receiver, State::Confirmed { at: at(second) });
 }
 
-fn explain_with(tocsin: &Instance, states: Vec<Confirmation>) -> Value {
+pub(super) fn explain_with(tocsin: &Instance, states: Vec<Confirmation>) -> Value {
     let mut evidence = tocsin.evidence("Disk");
     evidence.add_confirmations(Some(states));
     evidence.add_upstream_statuses(Vec::new(), &tocsin.sources().live);
@@ -244,40 +242,6 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     );
 }
 
-fn fallback() -> (Instance, Arc<Alert>) {
-    let mut tocsin = Instance::with(None, Some(&["am"]));
-    let after = Some(Duration::from_mins(2));
-    let options =
-        Options { fallback_after: after, fallback_name: Some("a".into()), ..Options::default() };
-    tocsin.reload_with("route: {receiver: pager}", options);
-    let alert = tocsin.fire("Disk").alert;
-    (tocsin, alert)
-}
-
-#[test]
-fn an_unreadable_log_explains_a_quiet_fallback() {
-    let (mut tocsin, _) = fallback();
-    forward(&mut tocsin, "Disk");
-    let response = explain_with(&tocsin, vec![of("", State::Unknown("clustering is off".into()))]);
-    assert_verdict(&response, "unknown", 3, "anyone, so the fallback does not page.");
-}
-
-#[test]
-fn being_overdue_explains_only_a_later_fallback_page() {
-    for (overdue_at, text) in [
-        (100, "Alertmanager did not page in time. pager was"),
-        (600, "Alertmanager was not accepting alerts from tocsin. pager was"),
-    ] {
-        let (mut tocsin, alert) = fallback();
-        tocsin.forwarding_errors.insert(destination("am").url.to_string(), "refused".into());
-        tocsin.run_until(at(overdue_at));
-        set(&mut tocsin, &alert, "oncall", overdue());
-        tocsin.run_until(at(700));
-        notify(&mut tocsin, &alert, "oncall", 700);
-        assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
-    }
-}
-
 #[test]
 fn an_unconfirmed_match_comes_before_a_newer_one() {
     let (mut tocsin, _) = sidecar();
@@ -295,60 +259,6 @@ fn an_unconfirmed_match_comes_before_a_newer_one() {
     assert_eq!(tocsin.evidence("Disk").labels().get("node"), Some("new"));
     let sources = Sources { confirmations: Some(confirmer.states()), ..tocsin.sources() };
     assert_eq!(gather(&sources, &question("Disk")).unwrap().labels().get("node"), None);
-}
-
-#[test]
-fn a_fallback_page_starts_with_what_is_broken() {
-    let (mut tocsin, alert) = fallback();
-    tocsin.run_until(at(100));
-    set(&mut tocsin, &alert, "oncall", overdue());
-    tocsin.run_until(at(200));
-    let response = tocsin.explain("Disk");
-    let text =
-        "Alertmanager has not notified oncall (pagerduty). pager was notified by the fallback";
-    assert_verdict(&response, "notified", 0, text);
-    assert!(response["verdict"]["summary"].as_str().unwrap().starts_with(text), "{response:#}");
-    assert_eq!(response["verdict"]["label"], "FALLBACK");
-}
-
-#[test]
-fn a_spared_alert_starts_with_the_reason_and_promises_no_page() {
-    let (tocsin, _) = fallback();
-    for (spared, text) in [
-        (Spared::Inhibited { source: "Down".into() }, "by Alertmanager's rule while Down fires."),
-        (Spared::TimeMuted { interval: "nights".into() }, "time interval nights mutes the alert."),
-        (Spared::AlreadyPaged { until: Some(at(240)) }, "tocsin repeats it at 12:04:00 UTC"),
-        (Spared::WasMuted { until: at(900) }, "waits until 12:15:00 UTC, because"),
-        (Spared::Ended, "has since expired or resolved there."),
-    ] {
-        let mut evidence = tocsin.evidence("Disk");
-        evidence.current.as_mut().unwrap().spared = Some(spared);
-        let verdict = rendered(&evidence)["verdict"].take();
-        assert!(verdict["summary"].as_str().unwrap().contains(text), "{verdict:#}");
-        assert!(!verdict.to_string().contains("the fallback notifies"), "{verdict:#}");
-    }
-    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "the fallback notifies pager.");
-}
-
-#[test]
-fn a_page_for_an_alert_that_alertmanager_had_muted_says_why() {
-    let (mut tocsin, alert) = fallback();
-    set(&mut tocsin, &alert, "oncall", State::Muted(UpstreamMute::Time("nights".into())));
-    tocsin.run_until(at(200));
-    let text = "had been muted by nights. The fallback applies Alertmanager's inhibition rules";
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
-}
-
-#[test]
-fn following_the_alertmanagers_qualifies_a_promise_and_explains_an_uncertain_page() {
-    let (mut tocsin, _) = fallback();
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.following.is_enabled = true;
-    assert_verdict(&rendered(&evidence), "unknown", 3, "pager, unless Alertmanager's rules mute");
-    tocsin.run_until(at(200));
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.following.is_uncertain = true;
-    assert_verdict(&rendered(&evidence), "notified", 0, "cannot tell whether Alertmanager would");
 }
 
 #[test]
@@ -523,20 +433,6 @@ fn a_search_tells_an_unconfirmed_alert_from_none_and_accepts_several_outcomes() 
 }
 
 #[test]
-fn a_search_tells_the_fallbacks_reminder_from_a_repeat() {
-    let (mut tocsin, _) = fallback();
-    for second in (0..5 * 3600).step_by(60) {
-        tocsin.run_until(at(second));
-        tocsin.push("Lag", at(0), at(second + 240));
-    }
-    let found = tocsin.sources().history.unwrap().search(&Search::default()).unwrap();
-    assert_eq!(
-        Vec::from_iter(found.entries.iter().rev().map(|entry| &*entry.why)),
-        ["first notification", "reminder during an outage", "repeat interval elapsed"]
-    );
-}
-
-#[test]
 fn a_muted_pager_comes_before_a_message_to_chat() {
     let (mut tocsin, alert) = sidecar();
     tocsin.run_until(at(60));
@@ -575,19 +471,6 @@ fn a_must_page_alert_that_has_reached_only_chat_is_partial() {
     let mut evidence = tocsin.evidence("Disk");
     evidence.following.pagers = super::report::named_pagers("oncall/.*");
     assert_eq!(rendered(&evidence)["verdict"]["label"], "PARTIAL");
-}
-
-#[test]
-fn a_pager_that_recovers_after_the_fallback_paged_does_not_come_first() {
-    let (mut tocsin, alert) = fallback();
-    tocsin.run_until(at(100));
-    notify(&mut tocsin, &alert, "chat", 30);
-    set(&mut tocsin, &alert, "oncall", overdue());
-    tocsin.run_until(at(700));
-    notify(&mut tocsin, &alert, "oncall", 700);
-    let verdict = tocsin.explain("Disk")["verdict"].take();
-    let start = "Alertmanager did not page in time. pager was notified by the fallback";
-    assert!(verdict["text"].as_str().unwrap().starts_with(start), "{verdict:#}");
 }
 
 #[test]
@@ -683,18 +566,6 @@ fn a_downtime_is_blamed_on_neither_the_rule_engine_nor_its_clock() {
 }
 
 #[test]
-fn a_fallback_page_names_the_outage_that_caused_it() {
-    let (mut tocsin, _) = fallback();
-    for (second, error) in [(5, Some("reset")), (10, None), (20, Some("refused")), (400, None)] {
-        tocsin.run_until(at(second));
-        let (url, error) = (destination("am").url, error.map(String::from));
-        tocsin.handle(Event::Outage { url, error });
-    }
-    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
-    assert!(text.contains("failed from 12:00:20 UTC") && !text.contains("reset"), "{text}");
-}
-
-#[test]
 fn a_deadline_that_was_brought_forward_says_so() {
     let (mut tocsin, alert) = sidecar();
     tocsin.run_until(at(10));
@@ -719,28 +590,4 @@ fn a_resend_after_a_downtime_is_not_a_delay() {
     }
     let events = tocsin.explain("Disk")["events"].to_string();
     assert!(events.contains("Accepted again") && !events.contains("after tocsin rec"), "{events}");
-}
-
-#[test]
-fn a_second_page_in_an_outage_has_its_reason() {
-    let (mut tocsin, alert) = fallback();
-    tocsin.run_until(at(40));
-    notify(&mut tocsin, &alert, "oncall", 30);
-    tocsin.run_until(at(700));
-    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
-    assert!(text.contains("notified by the fallback at 12:"), "{text}");
-    assert!(text.contains("The fallback pages again because"), "{text}");
-}
-
-#[test]
-fn a_second_page_that_was_retried_has_its_attempts() {
-    let (mut tocsin, alert) = fallback();
-    tocsin.replies.insert(("pager", 0), Reply::Unavailable);
-    tocsin.run_until(at(40));
-    notify(&mut tocsin, &alert, "oncall", 30);
-    tocsin.run_until(at(700));
-    tocsin.replies.clear();
-    tocsin.run_until(at(1000));
-    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
-    assert!(text.contains(" UTC after ") && text.contains(" attempts."), "{text}");
 }

@@ -3,6 +3,7 @@
 mod confirmation;
 mod course;
 mod escalations;
+mod fallback;
 mod forwarding;
 mod instance;
 mod missing_evidence;
