@@ -18,8 +18,8 @@ use crate::net::now;
 
 const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not support \
     acknowledgements: create a silence there instead (tocsin silence add --alertmanager.url=THEIR-URL)";
-const ONLY_THE_FALLBACK: &str = "This stops only the fallback. An Alertmanager that recovers pages \
-    again, unless it has a silence.";
+const ONLY_THE_FALLBACK: &str = "This stops only the fallback. To stop Alertmanager's own pages \
+    too, use tocsin silence add.";
 
 /// Acknowledge firing alerts: stop repeat notifications until they resolve.
 ///
@@ -49,7 +49,6 @@ pub(super) struct Ack {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Selected {
-    /// Those that are left to the Alertmanagers come last.
     alerts: Vec<Listed>,
     /// How many are left to the Alertmanagers.
     #[serde(default)]
@@ -86,9 +85,6 @@ impl Ack {
         let ids = cover.matcher_sets.into_iter().map(|matchers| self.create(matchers, ends_at));
         let ids = ids.collect::<anyhow::Result<Vec<String>>>()?;
         let Some(id) = ids.first() else {
-            if upstream > 0 {
-                bail!(USE_A_SILENCE);
-            }
             if muted > 0 {
                 bail!("every alert that matches {wanted} is silenced, inhibited or muted");
             }
@@ -112,16 +108,13 @@ impl Ack {
         if muted > 0 {
             lines.push(format!("Left out: {} (silenced, inhibited or muted).", count(muted)));
         }
-        if upstream > 0 {
-            lines.push(format!("Left out: {}. For those, {USE_A_SILENCE}.", count(upstream)));
-        }
         lines.push(format!(
             "Groups with no other firing alerts send no repeats until then. To undo, use \
              tocsin unack, or:\n  tocsin silence expire --alertmanager.url={} {}",
             self.connection.display_url(),
             ids.join(" ")
         ));
-        if firing["stranded"].as_u64() > Some(0) {
+        if upstream > 0 || firing["stranded"].as_u64() > Some(0) {
             lines.insert(1, ONLY_THE_FALLBACK.to_owned());
         }
         println!("{}", printable(&lines.join("\n")));
@@ -131,8 +124,8 @@ impl Ack {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Counts the matching alerts that are silenced, inhibited or muted. Fails if this tocsin does
-    /// not send the notifications.
+    /// Counts the matching alerts that are silenced, inhibited or muted. Fails if this tocsin never
+    /// sends notifications.
     fn count_muted(firing: &Value) -> anyhow::Result<usize> {
         if firing["notifies"] == "shadow" {
             bail!(
@@ -140,7 +133,7 @@ impl Ack {
                  alerts on the instance that does"
             )
         }
-        if firing["notifies"] != "tocsin" {
+        if firing["notifies"] == "alertmanagers" {
             bail!(USE_A_SILENCE);
         }
         let counts = ["silenced", "inhibited", "muted"].map(|state| &firing["counts"][state]);

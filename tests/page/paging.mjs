@@ -52,7 +52,7 @@ export async function testPaging(browser, { address }, folder, report) {
     await page.goto(tocsin.url);
     await hasLine('ReplicationLag', /db \S+ ago/);
     await banner.getByText('backup (webhook) has never delivered').waitFor();
-    assert.equal(await row('ReplicationLag').getByLabel('Acknowledge').count(), 0);
+    assert.equal(await row('ReplicationLag').getByLabel('Acknowledge').count(), 1);
     await look('unprotected');
 
     assert.ok((await fetch(`${tocsin.url}api/v1/check/drill`, { method: 'POST' })).ok);

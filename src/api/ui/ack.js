@@ -129,7 +129,7 @@ function actions(group, params, feed) {
   const { notifies, count, labels, unacknowledged, acknowledgements } = group;
   const silence = html`<button @click=${() => openSilenceForm([labels], count)}>Silence…</button>`;
   if (notifies === 'shadow') return html`<p class="faint">This tocsin is in shadow mode and sends no notifications.</p>`;
-  if (notifies !== 'tocsin')
+  if (notifies === 'alertmanagers')
     return html`
       <p class="faint">The Alertmanagers send the notifications and do not support acknowledgements.</p>
       ${silence}

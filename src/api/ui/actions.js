@@ -24,8 +24,6 @@ export function acknowledgeSelected(queries, feed) {
 export async function acknowledge(selections, feed, length = LONGEST) {
   const [{ notifies }] = selections;
   if (notifies === 'shadow') return showToast('This tocsin is in shadow mode and sends no notifications.');
-  if (selections.every(selection => selection.notifies === 'fallback'))
-    return showToast('The Alertmanagers send the notifications and do not support acknowledgements. Use a silence.');
   const chosen = selections.flatMap(({ toAcknowledge }) => toAcknowledge.matcherSets);
   if (!chosen.length) return showToast('Nothing to acknowledge: the alerts have resolved or changed.');
   const createdBy = knownAuthor() || (await askForAuthor());
@@ -57,7 +55,7 @@ function describe(selections) {
   const what = plural(total('alerts'), name && !others.length ? `${name} alert` : 'alert');
   if (total('left')) return `Acknowledged ${what}. Acknowledge again for the other ${number(total('left'))}.`;
   const covered = selections.reduce((sum, selection) => sum + selection.covered, 0);
-  if (covered) return `Acknowledged ${what}. Alertmanager keeps repeating the other ${number(covered)}: use a silence.`;
+  if (covered) return `Acknowledged ${what}. That stops only the fallback. To stop Alertmanager too, use a silence.`;
   return `Acknowledged ${what}. A group stops repeating once all its alerts are acknowledged.`;
 }
 

@@ -54,10 +54,10 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(printMatchers(matchersFor([labels])));
   const silenceLink = html`<a class="button main" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
-  const { acknowledgements = [], escalation, covered } = feed.get('acknowledgements').data ?? {};
+  const { acknowledgements = [], escalation } = feed.get('acknowledgements').data ?? {};
   const acknowledgeButton = acknowledgements.length
     ? html`<button @click=${() => unacknowledge([alertQuery(alert.fingerprint)], feed)}>Unacknowledge</button>`
-    : !covered && html`<button @click=${() => acknowledgeSelected([alertQuery(alert.fingerprint)], feed)}>Acknowledge</button>`;
+    : html`<button @click=${() => acknowledgeSelected([alertQuery(alert.fingerprint)], feed)}>Acknowledge</button>`;
   const others = Object.entries(annotations).filter(([name]) => !KNOWN.includes(name));
   const links = others.filter(([, value]) => /^https?:\/\/\S+$/.test(value));
   const texts = others.filter(entry => !links.includes(entry));

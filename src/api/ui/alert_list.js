@@ -121,7 +121,7 @@ function quickButtons(group, name, feed) {
   `;
   return html`
     <div class="quick">
-      ${canAcknowledge && (isUndo || !group.covered) && acknowledgeButton}
+      ${canAcknowledge && acknowledgeButton}
       <button aria-label="Silence ${name}" title="Silence (s)" @click=${() => silenceGroups([group])}>
         ${icon('silenced')}
       </button>
@@ -177,8 +177,7 @@ export function selectionBar(groups, feed) {
   };
   const acknowledgeButton = chosen.every(isAcknowledged)
     ? html`<button @click=${() => unacknowledgeGroups(chosen, feed)}>Unacknowledge <kbd>u</kbd></button>`
-    : chosen.some(group => !group.covered) &&
-      html`<button class="main" @click=${() => acknowledgeGroups(chosen, feed)}>Acknowledge <kbd>a</kbd></button>`;
+    : html`<button class="main" @click=${() => acknowledgeGroups(chosen, feed)}>Acknowledge <kbd>a</kbd></button>`;
   return html`
     <div class="selection" role="toolbar" aria-label="Selection">
       <b>${plural(countAlerts(chosen), 'alert')} in ${plural(chosen.length, 'group')}</b>

@@ -5,7 +5,7 @@ import { icon } from './icons.js';
 import { safeLink } from './parts.js';
 
 /**
- * Replaces the rest of the silence form while the Alertmanagers send the notifications.
+ * Replaces the rest of the silence form if tocsin only forwards alerts.
  * @param {string[]} alertmanagers The URLs of their UIs.
  * @param {string} filter The matchers that their form opens with.
  */

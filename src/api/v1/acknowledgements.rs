@@ -61,16 +61,15 @@ pub(crate) async fn list(
 
 /// `found` is ascending. With `covers_all`, the client has chosen the states to acknowledge.
 fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
-    // An acknowledgement cannot stop an Alertmanager's repeats.
     let is_covered = |index: usize| table.live.alerts[index].is_covered;
-    let own: Vec<usize> = found.iter().copied().filter(|index| !is_covered(*index)).collect();
+    let covered = found.iter().filter(|index| is_covered(**index)).count();
     let notifies = match who_notifies(&table.live) {
-        "tocsin" if own.is_empty() && !found.is_empty() => "fallback",
+        "tocsin" if covered == found.len() && !found.is_empty() => "fallback",
         who => who,
     };
     // A muted alert was in no notification, so acknowledging one must not cover it.
     let is_open = |index: &usize| table.entries[*index].state == AlertState::Firing;
-    let open: Vec<usize> = own.iter().copied().filter(is_open).collect();
+    let open: Vec<usize> = found.iter().copied().filter(is_open).collect();
     let mut listed = found.to_vec();
     listed.sort_by_key(|index| {
         (is_covered(*index), table.entries[*index].state, table.entries[*index].severity)
@@ -79,7 +78,7 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
     json!({
         "notifies": notifies,
         "count": found.len(),
-        "covered": found.len() - own.len(),
+        "covered": covered,
         "labels": table.common_labels(found),
         "alerts": listed.iter().map(|index| alert_json(table, *index)).collect::<Vec<_>>(),
         "notifications": notifications(table, found),
@@ -87,7 +86,7 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
         "unacknowledged": open.len(),
         "escalation": next_escalation(table, &open),
         "labelSets": label_sets(table, &open),
-        "toAcknowledge": to_acknowledge(table, if covers_all { &own } else { &open }),
+        "toAcknowledge": to_acknowledge(table, if covers_all { found } else { &open }),
     })
 }
 

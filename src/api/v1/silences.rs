@@ -8,7 +8,7 @@ use http::HeaderMap;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
+use super::alert_table::{AlertState, AlertTable, AlertTableCache};
 use super::error::{respond, shutting_down};
 use super::selection::Selection;
 use crate::api::http::query::{Query, run_query};
@@ -96,8 +96,8 @@ pub(crate) async fn preview(
                 "labels": alert.labels,
             })
         });
-        // While the Alertmanagers notify, the silence belongs there.
-        let is_upstream = matches!(who_notifies(&table.live), "alertmanagers" | "fallback");
+        // A tocsin that only forwards has no silences of its own.
+        let is_upstream = table.live.delivery.is_none();
         let elsewhere = table.live.alertmanagers.iter().filter(|_| is_upstream);
         let elsewhere: Vec<&str> = elsewhere.map(|url| ui_url(url)).collect();
         let sample = sample.collect::<Vec<_>>();

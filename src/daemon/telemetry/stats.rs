@@ -86,7 +86,7 @@ impl DeliveryStats {
             running: delivery.plan().is_some(),
             alerts: delivery.alert_states(now),
             groups: delivery.dispatcher().len(),
-            stranded: delivery.stranded_counts(),
+            stranded: delivery.stranded_counts(now),
             pipeline: delivery.counts().clone(),
             last_delivered: LastDelivered::new(delivery.plan(), &delivery.counts().integrations),
             silences: silences.counts(now),

@@ -19,9 +19,6 @@ impl LocalDelivery {
         new_id: SmolStr,
         now: Timestamp,
     ) -> Result<SilenceChange, SilenceError> {
-        if self.is_idle() {
-            return Err(SilenceError::FallbackIdle);
-        }
         let options = self.options();
         let change = self.silences.set(silence, new_id.clone(), now, &options)?;
         self.gossip(&change, options.retention);

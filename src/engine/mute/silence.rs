@@ -30,12 +30,6 @@ const MAX_SILENCES_BYTES: usize = 128 << 20;
 /// Why a silence was rejected. Where Alertmanager has the same error, the message is the same.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SilenceError {
-    /// The fallback is idle, so the silence would have no effect.
-    #[error(
-        "the Alertmanagers are sending notifications and ignore silences made in tocsin; \
-         create or expire the silence on an Alertmanager, and tocsin will apply it too"
-    )]
-    FallbackIdle,
     #[error("{0}")]
     Invalid(String),
     #[error("silence not found")]

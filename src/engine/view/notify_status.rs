@@ -45,6 +45,8 @@ pub struct LiveMember {
     notified: IntegrationSet,
     /// The integrations for which no page is due.
     delivered: IntegrationSet,
+    /// Whether an acknowledgement keeps the fallback from paging.
+    is_held_back: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -136,6 +138,10 @@ impl LocalDelivery {
                 id: member.id,
                 notified: member.told(),
                 delivered: member.paged(firing, is_idle(member.id)),
+                is_held_back: self.coverage.is_some()
+                    && group.kind().is_routed()
+                    && !member.is_known()
+                    && firing.is_acknowledged(member.id, &self.silences, now),
             })
             .collect();
         self.add_logged(group, firing, &mut members, now);
@@ -295,7 +301,7 @@ impl LiveGroup {
             Timestamp::ZERO
         };
         let integrations = self.receiver.integrations.iter();
-        let is_forwarded = alert.is_covered && member.notified.is_empty();
+        let is_forwarded = member.is_held_back || (alert.is_covered && member.notified.is_empty());
         (0..).zip(integrations.zip(&self.integrations)).map(move |(bit, ((id, _), integration))| {
             let status = || self.status(starts_at, member, bit, integration);
             (id, if is_forwarded { NotifyStatus::Forwarded } else { status() })

@@ -177,6 +177,19 @@ impl AlertEvidence {
         None
     }
 
+    /// Returns the acknowledgement that keeps the fallback from paging, or did so until the alert ended.
+    pub(crate) fn held_back_by(&self) -> Option<&Silence> {
+        if self.config.routing.mode != Mode::Fallback || self.while_firing().next().is_some() {
+            return None;
+        }
+        if let Some(current) = &self.current {
+            return current.acknowledgement.as_deref();
+        }
+        let end = self.ended().unwrap_or(self.at);
+        let mut all = self.silences.iter().map(Arc::as_ref);
+        all.find(|it| it.is_acknowledgement() && self.began <= it.starts_at && end <= it.ends_at)
+    }
+
     /// Returns the alert's routes at the time, or none if that configuration was not recorded.
     pub(crate) fn routes(&self) -> &[MatchedRoute] {
         if self.config.is_recorded { &self.config.routing.routes } else { &[] }

@@ -159,3 +159,43 @@ fn a_second_page_that_was_retried_has_its_attempts() {
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
     assert!(text.contains(" UTC after ") && text.contains(" attempts."), "{text}");
 }
+
+#[test]
+fn an_acknowledgement_holds_back_the_first_page_until_it_ends() {
+    let (mut tocsin, _) = fallback();
+    tocsin.run_until(at(1));
+    tocsin.acknowledge("Disk", Duration::from_hours(1));
+    tocsin.run_until(at(3500));
+    assert_eq!(tocsin.pages.len(), 0);
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "unknown", 3, "The fallback does not page: ana acknowledged");
+    assert_eq!(response["next"].as_array().unwrap().len(), 0);
+    assert_eq!(tocsin.engine.delivery().stranded_counts(tocsin.now).unwrap().unreached, 0);
+    tocsin.run_until(at(3901));
+    assert_eq!(tocsin.pages.len(), 1);
+}
+
+#[test]
+fn an_acknowledgement_does_not_hold_back_a_later_firing() {
+    let (mut tocsin, _) = fallback();
+    tocsin.acknowledge("Disk", Duration::from_hours(8));
+    tocsin.run_until(at(600));
+    tocsin.resolve("Disk", 0);
+    tocsin.run_until(at(1200));
+    tocsin.fire("Disk");
+    tocsin.run_until(at(1260));
+    assert_eq!(Vec::from_iter(tocsin.pages.iter().map(|page| page.alert.starts_at)), [at(1200)]);
+}
+
+#[test]
+fn a_silence_that_its_copy_takes_over_has_not_ended() {
+    let (mut tocsin, _) = fallback();
+    for second in [10, 20] {
+        tocsin.run_until(at(second));
+        tocsin.silence("Disk", Duration::from_hours(1));
+    }
+    tocsin.handle(Event::SilenceExpired(at(10).unix_seconds().to_string().into()));
+    tocsin.run_until(at(600));
+    let events = tocsin.explain("Disk")["events"].to_string();
+    assert!(events.contains("by ana continues") && !events.contains("Removed"), "{events}");
+}

@@ -10,6 +10,10 @@ use crate::model::{ConfirmationState, UpstreamMute, truncate_for_display};
 
 impl Sentences<'_> {
     pub(super) fn spared(&self) -> Option<String> {
+        if let Some(acknowledgement) = self.evidence.held_back_by() {
+            let by = truncate_for_display(&acknowledgement.created_by);
+            return Some(format!("The fallback does not page: {by} acknowledged the alert."));
+        }
         let why = match self.evidence.spared()? {
             Spared::DoesNotPage => self.why_no_page(),
             Spared::Ended => "an Alertmanager accepted the alert's last push, and it has since \

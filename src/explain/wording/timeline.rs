@@ -126,18 +126,33 @@ fn silence_events(evidence: &AlertEvidence, silence: &Silence) -> Vec<Event> {
     } else {
         ("silenced", format!("Silence by {by} started"), format!("Silence by {by} ended"))
     };
-    let how = if silence.updated_at >= *ends_at { "Removed early" } else { "Expired" };
+    let (end, how) = match successor(evidence, silence) {
+        Some(next) => (format!("Silence by {by} continues"), format!("As silence {}", next.id)),
+        None if silence.updated_at >= *ends_at => (end, "Removed early".to_owned()),
+        None => (end, "Expired".to_owned()),
+    };
     let arrived = evidence.firing().map_or(evidence.began, |firing| firing.accepted_at);
     let until = evidence.ended().unwrap_or(evidence.at);
     let events = [
         (*starts_at >= arrived).then(|| event(*starts_at, kind, &start, comment)),
-        (arrived..until).contains(ends_at).then(|| event(*ends_at, "ended", &end, how)),
+        (arrived..until).contains(ends_at).then(|| event(*ends_at, "ended", &end, &how)),
     ];
     let mut events: Vec<Event> = events.into_iter().flatten().collect();
     if !silence.is_acknowledgement() {
         events.iter_mut().for_each(|(_, event)| event["silence"] = json!(&*silence.id));
     }
     events
+}
+
+/// A handover or an edit replaces a silence with one that has another ID.
+fn successor<'a>(evidence: &'a AlertEvidence, old: &Silence) -> Option<&'a Silence> {
+    let upstream = evidence.alertmanagers.silences.iter().map(|(_, silence)| silence);
+    upstream.chain(&evidence.silences).map(|silence| &**silence).find(|new| {
+        !old.is_acknowledgement()
+            && !new.is_acknowledgement()
+            && (new.starts_at..new.ends_at).contains(&old.ends_at)
+            && (&new.created_by, &new.matcher_sets) == (&old.created_by, &old.matcher_sets)
+    })
 }
 
 fn end(evidence: &AlertEvidence, firing: &RecordedFiring, at: Timestamp) -> Event {

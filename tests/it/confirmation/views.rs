@@ -57,12 +57,11 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     let text = other["verdict"]["text"].as_str().expect("a verdict");
     assert!(text.starts_with("Alertmanager routes the alert to works, not to dead."), "{text}");
 
-    // Only the alert that the fallback notifies can be acknowledged.
+    // The fallback may yet page for an alert that it leaves to the Alertmanager.
     let covered = tocsin.json("/api/v1/acknowledgements?filter=alertname=Delivered").await;
     assert_eq!(covered["notifies"], "fallback");
-    assert_eq!(covered["toAcknowledge"]["alerts"], 0);
+    assert_eq!(covered["toAcknowledge"]["alerts"], 1);
     let printed = tocsin.printed(&["ack", "alertname=~\".+\""]).await;
-    assert!(printed.contains("Broken") && !printed.contains("Delivered"), "{printed}");
+    assert!(printed.contains("Broken") && printed.contains("Delivered"), "{printed}");
     assert!(printed.contains("This stops only the fallback."), "{printed}");
-    assert!(printed.contains("Left out: 1 alert."), "{printed}");
 }

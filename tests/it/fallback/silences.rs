@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{AFTER, FALLBACK, HOUR, Pager, REGULAR, alertmanager_yml, alerts, fire};
 use super::{post_silence, resolve, sidecar, silence};
 use crate::harness::{
-    Alertmanager, Api, MockServer, RecordedRequest, Release, Tocsin, ago, eventually, ok,
+    Alertmanager, Api, MockServer, RecordedRequest, Release, Tocsin, ago, eventually, free_addr, ok,
 };
 
 /// Waits until exactly one silence is active, and returns it.
@@ -131,4 +131,31 @@ async fn a_silence_reaches_an_alertmanager_behind_a_proxy_before_the_alerts() {
     // The silence does not keep the incident open.
     resolve(&tocsin, &["A"]).await;
     pager.wait_for_open(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn an_idle_fallback_hands_a_silence_over() {
+    let pager = Pager::start().await;
+    let config = alertmanager_yml(&pager);
+    let alertmanager = Alertmanager::start(Release::Newest, &config).await;
+    let tocsin = sidecar(&alertmanager.address(), &config, "2m").start().await;
+    silence(&tocsin, "A").await;
+    assert_eq!(active_silence(&Api::new(alertmanager.port())).await["createdBy"], "test");
+}
+
+#[tokio::test]
+async fn stopping_works_from_the_first_second_of_an_outage() {
+    let pager = Pager::start().await;
+    let dead = free_addr().to_string();
+    let tocsin = sidecar(&dead, &alertmanager_yml(&pager), "1h")
+        .flag("--delivery.fallback-on=alertname=Trigger")
+        .start()
+        .await;
+    fire(&tocsin, &["Acknowledged", "Silenced"]).await;
+    silence(&tocsin, "Silenced").await;
+    assert!(tocsin.printed(&["ack", "Acknowledged"]).await.starts_with("1 alert acknowledged"));
+    assert_eq!(tocsin.json("/api/v1/preview/silence?filter=a=b").await["elsewhere"], json!([]));
+    fire(&tocsin, &["Trigger"]).await;
+    assert_eq!(pager.wait_for(FALLBACK, 1).await, ["+Trigger"]);
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::protection::pagers::reports_missed_pages;
-use crate::model::AlertId;
+use crate::model::{AlertId, Timestamp};
 
 /// Whether tocsin itself sends notifications.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -22,7 +22,8 @@ pub enum DeliveryRole {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StrandedCounts {
     pub all: usize,
-    /// They page and are not muted, and neither an Alertmanager nor the fallback has delivered them.
+    /// They page and are not muted or acknowledged, and neither an Alertmanager nor the fallback has
+    /// delivered them.
     pub unreached: usize,
 }
 
@@ -56,7 +57,7 @@ impl LocalDelivery {
 
     /// `None` unless tocsin is a fallback.
     #[must_use]
-    pub fn stranded_counts(&self) -> Option<StrandedCounts> {
+    pub fn stranded_counts(&self, now: Timestamp) -> Option<StrandedCounts> {
         let coverage = self.coverage.as_ref()?;
         if coverage.stranded().len() == 0 {
             return Some(StrandedCounts::default());
@@ -74,7 +75,12 @@ impl LocalDelivery {
                 if !group.receiver.integrations.is_empty() || coverage.overdue.contains(id) {
                     paging.insert(id);
                 }
-                if !member.told().is_empty() || member.muted_by != 0 || coverage.is_confirmed(id) {
+                let is_acknowledged = member.firing.is_acknowledged(id, &self.silences, now);
+                if !member.told().is_empty()
+                    || member.muted_by != 0
+                    || coverage.is_confirmed(id)
+                    || is_acknowledged
+                {
                     served.insert(id);
                 }
             }

@@ -6,7 +6,8 @@ use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::model::{Outcome, Suppression};
 
-/// Keeps the stranded alerts, and those that tocsin or a peer has notified as firing.
+/// Keeps the stranded alerts that are not acknowledged, and those that tocsin or a peer has notified
+/// as firing.
 pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
     let Some(coverage) = context.coverage else { return };
     context.group.mark_logged(context.nflog);
@@ -25,6 +26,9 @@ pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
 
 /// Returns true if tocsin is a fallback and has nothing to send about the alert.
 pub(super) fn is_left_to_alertmanagers(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
-    context.coverage.is_some_and(|coverage| alert.resolved || !coverage.is_stranded(alert.id))
-        && context.group.member(alert.id).is_none_or(|member| !member.is_known())
+    let Some(coverage) = context.coverage else { return false };
+    let needs_no_page = alert.resolved
+        || !coverage.is_stranded(alert.id)
+        || (context.group.kind().is_routed() && context.is_acknowledged(alert.id));
+    needs_no_page && context.group.member(alert.id).is_none_or(|member| !member.is_known())
 }

@@ -387,7 +387,12 @@ fn only_an_alert_that_has_reached_no_one_counts_as_unreached() {
     world.sidecar.answers.insert("team".to_owned(), Answer::Retry);
     fire_all(&mut world, &["page", "TocsinAlertsStranded", "TocsinAlertsOverdue"]);
     let counts = |world: &World| {
-        let counts = world.sidecar.engine.delivery().stranded_counts().unwrap();
+        let counts = world
+            .sidecar
+            .engine
+            .delivery()
+            .stranded_counts(world.sidecar.engine.ran_until())
+            .unwrap();
         (counts.all, counts.unreached)
     };
     world.run(4);

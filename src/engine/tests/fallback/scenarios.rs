@@ -2,7 +2,6 @@
 //! says otherwise, the outage starts at 10:00.
 
 use super::*;
-use crate::engine::SilenceError;
 use crate::engine::tests::sim::{Answer, labels, matcher};
 
 const OUTAGE: u64 = 10 * MINUTE;
@@ -253,7 +252,6 @@ fn s15_a_silence_from_either_peer_stops_repeats_but_not_the_resolve() {
     };
     let mut world = paged(&["cluster", "cluster"]);
     world.cluster();
-    assert_eq!(set_silence(&mut world.sites[1]), Err(SilenceError::FallbackIdle));
     world.kill_alertmanager();
     world.run(13 * MINUTE);
     assert_eq!(set_silence(&mut world.sites[1]), Ok(()));
