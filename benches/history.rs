@@ -236,6 +236,7 @@ fn events(number: u64, at: Timestamp, instances: u64) -> [HistoryEvent; 7] {
     let notified = |delivery, seconds, alert: &Arc<Alert>| Report::Notify {
         request: Box::new(NotifyRequest {
             is_after_acknowledgement: false,
+            fallback_reason: String::new(),
             delivery: DeliveryId(delivery),
             group: GroupOrigin {
                 key: "{}:{}".into(),

@@ -44,6 +44,8 @@ pub struct Engine {
     pub(super) acceptances: Acceptances,
     /// Why each overdue alert is so. Not durable.
     pub(super) overdue_reasons: BTreeMap<AlertId, Arc<str>>,
+    /// When an Alertmanager last accepted a request. Not durable.
+    pub(super) last_accepted_at: Option<Timestamp>,
     /// `None` without `--delivery.pagers`. It is derived from durable state.
     pub(super) followed: Option<Followed>,
     pub(super) delivery: LocalDelivery,
@@ -78,6 +80,7 @@ impl Engine {
             ledger: Ledger::default(),
             acceptances: Acceptances::default(),
             overdue_reasons: BTreeMap::new(),
+            last_accepted_at: None,
             followed: None,
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
@@ -154,7 +157,9 @@ impl Engine {
 
     /// Returns the reports since the last call, each with its time.
     pub fn take_reports(&mut self) -> Vec<(Timestamp, Report)> {
-        self.delivery.outbox.reports.take()
+        let mut reports = self.delivery.outbox.reports.take();
+        self.report_fallback_reasons(&mut reports);
+        reports
     }
 
     /// Sets how much silence matching is done at a time.

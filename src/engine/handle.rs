@@ -84,6 +84,7 @@ impl Engine {
             }
             Event::Attempted { destination, accepted } => {
                 if accepted {
+                    self.last_accepted_at = Some(now);
                     self.acceptances.record_request(now, &destination);
                 }
                 let changed = self.track_attempt(now, &destination, accepted);

@@ -192,6 +192,8 @@ pub struct NotifyRequest {
     pub is_after_acknowledgement: bool,
     /// Whether tocsin is standing in for the Alertmanagers (`--delivery.local=fallback`).
     pub fallback: bool,
+    /// Why it does so for the alerts that the request is sent for. Only set while it is in flight.
+    pub fallback_reason: String,
     /// The number of this attempt, from 1.
     pub attempts: u32,
     /// An alert is sent as firing if it was not resolved at this time.

@@ -219,7 +219,7 @@ pub struct NotificationRecord {
     /// True if tocsin notified as the fallback for the Alertmanagers.
     pub fallback: bool,
     pub escalation: Option<Escalation>,
-    /// The ID of the silence, or the fingerprint of the inhibiting alert.
+    /// The ID of the silence, the fingerprint of the inhibiting alert, or a fallback page's reason.
     pub cause: String,
     /// The silence's comment. `until` is its end.
     pub comment: String,
@@ -249,6 +249,12 @@ impl NotificationRecord {
     #[must_use]
     pub fn is_uncertain(&self) -> bool {
         self.unconfirmed || self.in_flight
+    }
+
+    /// The reason that a fallback page gave, if it was recorded.
+    #[must_use]
+    pub fn fallback_reason(&self) -> Option<&str> {
+        Some(&*self.cause).filter(|cause| self.fallback && !cause.is_empty())
     }
 
     #[must_use]

@@ -89,6 +89,7 @@ fn notified(delivery: u64, seconds: u64, name: &str, answer: RequestStatus) -> H
         integration: IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 },
         reason: NotificationReason::FirstNotification,
         fallback: name == "Fallback",
+        fallback_reason: String::new(),
         attempts: 1,
         flushed_at: later(30),
         alerts: vec![alert(name, later(600))],

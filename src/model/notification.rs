@@ -3,7 +3,7 @@
 
 mod failure;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,10 +89,26 @@ pub struct Notification {
 }
 
 impl Notification {
+    /// The annotation that says why the fallback pages for an alert.
+    pub(crate) const FALLBACK_REASON: &str = "fallback_reason";
+    /// The annotation that says, when the fallback resolves a whole group, what is still broken.
+    pub(crate) const FALLBACK_STATUS: &str = "fallback_status";
+
     /// The total size of the alerts' labels, annotations and generator URLs.
     #[must_use]
     pub(crate) fn text_bytes(&self) -> usize {
         self.alerts.iter().map(|alert| alert.text_bytes()).sum()
+    }
+
+    /// The alert that a fallback's message leads with: the latest of those that it is sent for.
+    pub(crate) fn leading_alert(&self) -> Option<&Arc<Alert>> {
+        let new: HashSet<&Fingerprint> = self.newly_firing.iter().collect();
+        // Reversed, so that the first of equals wins.
+        self.alerts.iter().rev().max_by_key(|alert| {
+            let is_new = !new.is_empty() && new.contains(&alert.fingerprint());
+            let is_stranded = alert.annotations.get(Self::FALLBACK_REASON).is_some();
+            (!self.is_resolved(alert), is_new, is_stranded, alert.starts_at)
+        })
     }
 
     /// Whether `alert` is notified as resolved.

@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use aws_lc_rs::digest;
 use smol_str::SmolStr;
+use url::form_urlencoded;
 
 use super::context::{NotifyContext, template_time};
 use super::offload::offload_if_slow;
+use super::plain::alerts_link;
 use crate::model::{Alert, LabelSet, MAX_ESCAPE_BYTES, Notification, Timestamp, escaped_len};
-use crate::template::{self, Data, Environment, Kv, Text, UiLinks};
+use crate::template::{self, Data, Environment, FallbackData, Kv, Text, UiLinks};
 
 /// The notification reason that route label templates see. It is fixed so that the labels do not
 /// depend on it.
@@ -22,6 +24,8 @@ const MAX_JSON_BYTES: usize = 64 << 20;
 const ALERT_OVERHEAD_BYTES: usize = 250;
 /// Alerts whose JSON sizes differ by less than about this count as equally large.
 const SIMILAR_BYTES: usize = 64 << 10;
+/// Pushover's limit for a URL.
+const MAX_LINK_BYTES: usize = 512;
 
 /// Builds the template data with the first `max_alerts` alerts (0 for all).
 pub(super) fn data(
@@ -45,7 +49,33 @@ pub(super) fn data(
     let reason = notification.reason.as_str();
     let data =
         Data::new(receiver, reason, &context.external_url, group_labels, route_labels, alerts);
-    Arc::new(Data { is_unlinked: context.templates.ui_links() == UiLinks::Omitted, ..data })
+    let fallback = fallback_data(notification, &data, context);
+    Arc::new(Data { fallback, ..data })
+}
+
+fn fallback_data(
+    notification: &Notification,
+    data: &Data,
+    context: &NotifyContext,
+) -> Option<FallbackData> {
+    if !context.templates.is_for_fallback() {
+        return None;
+    }
+    let leading = notification.leading_alert()?.fingerprint().digits().as_slice().into();
+    let has_link = context.templates.ui_links() == UiLinks::Included;
+    Some(FallbackData { leading, link: has_link.then(|| ack_link(data).into()) })
+}
+
+/// The same as `tocsin.ack_url`. A default template cannot build it, because it gets the labels
+/// escaped for its markup. If that link is too long, this one lists the receiver's alerts.
+fn ack_link(data: &Data) -> String {
+    let mut query = form_urlencoded::Serializer::new(String::new());
+    query.append_pair("receiver", &data.receiver.lossy());
+    for (name, value) in data.group_labels.pairs() {
+        query.append_pair(&format!("label.{name}"), &value.lossy());
+    }
+    let link = format!("{}/#/ack?{}", data.external_url, query.finish());
+    if link.len() <= MAX_LINK_BYTES { link } else { alerts_link(data) }
 }
 
 /// Returns the alerts that fit in [`MAX_JSON_BYTES`], in their original order. Firing and small

@@ -42,17 +42,20 @@ pub(super) fn minimal(data: &Data, omitted: usize) -> String {
     let mut lines = vec![headline(data), one_line(&first, MAX_VALUE_CHARS)];
     if omitted > 0 {
         lines.push(more(data, omitted));
-    } else {
-        lines.extend(link(data));
+    }
+    match &data.fallback {
+        Some(fallback) => lines.extend(fallback.link.iter().map(ToString::to_string)),
+        None if omitted == 0 => lines.push(alerts_link(data)),
+        None => {}
     }
     lines.join("\n")
 }
 
-/// The notice for alerts that a message leaves out.
+/// The notice for alerts that a message leaves out. A fallback's message has its link elsewhere.
 pub(super) fn more(data: &Data, omitted: usize) -> String {
-    match link(data) {
-        Some(link) => format!("and {omitted} more: {link}"),
-        None => format!("and {omitted} more"),
+    match data.fallback {
+        Some(_) => format!("and {omitted} more"),
+        None => format!("and {omitted} more: {}", alerts_link(data)),
     }
 }
 
@@ -94,13 +97,10 @@ pub(super) fn escape_html(text: &str) -> String {
         .replace('\'', "&#39;")
 }
 
-/// The receiver's alerts in the web UI, if the reader can reach it.
-fn link(data: &Data) -> Option<String> {
-    if data.is_unlinked {
-        return None;
-    }
+/// The receiver's alerts in the web UI.
+pub(super) fn alerts_link(data: &Data) -> String {
     let receiver: String = form_urlencoded::byte_serialize(&data.receiver).collect();
-    Some(format!("{}/#/alerts?receiver={receiver}", data.external_url))
+    format!("{}/#/alerts?receiver={receiver}", data.external_url)
 }
 
 fn one_line(text: &str, max_chars: usize) -> String {

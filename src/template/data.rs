@@ -230,9 +230,18 @@ pub struct Data {
     /// Whether `route_labels` are already rendered, so that `routeLabels` returns them unchanged.
     #[serde(skip)]
     pub route_labels_rendered: bool,
-    /// Whether the notices that tocsin adds to a message must not link to `external_url`.
+    /// `None` outside a fallback.
     #[serde(skip)]
-    pub is_unlinked: bool,
+    pub fallback: Option<FallbackData>,
+}
+
+/// What only a fallback's default messages use.
+#[derive(Debug, Clone)]
+pub struct FallbackData {
+    /// The fingerprint of the alert that comes first.
+    pub leading: Text,
+    /// The message's one link to tocsin, if a phone can open it.
+    pub link: Option<Text>,
 }
 
 impl Data {
@@ -261,8 +270,21 @@ impl Data {
             route_labels,
             external_url: external_url.into(),
             route_labels_rendered: true,
-            is_unlinked: false,
+            fallback: None,
         }
+    }
+
+    #[must_use]
+    pub fn leads_with(&self, alert: &Alert) -> bool {
+        self.fallback.as_ref().is_some_and(|fallback| fallback.leading == alert.fingerprint)
+    }
+
+    /// The data as `fallback.tmpl` gets it.
+    pub(super) fn for_fallback(&self) -> Self {
+        let mut alerts: Vec<Arc<Alert>> = self.alerts.iter().cloned().collect();
+        alerts.sort_by_key(|alert| !self.leads_with(alert));
+        let link = self.fallback.as_ref().and_then(|fallback| fallback.link.clone());
+        Self { alerts: alerts.into(), external_url: link.unwrap_or_default(), ..self.clone() }
     }
 
     /// Replaces the route labels with templates that are rendered on demand.

@@ -12,11 +12,11 @@ use super::{
     syntax::{Definition, parse},
     text::Text,
 };
+use crate::model::quote;
 
 const DEFAULT: &str = include_str!("default.tmpl");
 const EMAIL: &str = include_str!("email.tmpl");
 const FALLBACK: &str = include_str!("fallback.tmpl");
-const FALLBACK_UNLINKED: &str = include_str!("fallback_unlinked.tmpl");
 
 /// The name of a config string's top-level template.
 const ROOT_NAME: &str = "";
@@ -28,6 +28,8 @@ pub struct TemplateSet {
     definitions: Arc<BTreeMap<Arc<str>, Arc<Definition>>>,
     duplicates: Arc<Vec<Warning>>,
     fallback: Option<Arc<FallbackDefaults>>,
+    /// True for the set inside [`FallbackDefaults`].
+    is_fallback_default: bool,
 }
 
 /// Whether default messages link to tocsin's web UI.
@@ -36,6 +38,16 @@ pub enum UiLinks {
     Included,
     /// The reader of a notification cannot reach tocsin.
     Omitted,
+}
+
+/// How the reader of a fallback's page reaches this tocsin.
+#[derive(Debug, Clone)]
+pub struct FallbackAccess {
+    pub links: UiLinks,
+    /// Where to run `ack_command`.
+    pub host: String,
+    /// `tocsin ack`, with the flags that it needs there.
+    pub ack_command: String,
 }
 
 /// The default templates as a fallback sends them.
@@ -68,12 +80,12 @@ impl TemplateSet {
     /// # Errors
     ///
     /// Never in practice, because they are compiled in.
-    pub fn with_fallback_defaults(self, links: UiLinks) -> Result<Self, Error> {
-        let mut templates = Self::with_defaults()?;
-        templates.insert(parse("fallback.tmpl", FALLBACK, true)?);
-        if links == UiLinks::Omitted {
-            templates.insert(parse("fallback_unlinked.tmpl", FALLBACK_UNLINKED, true)?);
-        }
+    pub fn with_fallback_defaults(self, access: &FallbackAccess) -> Result<Self, Error> {
+        let mut templates = Self { is_fallback_default: true, ..Self::with_defaults()? };
+        let run = quote(format!("run on {}: {}", access.host, access.ack_command));
+        let run = format!(r#"{{{{ define "_tocsin.fallback.run" }}}}{{{{ {run} }}}}{{{{ end }}}}"#);
+        templates.insert(parse("fallback.tmpl", &format!("{FALLBACK}{run}"), true)?);
+        let links = access.links;
         Ok(Self { fallback: Some(Arc::new(FallbackDefaults { templates, links })), ..self })
     }
 
@@ -90,6 +102,11 @@ impl TemplateSet {
         } else {
             None
         }
+    }
+
+    #[must_use]
+    pub fn is_for_fallback(&self) -> bool {
+        self.fallback.is_some()
     }
 
     /// Only a fallback omits links.
@@ -242,6 +259,8 @@ impl Template {
     ///
     /// The template fails with this data or exceeds a limit. There is no partial output.
     pub fn render(&self, data: &Arc<Data>, environment: &Environment) -> Result<String, Error> {
+        let (Mode::Text { set } | Mode::Html { set }) = &self.mode;
+        let data = if set.is_fallback_default { &Arc::new(data.for_fallback()) } else { data };
         let mut machine = Machine::new(environment, Arc::clone(data), &self.mode);
         let out = eval::render(&mut machine, &self.program, data)?;
         Ok(String::from_utf8(out)

@@ -28,6 +28,7 @@ import { clock, duration, toMs } from './time.js';
  * @property {string[]} [warnings]
  * @property {{ from: string }} [escalation]
  * @property {boolean} [fallback]
+ * @property {string} [fallbackReason]
  * @property {number} [times] How many entries the row stands for.
  * @property {string} [firstAt] The time of the oldest of them.
  */
@@ -147,6 +148,7 @@ function result(entry) {
   const { outcome, fallback, escalation, times, firstAt } = entry;
   const details = [
     fallback && 'fallback',
+    entry.fallbackReason,
     escalation && `escalated from ${escalation.from}`,
     mutedBy(entry),
     delivery(entry),

@@ -173,6 +173,9 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
     }
     if entry.fallback {
         event["fallback"] = json!(true);
+        if !entry.cause.is_empty() {
+            event["fallbackReason"] = json!(entry.cause);
+        }
     }
     if entry.are_matches_resolved {
         event["matchesResolved"] = json!(true);

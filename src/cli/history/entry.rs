@@ -63,6 +63,7 @@ fn result_with(entry: &Value, reason: &str) -> String {
             text(&entry["lastError"]),
         ));
     }
+    parts.extend(entry["fallbackReason"].as_str().map(|reason| format!("reason: {reason}")));
     let rule = &entry["escalation"];
     if let Some(from) = rule["from"].as_str() {
         let how = if is_announcement(entry) { "announced for" } else { "escalated from" };

@@ -1,12 +1,12 @@
 //! Applies an `alertmanager.yml` to local delivery. The plan, templates and integrations are built
 //! first and then take effect together.
 
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
 
+use super::external_url::ExternalUrl;
 use super::template_files::load_templates;
 use super::warnings;
 use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, TocsinFile, Warning};
@@ -17,7 +17,7 @@ use crate::daemon::{Options, clock};
 use crate::engine::{self, EntryDefinition, Plan, PlanDefinition};
 use crate::history::Rules;
 use crate::notify::{Integration, NotifyContext, build_receiver_integrations};
-use crate::template::{UiLinks, Zone};
+use crate::template::Zone;
 
 /// Everything that the engine task needs from one configuration.
 #[derive(Debug, Clone, Default)]
@@ -70,23 +70,6 @@ impl DeliverySwitch {
         self.publish.send_if_modified(|old| {
             !Arc::ptr_eq(&std::mem::replace(old, Arc::clone(active)), active)
         });
-    }
-}
-
-/// The base of links in notifications.
-#[derive(Debug)]
-pub(crate) struct ExternalUrl {
-    url: Arc<str>,
-    /// Whether a fallback's default messages use it.
-    links: UiLinks,
-}
-
-impl ExternalUrl {
-    /// Without `--web.external-url`, a link works only if tocsin listens beyond loopback.
-    pub(crate) fn new(url: &str, options: &Options, listeners: &[SocketAddr]) -> Self {
-        let is_local = listeners.iter().all(|address| address.ip().to_canonical().is_loopback());
-        let is_dead = is_local && options.external_url.is_none();
-        Self { url: url.into(), links: if is_dead { UiLinks::Omitted } else { UiLinks::Included } }
     }
 }
 
@@ -174,7 +157,7 @@ fn prepare(
     let mut templates = load_templates(&file.templates)
         .map_err(|error| format!("failed to parse templates: {error}"))?;
     if definition.options.fallback_after.is_some() {
-        templates = templates.with_fallback_defaults(external_url.links)?;
+        templates = templates.with_fallback_defaults(&external_url.access)?;
     }
     let context = Arc::new(NotifyContext {
         templates,

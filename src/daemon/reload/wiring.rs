@@ -10,6 +10,7 @@ use prometheus::Registry;
 use tokio::sync::{mpsc, watch};
 
 use super::delivery::{self, DeliverySwitch, PreparedDelivery};
+use super::external_url::ExternalUrl;
 use super::intake_rules::{self, IntakeRules};
 use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
 use crate::daemon::actor::forward_store::ForwardStore;
@@ -76,7 +77,7 @@ impl Wiring {
         let status_text = subscribe_status(&mut coordinator);
         let upstream =
             Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
-        let external_url = delivery::ExternalUrl::new(external_url, options, &listeners);
+        let external_url = ExternalUrl::new(external_url, options, &listeners);
         let (delivery, delivery_switch) =
             delivery::subscribe(&mut coordinator, options.clone(), external_url);
         let manager = forward::Manager::new(

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::engine::{LocalDelivery, Notice};
-use crate::model::{MatcherMistake, Silence};
+use crate::engine::{Engine, Notice};
+use crate::model::{MatcherMistake, Notification, Silence, truncate_for_display};
 
 pub(crate) fn log(notice: &Notice) {
     match notice {
@@ -56,22 +56,44 @@ pub(crate) fn log(notice: &Notice) {
 }
 
 /// Logs that the fallback has started or ended.
-pub(crate) fn log_fallback(is_active: bool, delivery: &LocalDelivery) {
+pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
+    let (delivery, status) = (engine.delivery(), engine.fallback_status());
     if is_active {
         let cause = if delivery.is_fallback_forced() {
             "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
         } else {
-            "tocsin notifies the alerts that no Alertmanager accepts, or that are overdue. `tocsin \
-             queues` shows why"
+            "tocsin notifies the alerts that no Alertmanager accepts, or that are overdue"
         };
         tracing::warn!(
             component = "delivery",
             stranded = delivery.stranded(),
+            status,
             "Fallback started: {cause}"
         );
     } else {
-        tracing::info!(component = "delivery", "Fallback ended: no alert is stranded");
+        tracing::info!(component = "delivery", status, "Fallback ended: no alert is stranded");
     }
+}
+
+/// Logs the first attempt of a fallback's notification. A failure gets a line of its own.
+pub(crate) fn log_fallback_page(page: &Notification) {
+    if !page.fallback || page.attempt > 1 {
+        return;
+    }
+    let Some(alert) = page.leading_alert() else { return };
+    let kind = if page.is_resolved(alert) { "resolve" } else { "page" };
+    tracing::info!(
+        component = "delivery",
+        receiver = %page.integration.receiver,
+        integration = page.integration.short_name(),
+        alert = &*truncate_for_display(alert.name()),
+        summary = &*truncate_for_display(alert.summary()),
+        num_alerts = page.alerts.len(),
+        trigger = page.reason.as_str(),
+        reason = alert.annotations.get(Notification::FALLBACK_REASON),
+        status = alert.annotations.get(Notification::FALLBACK_STATUS),
+        "Sending a fallback {kind}"
+    );
 }
 
 /// Logs each new version of a silence (`--log.silences`). When an update replaces a silence, the

@@ -28,7 +28,7 @@ fn an_unreadable_log_explains_a_quiet_fallback() {
 }
 
 #[test]
-fn being_overdue_explains_only_a_later_fallback_page() {
+fn without_a_recorded_reason_being_overdue_explains_only_a_later_page() {
     for (overdue_at, text) in [
         (100, "Alertmanager did not page in time. pager was"),
         (600, "Alertmanager was not accepting alerts from tocsin. pager was"),
@@ -39,7 +39,9 @@ fn being_overdue_explains_only_a_later_fallback_page() {
         set(&mut tocsin, &alert, "oncall", overdue());
         tocsin.run_until(at(700));
         notify(&mut tocsin, &alert, "oncall", 700);
-        assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+        let mut evidence = tocsin.evidence("Disk");
+        evidence.past.notifications.iter_mut().for_each(|record| record.cause.clear());
+        assert_verdict(&rendered(&evidence), "notified", 0, text);
     }
 }
 
@@ -120,7 +122,7 @@ fn a_pager_that_recovers_after_the_fallback_paged_does_not_come_first() {
     tocsin.run_until(at(700));
     notify(&mut tocsin, &alert, "oncall", 700);
     let verdict = tocsin.explain("Disk")["verdict"].take();
-    let start = "Alertmanager did not page in time. pager was notified by the fallback";
+    let start = "The page said: \"Alertmanager is down or unreachable\". pager was notified by the fallback";
     assert!(verdict["text"].as_str().unwrap().starts_with(start), "{verdict:#}");
 }
 
@@ -198,4 +200,19 @@ fn a_silence_that_its_copy_takes_over_has_not_ended() {
     tocsin.run_until(at(600));
     let events = tocsin.explain("Disk")["events"].to_string();
     assert!(events.contains("by ana continues") && !events.contains("Removed"), "{events}");
+}
+
+#[test]
+fn the_pages_reason_comes_before_a_later_silence() {
+    let (mut tocsin, alert) = fallback();
+    tocsin.handle(Event::Attempted { destination: destination("am"), accepted: true });
+    notify(&mut tocsin, &alert, "chat", 0);
+    tocsin.run_until(at(200));
+    forward(&mut tocsin, "Disk");
+    set(&mut tocsin, &alert, "oncall", State::Muted(UpstreamMute::Silence("id".into())));
+    let reason = "Alertmanager has been down or unreachable since Jan 6 12:00 UTC";
+    assert_eq!(tocsin.pages[0].alert.annotations.get("fallback_reason"), Some(reason));
+    let verdict = tocsin.explain("Disk")["verdict"].take();
+    let start = format!("The page said: \"{reason}\". pager was notified by the fallback");
+    assert!(verdict["text"].as_str().unwrap().starts_with(&start), "{verdict:#}");
 }

@@ -87,7 +87,8 @@ impl Sentences<'_> {
             }
             Caveat::Retried(error) => sentence(&format!("The earlier attempts failed: {error}")),
             Caveat::Waited(held) => sentence(&format!(
-                "The notification waited for {}",
+                "The {} waited for {}",
+                if self.verdict.is_by_fallback() { "fallback's own page" } else { "notification" },
                 phrase(self.evidence, held.reason, Some(held.options))
             )),
             Caveat::ForwardedLater(at) => format!(

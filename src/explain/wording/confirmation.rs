@@ -119,9 +119,7 @@ impl Sentences<'_> {
             | State::Excluded { accepted_at, deadline },
         ) = self.verdict.unconfirmed.first().map(|one| &one.state)
         else {
-            let was_late = self.evidence.confirmations.overdue_at.is_some();
-            let hint = "Alertmanager's log may show why it was late.";
-            return if was_late && self.verdict.unconfirmed.is_empty() { hint } else { "" }.into();
+            return self.why_it_was_overdue().to_owned();
         };
         if deadline.is_zero() {
             return "The deadline had passed before tocsin restarted.".to_owned();
@@ -135,6 +133,18 @@ impl Sentences<'_> {
         format!(
             "Alertmanager accepted the alert {accepted}, and the deadline passed at {passed}.{moved}"
         )
+    }
+
+    /// Keeps the cause of a missed deadline after a repair. A fallback page has given it already.
+    fn why_it_was_overdue(&self) -> &'static str {
+        let mut states = self.evidence.past.upstream.states.iter().map(|(_, one)| one);
+        match states.find(|one| one.state.strands()) {
+            None => "",
+            Some(_) if self.verdict.is_by_fallback() => "",
+            Some(one) if one.subject == Subject::Pager => "Earlier, it had no route to a pager.",
+            Some(one) if one.requests_failed => "Earlier, it was overdue because requests failed.",
+            Some(_) => "Earlier, it was overdue. Alertmanager's log may show why.",
+        }
     }
 
     /// Names the later deadline that the most serious state had before requests failed.
@@ -166,6 +176,9 @@ impl Sentences<'_> {
             {
                 return Some(format!("Before that, the alert was {}.", muted(self.evidence, mute)));
             }
+        }
+        if confirmations.overdue_at.is_some() {
+            return None;
         }
         let route = confirmations.routes().find(|route| route.receiver == id.receiver)?;
         let record = past.upstream.notifications.iter().rfind(|it| it.integration == *id)?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::confirmation::{Upstream, muted};
-use super::text::{capitalize, host, list, seconds, sentence, subject, ui_url};
+use super::text::{host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{AlertEvidence, Mode, Mute};
 use crate::explain::verdict::{
     Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, Verdict,
@@ -114,7 +114,7 @@ impl Sentences<'_> {
         Some(format!("{who} {what}. {}", self.cause(local)))
     }
 
-    /// What is broken comes before who was notified, and the earlier page before the later one.
+    /// Why the fallback paged comes first, then who was notified, and then the present state.
     fn delivered(&self, delivery: &Delivery<'_>, upstream: Upstream) -> Vec<String> {
         let notified = self.delivery(delivery, ["was", "were"]);
         let own = if self.verdict.is_partial() {
@@ -123,24 +123,20 @@ impl Sentences<'_> {
             vec![notified, self.failures()]
         };
         let Upstream { missed, others } = upstream;
-        if !missed.is_empty() {
+        let Some(first) = delivery.first else { return [missed, own, others].concat() };
+        // The page's reason still holds.
+        if !missed.is_empty() && self.was_overdue_at(first) {
             return [missed, own, others].concat();
         }
-        let Some(first) = delivery.first else { return [own, others].concat() };
-        let why = self.fallback_cause(first);
-        // "Later" would be false of a pager that was notified only after the fallback.
-        let logged = self.evidence.confirmations.notified.last();
-        if logged.is_some_and(|(_, at)| *at < first.at) {
-            let why = Vec::from_iter(why.map(|why| format!("Later, {why}")));
-            let mut parts = [others, why, own].concat();
-            if self.is_second_page(first) {
-                parts.push(PAGED_AGAIN.to_owned());
-            }
-            parts
-        } else {
-            let why = Vec::from_iter(why.map(|why| capitalize(&why)));
-            [why, own, others].concat()
+        let mut parts = [Vec::from_iter(self.fallback_cause(first)), own, missed, others].concat();
+        if self.is_second_page(first) {
+            parts.push(PAGED_AGAIN.to_owned());
         }
+        parts
+    }
+
+    fn was_overdue_at(&self, page: &NotificationRecord) -> bool {
+        self.evidence.confirmations.overdue_at.is_some_and(|at| at <= page.at + OVERDUE_TOLERANCE)
     }
 
     /// Returns true if the fallback sent `page` in an outage, after Alertmanager had paged.
@@ -152,21 +148,24 @@ impl Sentences<'_> {
         page.fallback && was_paged && is_outage
     }
 
-    /// Says why the fallback sent `page`, if it did and the evidence shows why.
+    /// Says why the fallback sent `page`, if it did. Older releases did not record the reason.
     fn fallback_cause(&self, page: &NotificationRecord) -> Option<String> {
-        let AlertEvidence { alertmanagers, confirmations, fallback_trigger, .. } = self.evidence;
+        let AlertEvidence { alertmanagers, fallback_trigger, .. } = self.evidence;
         let has_failed = !alertmanagers.outages.is_empty() || !alertmanagers.errors.is_empty();
-        let was_late = confirmations.overdue_at.is_some_and(|at| at <= page.at + OVERDUE_TOLERANCE);
         if !page.fallback {
             None
-        } else if was_late {
+        } else if let Some(name) = fallback_trigger
+            && !self.was_overdue_at(page)
+        {
+            Some(format!("The alert {name} matched --delivery.fallback-on."))
+        } else if let Some(reason) = page.fallback_reason() {
+            Some(format!("The page said: \"{reason}\"."))
+        } else if self.was_overdue_at(page) {
             Some("Alertmanager did not page in time.".into())
-        } else if let Some(name) = fallback_trigger {
-            Some(format!("the alert {name} matched --delivery.fallback-on."))
         } else if has_failed {
             Some("Alertmanager was not accepting alerts from tocsin.".into())
         } else if alertmanagers.are_missing {
-            Some("no Alertmanager was discovered.".into())
+            Some("No Alertmanager was discovered.".into())
         } else {
             None
         }

@@ -364,6 +364,9 @@ fn detail(
     parts.extend(record.escalation.iter().map(ToString::to_string));
     parts.extend(record.warnings.iter().cloned());
     parts.extend(why.map(String::from));
+    if record.is_new == Some(true) {
+        parts.extend(record.fallback_reason().map(|reason| format!("reason: {reason}")));
+    }
     parts.join("; ")
 }
 

@@ -111,8 +111,8 @@ pub struct SearchEntry {
     pub why: String,
     /// The service's response, or what muted the notification.
     pub reason: String,
-    /// The ID of the silence, or the fingerprint of the inhibiting alert.
-    cause: String,
+    /// The ID of the silence, the fingerprint of the inhibiting alert, or a fallback page's reason.
+    pub cause: String,
     pub attempts: u32,
     /// How long the last attempt took.
     pub duration_millis: Option<i64>,

@@ -22,8 +22,10 @@ impl RowWriter<'_> {
         let prefetched = events.iter().inspect(|events| prefetch_changed(events));
         for (index, event) in prefetched.flatten().enumerate() {
             // If the response is in the same batch, write the row only once, with that response.
+            // That lacks a fallback's reason.
             let is_awaited = matches!(&event.report, Report::Notify { request, answer: RequestStatus::InFlight }
-                if last_responses.get(&request.delivery.0).is_some_and(|answer| *answer > index));
+                if request.fallback_reason.is_empty()
+                    && last_responses.get(&request.delivery.0).is_some_and(|answer| *answer > index));
             if !is_awaited {
                 self.write_event(event)?;
             }

@@ -92,6 +92,7 @@ impl<'a> NotificationRow<'a> {
                 request.reason.as_str()
             },
             fallback: request.fallback,
+            cause: request.fallback_reason.clone(),
             duration,
             attempts: request.attempts,
             answered_at: Some(millis(event.at)),

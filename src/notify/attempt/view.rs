@@ -56,7 +56,7 @@ pub(super) fn ranking(data: &Data, ranker: &Ranker) -> Vec<(Rank, usize)> {
     let mut ranked: Vec<_> = data.alerts.iter().map(|alert| ranker.rank(alert)).zip(0..).collect();
     ranked.sort_by_cached_key(|&(rank, index): &(Rank, usize)| {
         let bytes: usize = texts(&data.alerts[index]).map(|text| text.len()).sum();
-        (rank, bytes / SIZE_CLASS_BYTES)
+        (rank, bytes / SIZE_CLASS_BYTES, !data.leads_with(&data.alerts[index]))
     });
     ranked
 }

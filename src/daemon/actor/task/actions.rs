@@ -25,6 +25,7 @@ impl EngineTask {
         while let Some(action) = self.deps.engine.next_action() {
             match action {
                 Action::Deliver(notification) => {
+                    notices::log_fallback_page(&notification);
                     // Wait for the journal: a notification that a crash forgets would never be
                     // followed by its resolve.
                     self.deps.runner.deliver(notification, self.deps.journal.all_durable());
@@ -60,7 +61,7 @@ impl EngineTask {
         let stranded = self.deps.engine.delivery().stranded();
         let is_fallback = notifying == DeliveryRole::Fallback || (self.is_fallback && stranded > 0);
         if std::mem::replace(&mut self.is_fallback, is_fallback) != is_fallback {
-            notices::log_fallback(is_fallback, self.deps.engine.delivery());
+            notices::log_fallback(is_fallback, &self.deps.engine);
         }
     }
 
@@ -137,6 +138,7 @@ pub(super) fn request_of(notification: Notification) -> NotifyRequest {
         integration: notification.integration,
         reason: notification.reason,
         fallback: notification.fallback,
+        fallback_reason: String::new(),
         attempts: notification.attempt,
         flushed_at: notification.at,
         alerts: notification.alerts.to_vec(),

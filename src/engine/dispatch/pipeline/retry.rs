@@ -314,6 +314,7 @@ fn report(
         reason: run.reason,
         is_after_acknowledgement: is_after_acknowledgement(run.bit, batch, context),
         fallback: is_fallback(batch, context),
+        fallback_reason: String::new(),
         attempts: run.attempts,
         flushed_at: batch.at,
         alerts: run.alerts(batch).map(|alert| as_sent(alert, run.bit, batch.at)).collect(),

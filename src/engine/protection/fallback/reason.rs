@@ -1,36 +1,93 @@
-//! The annotation `fallback_reason`, which tells the reader of a fallback page why it was sent.
+//! Tells the reader of a fallback page why it was sent, and that of its resolve what is still broken.
 
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::engine::engine::Engine;
-use crate::model::{Alert, LabelSetBuilder, Notification};
+use crate::engine::report::{NotifyRequest, Report, RequestStatus};
+use crate::model::{Alert, Fingerprint, LabelSetBuilder, Notification, Timestamp};
+
+/// How many of a page's different reasons are recorded.
+const MAX_REASONS: usize = 3;
+/// An older report comes from a replay of the journal, and the present state may not explain it.
+const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
 
 impl Engine {
-    /// Annotates the stranded alerts. Only the message changes: the stored alerts do not.
+    /// Annotates the stranded alerts, or all alerts of a resolve. The stored alerts do not change.
     pub(in crate::engine) fn add_fallback_reasons(&self, notification: &mut Notification) {
+        let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
+        let status = if is_resolve { self.fallback_status() } else { None };
+        let outage = self.outage();
         let annotate = |alert: &Arc<Alert>| {
-            if notification.is_resolved(alert) {
-                return Arc::clone(alert);
-            }
-            let Some(reason) = self.fallback_reason(alert) else { return Arc::clone(alert) };
+            let (name, text) = if notification.is_resolved(alert) {
+                (Notification::FALLBACK_STATUS, status.as_deref())
+            } else {
+                (Notification::FALLBACK_REASON, self.fallback_reason(alert, outage.as_deref()))
+            };
+            let Some(text) = text else { return Arc::clone(alert) };
             let mut annotations = LabelSetBuilder::new(&alert.annotations);
-            annotations.set("fallback_reason", reason);
+            annotations.set(name, text);
             Arc::new(Alert { annotations: annotations.build(), ..Alert::clone(alert) })
         };
         notification.alerts = notification.alerts.iter().map(annotate).collect();
     }
 
-    fn fallback_reason(&self, alert: &Alert) -> Option<&str> {
+    /// Gives the reports of starting requests the reasons that their messages get.
+    pub(in crate::engine) fn report_fallback_reasons(&self, reports: &mut [(Timestamp, Report)]) {
+        for (at, report) in reports {
+            if let Report::Notify { request, answer: RequestStatus::InFlight } = report
+                && request.fallback
+                && self.polled_at.since(*at) <= MAX_REPORT_AGE
+            {
+                request.fallback_reason = self.reasons_of(request);
+            }
+        }
+    }
+
+    fn reasons_of(&self, request: &NotifyRequest) -> String {
+        let new: HashSet<&Fingerprint> = request.newly_firing.iter().collect();
+        let outage = self.outage();
+        let mut reasons = BTreeSet::new();
+        for alert in request.alerts.iter().filter(|it| !it.is_resolved_at(request.flushed_at)) {
+            if new.is_empty() || new.contains(&alert.fingerprint()) {
+                reasons.extend(self.fallback_reason(alert, outage.as_deref()));
+            }
+        }
+        Vec::from_iter(reasons.into_iter().take(MAX_REASONS)).join("; ")
+    }
+
+    fn fallback_reason<'a>(&'a self, alert: &Alert, outage: Option<&'a str>) -> Option<&'a str> {
         let id = self.alerts.get(&alert.labels)?.id;
         let coverage = self.delivery.coverage.as_ref().filter(|it| it.is_stranded(id))?;
         Some(if coverage.overdue.contains(id) {
             self.overdue_reasons.get(&id).map_or("Alertmanager has not notified a pager", |it| it)
         } else if coverage.forced_until.is_some() {
             "An alert that matches --delivery.fallback-on is firing"
-        } else if coverage.is_confirmed(id) {
-            "No Alertmanager has accepted this alert since it was paged, so that incident may close"
         } else {
-            "No reachable Alertmanager has accepted this alert"
+            outage.unwrap_or("No reachable Alertmanager has accepted this alert")
         })
+    }
+
+    /// Says whether paging through the Alertmanagers is still broken. `None` outside a fallback.
+    #[must_use]
+    pub fn fallback_status(&self) -> Option<String> {
+        self.delivery.coverage.as_ref()?;
+        Some(self.outage().unwrap_or_else(|| "Alertmanager is accepting alerts".to_owned()))
+    }
+
+    /// Describes the outage, if every Alertmanager is down.
+    fn outage(&self) -> Option<String> {
+        let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
+        let Some(since) = self.last_accepted_at else {
+            let is_up = self.delivery.coverage.as_ref()?.is_up_outside(&[]);
+            return (!is_up).then(|| "Alertmanager is down or unreachable".to_owned());
+        };
+        if self.polled_at.since(since) < policy.after {
+            return None;
+        }
+        let since = jiff::Timestamp::from_second(since.unix_seconds()).ok()?;
+        let since = since.strftime("%b %-d %H:%M UTC");
+        Some(format!("Alertmanager has been down or unreachable since {since}"))
     }
 }

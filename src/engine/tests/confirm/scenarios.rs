@@ -189,7 +189,10 @@ fn an_unreadable_log_is_unknown_and_leaves_the_fallback_as_it_is() {
     assert_eq!(world.pages(), NOTHING);
     world.alertmanagers[0].started_at = None;
     world.run(33);
-    assert_eq!(world.reasons(), ["No reachable Alertmanager has accepted this alert"]);
+    assert_eq!(
+        world.reasons(),
+        ["Alertmanager has been down or unreachable since Jan 6 12:30 UTC"]
+    );
     assert_eq!(world.pages(), ["32:00 a"]);
 }
 

@@ -10,12 +10,14 @@ use crate::model::{Alert, LabelSet, Notification};
 use crate::net::smtp_mock::{Behaviour, MailServer};
 use crate::notify::testing::{self, NOW, alert, notification};
 use crate::notify::{Integration, NotifyContext, Sample};
-use crate::template::UiLinks;
+use crate::template::{FallbackAccess, UiLinks};
 
 const TITLE: &str = "[FIRING:1] VolumeFillingUp: A volume is filling up.";
 const DESCRIPTION: &str = "data-postgres-0 in shop has 2% free.";
 const REASON: &str = "Alertmanager has not notified oncall (pagerduty)";
 const WHY: &str = "Sent by tocsin because Alertmanager has not notified oncall (pagerduty).";
+const SINCE: &str = "Firing since Nov 21 14:00 UTC.";
+const STOP: &str = "To stop repeats, run on prom-1: tocsin ack VolumeFillingUp";
 const RUNBOOK: &str = "https://runbooks.example.org/volumes";
 const SOURCE: &str = "http://prom/graph?g0.expr=a&b";
 const LABELS: &str = "Labels: alertname=VolumeFillingUp, claim=data-postgres-0, namespace=shop, \
@@ -23,7 +25,8 @@ const LABELS: &str = "Labels: alertname=VolumeFillingUp, claim=data-postgres-0, 
 
 fn context(links: UiLinks) -> Arc<NotifyContext> {
     let context = NotifyContext::clone(&testing::context());
-    let templates = context.templates.clone().with_fallback_defaults(links).unwrap();
+    let access = FallbackAccess { links, host: "prom-1".into(), ack_command: "tocsin ack".into() };
+    let templates = context.templates.clone().with_fallback_defaults(&access).unwrap();
     Arc::new(NotifyContext { templates, ..context })
 }
 
@@ -101,16 +104,17 @@ async fn every_service_says_what_broke_and_why_tocsin_sent_it() {
 }
 
 #[tokio::test]
-async fn links_to_an_unreachable_tocsin_are_left_out() {
+async fn a_page_has_one_link_to_tocsin_unless_that_is_unreachable() {
     let storm = (0..80).map(|index| volume(&format!("data-{index}"), DESCRIPTION)).collect();
     let storm = page_of(storm);
     for name in services_with_a_message() {
-        let linked = send(name, "", UiLinks::Included, page()).await.to_string();
-        assert_eq!(linked.contains("http://am.example/#/"), name != "hipchat", "{name}: {linked}");
         for page in [page(), storm.clone()] {
+            let linked = send(name, "", UiLinks::Included, page.clone()).await.to_string();
+            let links = ["am.example", "am.example/#/ack?"].map(|it| linked.matches(it).count());
+            assert_eq!(links, [usize::from(name != "hipchat"); 2], "{name}: {linked}");
             let message = send(name, "", UiLinks::Omitted, page).await.to_string();
             assert!(!message.contains("am.example") && !message.contains("Acknowledge"), "{name}");
-            assert!(message.contains(WHY), "{name}: {message}");
+            assert!(message.contains(WHY) && message.contains(STOP), "{name}: {message}");
             assert_eq!(message.contains(RUNBOOK), name != "hipchat", "{name}: {message}");
         }
     }
@@ -123,13 +127,17 @@ async fn slack_has_a_title_and_named_links() {
     assert_eq!((&message["username"], &attachment["title"]), (&json!("tocsin"), &json!(TITLE)));
     assert_eq!(attachment["fallback"], format!("{TITLE} | {WHY}"));
     assert_eq!(attachment.get("title_link"), None);
-    let text = format!("{DESCRIPTION}\n{WHY}\n\n{LABELS}\n<{RUNBOOK}|Runbook>\n<{SOURCE}|Source>");
+    let text = format!(
+        "{DESCRIPTION}\n{WHY}\n{SINCE}\n{STOP}\n\n{LABELS}\n<{RUNBOOK}|Runbook>\n<{SOURCE}|Source>"
+    );
     assert_eq!(attachment["text"], text);
 }
 
 #[tokio::test]
 async fn phones_get_plain_text() {
-    let text = format!("{DESCRIPTION}\n{WHY}\n\n{LABELS}\nRunbook: {RUNBOOK}\nSource: {SOURCE}");
+    let text = format!(
+        "{DESCRIPTION}\n{WHY}\n{SINCE}\n{STOP}\n\n{LABELS}\nRunbook: {RUNBOOK}\nSource: {SOURCE}"
+    );
     for keys in ["", "parse_mode: MarkdownV2,"] {
         let telegram = send("telegram", keys, UiLinks::Omitted, page()).await;
         assert_eq!(telegram["text"], format!("{TITLE}\n{text}"));
@@ -146,7 +154,7 @@ async fn phones_get_plain_text() {
 #[tokio::test]
 async fn pagerduty_keeps_its_key_and_details() {
     let event = send("pagerduty", "", UiLinks::Omitted, page()).await;
-    assert_eq!(event["payload"]["summary"], format!("{TITLE} | {WHY}"));
+    assert_eq!(event["payload"]["summary"], format!("{TITLE} | {WHY} {SINCE} {STOP}"));
     let links = json!([{"href": RUNBOOK, "text": "Runbook"}, {"href": SOURCE, "text": "Source"}]);
     assert_eq!((&event["client"], &event["links"]), (&json!("tocsin"), &links));
     let usual = Service::start("pagerduty", "").await.send(page()).await;
@@ -159,12 +167,15 @@ async fn pagerduty_keeps_its_key_and_details() {
 async fn the_email_reads_in_the_same_order() {
     let (subject, html) = email(UiLinks::Omitted, page()).await;
     assert_eq!(subject, TITLE);
-    let parts = [TITLE, DESCRIPTION, WHY, "namespace=<b>shop</b>", RUNBOOK, ">Source<"];
+    let parts = [TITLE, DESCRIPTION, WHY, STOP, "namespace=<b>shop</b>", RUNBOOK, ">Source<"];
     assert!(parts.map(|part| html.find(part).expect(part)).is_sorted(), "{html}");
     assert!(!html.contains("am.example"), "{html}");
     let (subject, html) = email(UiLinks::Included, drill()).await;
     assert!(subject.contains("This is a test notification"), "{subject}");
-    assert!(html.contains("because this is a test") && html.contains("View in tocsin"), "{html}");
+    assert!(
+        html.contains("because this is a test") && html.contains("Acknowledge in tocsin"),
+        "{html}"
+    );
 }
 
 #[tokio::test]
@@ -200,7 +211,7 @@ async fn the_opening_needs_no_annotations() {
     for (annotations, ended, opening) in [
         (&outage[..], 0, "[FIRING:1] Down on db:9100\nSent by tocsin because no reachable Alert"),
         (&[], 0, "[FIRING:1] Down on db:9100\nSent by tocsin because it has paged for this alert"),
-        (&[], 5, "[RESOLVED] Down on db:9100\nSent by tocsin because it sent the page"),
+        (&[], 5, "[RESOLVED] Down on db:9100\nSent by tocsin to close its own page."),
         (&[("message", "db is\ndown")], 0, "[FIRING:1] Down: db is down\nSent by tocsin because"),
     ] {
         let page = page_of(vec![alert(&labels, annotations, Duration::from_secs(ended))]);
@@ -269,4 +280,34 @@ async fn a_redefined_slack_text_keeps_its_mentions() {
     let page = page_of(vec![alert(&[("notify", "<!here>")], &[], Duration::ZERO)]);
     let sent = Service::with_context("slack", "", &Arc::new(context)).await.send(page).await;
     assert_eq!(sent.message()["attachments"][0]["text"], "<!here>");
+}
+
+#[tokio::test]
+async fn a_page_leads_with_the_new_alert() {
+    let disk = |host: &str| {
+        let labels = [("alertname", "DiskFull"), ("instance", host)];
+        alert(&labels, &[("summary", &format!("{host} is full"))], Duration::ZERO)
+    };
+    let latest = Arc::new(Alert { starts_at: NOW, ..Alert::clone(&disk("db3")) });
+    let first = page_of(vec![disk("db1"), disk("db2"), latest]);
+    let added = Notification { newly_firing: [disk("db2").fingerprint()].into(), ..first.clone() };
+    for name in services_with_a_message() {
+        for (page, title) in [(&first, "DiskFull: db3 is full"), (&added, "DiskFull: db2 is full")]
+        {
+            let message = send(name, "", UiLinks::Omitted, page.clone()).await.to_string();
+            assert!(message.contains(title), "{name}: {message}");
+        }
+    }
+    let webhook = send("webhook", "", UiLinks::Omitted, added).await;
+    assert_eq!(webhook["alerts"][0]["labels"]["instance"], "db1");
+}
+
+#[tokio::test]
+async fn the_command_is_safe_to_paste() {
+    for (name, argument) in [("Disk full", "'Disk full'"), ("a'; id", "ALERT"), ("-h", "ALERT")] {
+        let page = page_of(vec![alert(&[("alertname", name)], &[], Duration::ZERO)]);
+        let message = send("ntfy", "", UiLinks::Omitted, page).await;
+        let command = format!(": tocsin ack {argument}\n");
+        assert!(message["message"].as_str().unwrap().contains(&command), "{message}");
+    }
 }

@@ -1,0 +1,86 @@
+//! How the reader of a notification reaches this tocsin.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use url::{Host, Url};
+
+use crate::daemon::Options;
+use crate::net::host_name;
+use crate::template::{FallbackAccess, UiLinks};
+
+/// The default of `--tocsin.url`.
+const DEFAULT_URL: &str = "http://127.0.0.1:9095";
+/// These resolve only on this host, or only inside a Kubernetes cluster.
+const LOCAL_DOMAINS: [&str; 3] = [".localhost", ".svc", ".cluster.local"];
+
+#[derive(Debug)]
+pub(crate) struct ExternalUrl {
+    /// The base of links in notifications.
+    pub(super) url: Arc<str>,
+    pub(super) access: FallbackAccess,
+}
+
+impl ExternalUrl {
+    pub(crate) fn new(url: &str, options: &Options, listeners: &[SocketAddr]) -> Self {
+        // The default URL has the host name, which in a container is an ID.
+        let given = options.external_url.as_deref().and_then(|url| Url::parse(url).ok());
+        let is_linked = given.as_ref().is_some_and(can_phone_open);
+        let ack_command = match local_url(options, given.as_ref(), listeners) {
+            Some(local) if local != DEFAULT_URL => format!("tocsin ack --tocsin.url={local}"),
+            _ => "tocsin ack".to_owned(),
+        };
+        let access = FallbackAccess {
+            links: if is_linked { UiLinks::Included } else { UiLinks::Omitted },
+            host: host_name().unwrap_or_else(|| "tocsin's host".to_owned()),
+            ack_command,
+        };
+        Self { url: url.into(), access }
+    }
+}
+
+fn can_phone_open(url: &Url) -> bool {
+    let is_remote = |ip: IpAddr| !ip.is_loopback() && !ip.is_unspecified();
+    match url.host() {
+        Some(Host::Domain(name)) => {
+            let name = format!(".{}", name.trim_end_matches('.'));
+            !LOCAL_DOMAINS.iter().any(|local| name.ends_with(local))
+        }
+        Some(Host::Ipv4(ip)) => is_remote(ip.into()),
+        Some(Host::Ipv6(ip)) => is_remote(ip.to_canonical()),
+        None => false,
+    }
+}
+
+/// The `--tocsin.url` for a command on this host. `None` with TLS or passwords, for which the
+/// user's own settings must apply.
+fn local_url(options: &Options, external: Option<&Url>, tcp: &[SocketAddr]) -> Option<String> {
+    if options.web_config_file.is_some() {
+        return None;
+    }
+    let Some(mut address) = tcp.first().copied() else {
+        let socket = options.listen_addresses.first().filter(|_| !options.systemd_socket);
+        return socket.map(ToString::to_string);
+    };
+    if address.ip().is_unspecified() {
+        address.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    let prefix = options.route_prefix.as_deref().or_else(|| external.map(Url::path));
+    Some(match prefix.unwrap_or_default().trim_matches('/') {
+        "" => format!("http://{address}"),
+        prefix => format!("http://{address}/{prefix}"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_phone_cannot_open_a_local_address() {
+        let opens = |host| can_phone_open(&Url::parse(&format!("http://{host}:9095")).unwrap());
+        let local = ["localhost", "127.0.0.2", "[::1]", "0.0.0.0", "a.b.svc", "a.cluster.local."];
+        assert_eq!(local.map(opens), [false; 6]);
+        assert_eq!(["tocsin.example.org", "192.0.2.1", "mysvc"].map(opens), [true; 3]);
+    }
+}
