@@ -187,7 +187,7 @@ async fn a_rejected_alert_does_not_block_the_others() {
     })
     .await;
     assert_eq!(queues["data"]["alertmanagers"][0]["failing"], false);
-    let problem = serde_json::json!([{ "name": sink.address().to_string(), "pending": 1 }]);
+    let problem = serde_json::json!([{ "name": sink.address().to_string(), "pending": 1, "alertmanager": true }]);
     eventually("the web UI shows the undelivered alert", || async {
         (tocsin.json("/api/v1/groups").await["problems"] == problem).then_some(())
     })

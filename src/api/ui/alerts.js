@@ -16,7 +16,7 @@ import {
 import { CHECK_URL, pagingBanner } from './check.js';
 import { icon } from './icons.js';
 import { parseMatchers, printMatchers } from './matchers.js';
-import { filterButton, message, number, plural, waitingFor } from './parts.js';
+import { filterButton, message, nameList, number, plural, waitingFor } from './parts.js';
 import { draw } from './screen.js';
 import { searchField } from './search.js';
 import { canAcknowledge, canSilence } from './settings.js';
@@ -81,6 +81,7 @@ function toggleFacets() {
 function content({ data, isWaiting }, address, feed) {
   return html`
     ${pagingBanner(data, feed.get('check').data)}
+    ${data.held && heldNote(data.held)}
     ${unreadableWarnings(data.unreadable)}
     ${data.notifies in WHO_NOTIFIES && html`<p class="faint note">${WHO_NOTIFIES[data.notifies]}</p>`}
     <div class="columns ${isWaiting ? 'waiting' : ''}">
@@ -94,6 +95,15 @@ function content({ data, isWaiting }, address, feed) {
       </section>
     </div>
     ${selectionBar(data.groups, feed)}
+  `;
+}
+
+function heldNote(names) {
+  return html`
+    <p class="caution note">
+      ${icon('held')}The rule engine has stopped sending ${nameList(names, 3)}. That may still be firing, so the fallback's
+      incident stays open.
+    </p>
   `;
 }
 
@@ -161,7 +171,7 @@ function facetList({ name, values, more }, { params }) {
 }
 
 /** Alerts in other states than those that are shown count, too. */
-function emptyList({ counts }, { params }) {
+function emptyList({ counts, held }, { params }) {
   const shown = statesIn(params);
   const others = Object.keys(STATES).filter(state => counts[state] > 0 && !shown.includes(state));
   if (others.length) {
@@ -171,5 +181,5 @@ function emptyList({ counts }, { params }) {
   }
   if (params.get('filter') || params.get('text') || params.get('receiver'))
     return message('No matching alerts', html`<a href="#/alerts">Clear filters</a>`);
-  return message('No alerts', 'Nothing is firing.');
+  return message('No alerts', held ? 'It is unknown what is firing.' : 'Nothing is firing.');
 }

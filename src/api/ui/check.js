@@ -24,7 +24,7 @@ const ICONS = { ok: 'notified', warning: 'warning', unknown: 'info', failed: 'fa
  *
  * @typedef {object} Groups
  * @property {string} notifies
- * @property {{ name: string, pending: number }[]} problems
+ * @property {{ name: string, pending: number, alertmanager?: boolean }[]} problems
  * @property {boolean} durable
  */
 
@@ -108,9 +108,10 @@ function linkItem({ name, status, findings }) {
 function failingSentence({ problems, durable }, isProtected) {
   if (!problems.length) return null;
   const pending = problems.reduce((sum, one) => sum + one.pending, 0);
+  const names = problems.map(one => (one.alertmanager ? `Alertmanager ${one.name}` : one.name));
   const place = durable ? 'saved on disk.' : html`<b>not saved on disk.</b>`;
   return html`
-    <b>${nameList(problems.map(one => one.name), NAMES_SHOWN)}</b> ${problems.length === 1 ? 'is' : 'are'} failing.
+    <b>${nameList(names, NAMES_SHOWN)}</b> ${problems.length === 1 ? 'is' : 'are'} failing.
     ${isProtected ? 'You are still protected.' : pending > 0 && html`${plural(pending, 'notification')} pending, ${place}`}
   `;
 }

@@ -51,6 +51,9 @@ struct GroupsJson<'a> {
     stranded: Option<usize>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     undelivered: Vec<Notification>,
+    /// The names of the alerts that have timed out, and whose fallback incidents stay open.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    held: BTreeSet<Cow<'a, str>>,
     problems: Vec<Problem>,
     durable: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -90,6 +93,8 @@ struct AlertJson<'a> {
 struct Problem {
     name: String,
     pending: usize,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    alertmanager: bool,
 }
 
 pub(crate) async fn list(
@@ -257,6 +262,9 @@ fn render(
         notifies: who_notifies(&table.live),
         stranded: table.live.stranded(),
         undelivered: undelivered(table),
+        held: (table.live.held.iter().take(MAX_ROWS))
+            .map(|alert| truncate_for_display(alert.name()))
+            .collect(),
         problems: problems(table, failing),
         durable,
         unreadable: unreadable(table),
@@ -430,11 +438,16 @@ fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<Problem> {
     for url in &failing.alertmanagers {
         *rejected.entry(url).or_default() += pending.get(&**url).copied().unwrap_or_default();
     }
-    let alertmanagers =
-        rejected.into_iter().map(|(url, pending)| Problem { name: host(url).to_owned(), pending });
-    let discovery = failing
-        .discovery
-        .then(|| Problem { name: DISCOVERY_NAME.to_owned(), pending: alerts.len() });
+    let alertmanagers = rejected.into_iter().map(|(url, pending)| Problem {
+        name: host(url).to_owned(),
+        pending,
+        alertmanager: true,
+    });
+    let discovery = failing.discovery.then(|| Problem {
+        name: DISCOVERY_NAME.to_owned(),
+        pending: alerts.len(),
+        alertmanager: false,
+    });
     let mut receivers: BTreeMap<&str, usize> = BTreeMap::new();
     for group in &table.live.groups {
         let Some((alert, member)) = table.live.members(group).next() else { continue };
@@ -445,7 +458,10 @@ fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<Problem> {
             *receivers.entry(&group.options.receiver).or_default() += 1;
         }
     }
-    let receivers =
-        receivers.into_iter().map(|(name, pending)| Problem { name: name.to_owned(), pending });
+    let receivers = receivers.into_iter().map(|(name, pending)| Problem {
+        name: name.to_owned(),
+        pending,
+        alertmanager: false,
+    });
     receivers.chain(discovery).chain(alertmanagers).collect()
 }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use serde::{Serialize, Serializer};
 
 use super::alert_table::{AlertTable, Entry, who_notifies};
-use crate::engine::{ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus};
+use crate::engine::{
+    ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Spared,
+};
 use crate::explain::{host, receiver_of};
 use crate::model::{Confirmation, ConfirmationState, ConfirmationSubject, Timestamp, UpstreamMute};
 
@@ -204,6 +206,17 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
             return false;
         }
         None => {}
+    }
+    match table.live.spared(alert.id) {
+        Some(Spared::Inhibited { source }) => {
+            count(summaries, LineState::Inhibited, Arc::clone(source));
+            return false;
+        }
+        Some(Spared::TimeMuted { interval }) => {
+            count(summaries, LineState::Muted, Arc::clone(interval));
+            return false;
+        }
+        _ => {}
     }
     if let Some(acknowledgement) = &entry.acknowledgement {
         let summary =
