@@ -13,10 +13,13 @@ use super::connection::Connection;
 use super::explain::{labels, list, target, text};
 use super::selector::selector;
 use super::time::{Since, parse_since, parse_time};
-use crate::model::{format_duration, printable, printable_line};
+use crate::history::Zone;
+use crate::model::{self, format_duration, printable, printable_line};
 
 /// The fields of `totals`, and their names.
-const TOTALS: [(&str, &str); 9] = [
+const TOTALS: [(&str, &str); 11] = [
+    ("reachedNoOne", "Firings that reached no one"),
+    ("reachedBackup", "Firings that reached the backup"),
     ("escalations", "Escalations"),
     ("late", "Late"),
     ("undelivered", "Not delivered"),
@@ -96,33 +99,17 @@ impl Format {
             let [from, to, when] = ["from", "to", "when"].map(|field| text(&row[field]));
             figures(format!("{} to {}, {when}", self.quote(from), self.quote(to)), &row["count"])
         };
-        let unnotified = |row: &Value| {
-            let why = match text(&row["kind"]) {
-                "unconfirmed" => "never confirmed".to_owned(),
-                kind => format!("must page, but {kind}"),
-            };
-            let (name, last) =
-                (self.quote(text(&row["alertname"])), local_time(report, &row["lastAt"]));
-            vec![name, why, row["firings"].to_string(), last]
-        };
         let mut notes: String = notes.collect();
         if !report["paging"].is_object() && list(&report["receivers"]).count() > 1 {
             notes.push_str(CHAT_COUNTS);
         }
-        let problems = ["Late or not delivered", "Result", "Receiver", "Alert", "Error"];
         let outages = ["Outage", "Lasted", "Alertmanager", "Error"];
-        let fallback_pages = ["Paged by the fallback", "Receiver", "Alert"];
+        let [first, second] = self.missed(report);
         let sections = [
             format!("{mark}On-call report, {since} to {until} ({zone})\n"),
-            self.list(report, "problems", &problems, |row| self.problem(report, row)),
-            self.list(
-                report,
-                "unnotified",
-                &["No page seen", "Why", "Firings", "Last"],
-                unnotified,
-            ),
+            first,
+            second,
             self.list(report, "outages", &outages, |row| self.outage(report, row)),
-            self.list(report, "fallbackPages", &fallback_pages, |row| self.page(report, row)),
             self.table(&["Total", "This period", "Previous"], totals(report)),
             notes,
             self.list(paging(report), "receivers", &["Receiver", "Pages", "Previous"], named),
@@ -132,6 +119,38 @@ impl Format {
             self.table(&["Hour", "Pages", "Previous", ""], hours(paging(report))),
         ];
         sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
+    }
+
+    /// The tables that answer what was missed.
+    fn missed(self, report: &Value) -> [String; 2] {
+        let problem = |row: &Value| self.problem(report, row);
+        let headings = |title| [title, "Result", "Receiver", "Alert", "Error"];
+        if !report["shouldHavePaged"].is_array() {
+            let pages = ["Paged by the fallback", "Receiver", "Alert"];
+            return [
+                self.list(report, "problems", &headings("Late or not delivered"), problem),
+                self.list(report, "fallbackPages", &pages, |row| self.page(report, row)),
+            ];
+        }
+        let paged = ["Should have paged", "Firings", "Last", "Who got it", "Why"];
+        let others = list(&report["problems"]).filter(|row| {
+            row["truncated"] != true && (row["sender"] == "tocsin" || row["pager"] == false)
+        });
+        [
+            self.list(report, "shouldHavePaged", &paged, |row| self.paged(report, row)),
+            self.table(&headings("Other failures"), others.map(problem).collect()),
+        ]
+    }
+
+    fn paged(self, report: &Value, row: &Value) -> Vec<String> {
+        let receivers = Vec::from_iter(list(&row["receivers"]).map(|it| self.quote(text(it))));
+        let who = match text(&row["got"]) {
+            got @ ("pager" | "backup") => format!("the {got} ({})", receivers.join(", ")),
+            got => got.replace('_', " "),
+        };
+        let why = if row["why"] == "" { String::new() } else { self.quote(text(&row["why"])) };
+        let last = local_time(report, &row["lastAt"]);
+        vec![self.quote(text(&row["alertname"])), row["firings"].to_string(), last, who, why]
     }
 
     fn outage(self, report: &Value, outage: &Value) -> Vec<String> {
@@ -241,9 +260,13 @@ fn totals(report: &Value) -> Vec<Vec<String>> {
         let show: fn(u64) -> String =
             if field.contains("Seconds") { seconds } else { |count: u64| count.to_string() };
         let [current, previous] = values.map(|value| or_unknown(value.map(show)));
-        // This one does not apply to a tocsin without Alertmanagers.
-        (field != "notForwarded" || values != [None, None])
-            .then(|| vec![name.to_owned(), current, previous])
+        let applies = match field {
+            "late" | "undelivered" => !report["shouldHavePaged"].is_array(),
+            // A tocsin without Alertmanagers forwards nothing.
+            "notForwarded" => values != [None, None],
+            _ => pair.is_object(),
+        };
+        applies.then(|| vec![name.to_owned(), current, previous])
     });
     pages.into_iter().chain(rows).collect()
 }
@@ -275,7 +298,6 @@ fn seconds(seconds: u64) -> String {
 
 /// Uses the zone of the report's hours, which is UTC if the server does not know the local one.
 fn local_time(report: &Value, at: &Value) -> String {
-    let zone = TimeZone::get(text(&report["timeZone"])).unwrap_or(TimeZone::UTC);
-    let at = text(at).parse::<Timestamp>().unwrap_or_default();
-    at.to_zoned(zone).strftime("%Y-%m-%d %H:%M").to_string()
+    let at = model::Timestamp::parse(text(at)).unwrap_or_default();
+    Zone::named(report["timeZone"].as_str()).format(at, "%Y-%m-%d %H:%M")
 }

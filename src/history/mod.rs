@@ -32,6 +32,7 @@ pub use query::configs::ConfigHistory;
 pub use query::dropped::Dropped;
 pub use query::names::AlertName;
 pub use query::notification::NotificationDetail;
+pub use query::observed::Observed;
 pub use query::outages::Outage;
 pub use query::recorded::{HistoryReader, RecordedPeriod};
 pub use query::search::{Search, SearchEntry};

@@ -49,11 +49,12 @@ pub enum NotificationOutcome {
     UpstreamNoIntegrations,
     UpstreamUnknown,
     UpstreamMisrouted,
+    UpstreamNoFailureSeen,
 }
 
 impl NotificationOutcome {
     /// In the order of the discriminants.
-    pub(super) const ALL: [Self; 20] = [
+    pub(super) const ALL: [Self; 21] = [
         Self::Pending,
         Self::Notified,
         Self::Resolved,
@@ -74,6 +75,7 @@ impl NotificationOutcome {
         Self::UpstreamNoIntegrations,
         Self::UpstreamUnknown,
         Self::UpstreamMisrouted,
+        Self::UpstreamNoFailureSeen,
     ];
 
     #[must_use]
@@ -99,6 +101,7 @@ impl NotificationOutcome {
             Self::UpstreamNoIntegrations => "alertmanager_no_integrations",
             Self::UpstreamUnknown => "alertmanager_unknown",
             Self::UpstreamMisrouted => "alertmanager_misrouted",
+            Self::UpstreamNoFailureSeen => "alertmanager_no_failure_seen",
         }
     }
 
@@ -141,6 +144,7 @@ impl NotificationOutcome {
                 | Self::UpstreamNoIntegrations
                 | Self::UpstreamUnknown
                 | Self::UpstreamMisrouted
+                | Self::UpstreamNoFailureSeen
         )
     }
 

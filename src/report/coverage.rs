@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::Request;
-use crate::history::{Activity, ConfigHistory, Gap, Rules};
+use crate::history::{Activity, ConfigHistory, Gap, Observed, Rules};
 use crate::model::Timestamp;
 
 /// Confirmation normally has a state for an alert within this time.
@@ -186,6 +186,11 @@ fn deployment_notes(request: &Request, activity: &Activity) -> impl Iterator<Ite
                 || (request.confirms && confirming_since(request, activity).is_none()),
             "Confirmation could not tell what an Alertmanager did with some alerts. Their pages \
              may be missing.",
+        ),
+        (
+            activity.observed.iter().any(Observed::is_by_counters),
+            "Without Alertmanager's notification log, tocsin sees only its failures. The pages that \
+             it delivered are not counted.",
         ),
         (
             request.has_peers,

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod};
 use super::problems::{self, Problem};
+use super::should_page::{self, Got, Paged};
 use super::{Request, unnotified};
 use crate::engine::Pagers;
 use crate::history::{
@@ -17,6 +18,9 @@ use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
 /// How many rows a list has, and how many a ranking of alerts.
 const MAX_ROWS: usize = 50;
 const MAX_ALERTS: usize = 10;
+/// How many rows `shouldHavePaged` has, and how many firings a row names.
+const MAX_PAGED_ROWS: usize = 100;
+const MAX_EXAMPLES: usize = 20;
 
 pub(super) fn render(
     request: &Request,
@@ -47,12 +51,15 @@ pub(super) fn render(
         let sent = delivered(activity, &request.pagers);
         add_pages(&mut report["paging"], request, activity, &sent, &pages);
     }
+    if let Some(paging) = &request.scope.paging {
+        add_should_have_paged(&mut report, activity, &should_page::find(activity, paging), &alerts);
+    }
     add_problems(&mut report, request, activity, &pages);
     add_outages(&mut report, request, outages);
     add_unnotified(&mut report, activity, &pages);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
-    let missed = forwarding.count(activity.not_forwarded.iter().copied());
+    let missed = forwarding.count(activity.not_forwarded.iter().map(|(_, at)| *at));
     report["totals"]["notForwarded"] = forwarding.json(missed);
     report
 }
@@ -112,7 +119,45 @@ fn add_escalations(report: &mut Value, sent: &[&ActivityRecord], periods: &Perio
     );
 }
 
-/// In an outage no page becomes overdue, so only this list shows what the fallback took over.
+/// Firings with the same name and result share a row. Those that the pager missed must also be of
+/// the same minute.
+fn add_should_have_paged(
+    report: &mut Value,
+    activity: &Activity,
+    all: &[Paged<'_>],
+    periods: &Periods,
+) {
+    for (field, got) in [("reachedNoOne", Got::NoOne), ("reachedBackup", Got::Backup)] {
+        let times = all.iter().filter(|paged| paged.got == got).map(|paged| paged.at);
+        report["totals"][field] = periods.json(periods.count(times));
+    }
+    let mut rows: BTreeMap<_, Vec<&Paged<'_>>> = BTreeMap::new();
+    for paged in all.iter().filter(|paged| periods.of(paged.at) == Some(CURRENT)) {
+        let minute = (paged.got <= Got::Backup).then(|| Reverse(paged.at.unix_seconds() / 60));
+        let key =
+            (paged.got, minute, alertname(activity, paged.alert), paged.why, &paged.receivers);
+        rows.entry(key).or_default().push(paged);
+    }
+    let example = |paged: &&Paged<'_>| {
+        let labels = activity.labels.get(&paged.alert).map(LabelSet::shortened).unwrap_or_default();
+        json!({ "labels": labels, "startsAt": paged.starts_at.to_rfc3339_millis() })
+    };
+    add_list(report, "shouldHavePaged", MAX_PAGED_ROWS, Vec::from_iter(rows), |(key, firings)| {
+        let (got, _, name, why, receivers) = key;
+        let examples = firings.iter().take(if got == Got::Pager { 0 } else { MAX_EXAMPLES });
+        json!({
+            "got": got,
+            "alertname": truncate_for_display(name),
+            "receivers": Vec::from_iter(receivers.iter().map(|name| truncate_for_display(name))),
+            "why": truncate_for_display(why),
+            "firings": firings.len(),
+            "firstAt": firings.first().map(|paged| paged.at.to_rfc3339_millis()),
+            "lastAt": firings.last().map(|paged| paged.at.to_rfc3339_millis()),
+            "examples": Vec::from_iter(examples.map(example)),
+        })
+    });
+}
+
 fn add_fallback_pages(
     report: &mut Value,
     activity: &Activity,
@@ -207,6 +252,7 @@ fn problem(request: &Request, activity: &Activity, problem: &Problem<'_>) -> Val
         "alerts": alerts.len(),
         "delaySeconds": delay.map(|delay| delay.as_secs()),
         "error": record.trouble.as_ref().map(|trouble| truncate_for_display(&trouble.error)),
+        "truncated": record.trouble.as_ref().is_some_and(|trouble| !trouble.omitted.is_empty()),
         "mayHaveArrived": may_have_arrived,
         "pagedInstead": Vec::from_iter(instead.iter().map(|name| truncate_for_display(name))),
     })
@@ -237,7 +283,7 @@ fn add_firings(report: &mut Value, activity: &Activity, periods: &Periods) {
 /// A period without acknowledgements is unknown, because older releases did not record them.
 fn add_acknowledgements(report: &mut Value, activity: &Activity, periods: &Periods) {
     let mut seconds = [Vec::new(), Vec::new()];
-    for (began_at, at) in &activity.acknowledgements {
+    for (_, began_at, at) in &activity.acknowledgements {
         if let Some(period) = periods.of(*at) {
             seconds[period].push(at.since(*began_at).as_secs());
         }

@@ -1,11 +1,12 @@
 //! Totals a period of the history for an on-call review, beside the period before it.
 //!
-//! `coverage` decides which figures are known. `problems` and `unnotified` reduce the
-//! notifications, and `json` builds the response that the CLI and the web UI display.
+//! `coverage` decides which figures are known. `should_page`, `problems` and `unnotified` reduce
+//! the notifications, and `json` builds the response that the CLI and the web UI display.
 
 mod coverage;
 mod json;
 mod problems;
+mod should_page;
 mod unnotified;
 
 use std::ops::RangeInclusive;

@@ -52,7 +52,13 @@ pub(super) fn find(activity: &Activity) -> Vec<(&'static str, Timestamp, u64)> {
                 Outcome::UpstreamInhibited if is_unpaged => "inhibited",
                 Outcome::UpstreamMuted if is_unpaged => "muted",
                 Outcome::UpstreamNoIntegrations if is_unpaged => "discarded",
-                Outcome::UpstreamWaiting | Outcome::UpstreamUnknown if has_ended => "unconfirmed",
+                Outcome::UpstreamWaiting
+                | Outcome::UpstreamUnknown
+                | Outcome::UpstreamNoFailureSeen
+                    if has_ended =>
+                {
+                    "unconfirmed"
+                }
                 _ => return None,
             };
             Some((kind, at, alert))

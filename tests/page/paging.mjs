@@ -91,6 +91,9 @@ export async function testPaging(browser, { address }, folder, report) {
     await page.getByRole('heading', { name: '1 notification for matching alerts' }).waitFor();
     await page.goto(`${tocsin.url}#/report`);
     await page.getByText('All notifications').waitFor();
+    const paged = name => page.getByRole('region', { name: 'Should have paged' }).locator('li', { hasText: name });
+    assert.match(await paged('ShopDown').innerText(), /The backup \(backup\)\s+Alertmanager has not notified oncall/);
+    assert.match(await paged('ReplicationLag').innerText(), /The pager \(db\)/);
     await look('report');
 
     await tocsin.push([{ ...down, endsAt: new Date() }]);

@@ -26,10 +26,11 @@ import { timeField } from './time_field.js';
  * @property {number | null} delaySeconds
  * @property {string | null} error
  * @property {boolean} mayHaveArrived
+ * @property {boolean} [truncated]
  * @property {string[]} pagedInstead
  * @property {boolean} [pager] False if pagers are named and this integration is not one.
  *
- * @typedef {{ kind: string, alertname: string, firings: number, lastAt: string }} Unnotified
+ * @typedef {{ got: keyof typeof GOT, alertname: string, receivers: string[], why: string, firings: number, lastAt: string }} Paged
  * @typedef {{ at: string, receiver: string, alertname: string, alerts: number }} FallbackPage
  * @typedef {{ alertmanager: string, since: string, until: string | null, ongoing: boolean, error: string }} Outage
  *
@@ -48,7 +49,7 @@ import { timeField } from './time_field.js';
  * @property {{ labels: Labels, flaps: Pair }[]} flapping
  * @property {{ from: string, to: string, when: string, count: Pair }[]} escalations
  * @property {Problem[]} problems
- * @property {Unnotified[]} unnotified
+ * @property {Paged[]} [shouldHavePaged]
  * @property {Record<string, number>} more How many rows each list omits.
  */
 
@@ -58,6 +59,13 @@ const WEEK_DAYS = 7;
 const PERIODS = [1, WEEK_DAYS, 14, 30];
 const UNNAMED = 'Unnamed alert';
 const FILTERS = ['filter', 'receiver'];
+const GOT = {
+  no_one: { name: 'No one', picture: 'failed' },
+  backup: { name: 'The backup', picture: 'warning' },
+  unknown: { name: 'Unknown', picture: 'info' },
+  no_failure_seen: { name: 'No failure seen', picture: 'sent' },
+  pager: { name: 'The pager', picture: 'notified' },
+};
 
 /** @param {number} value */
 const seconds = value => duration(value * 1000);
@@ -65,6 +73,8 @@ const seconds = value => duration(value * 1000);
 const TOTALS = [
   { field: 'pages', name: 'Pages', hint: 'Delivered notifications of firing alerts, including repeats' },
   { field: 'notifications', name: 'All notifications', hint: 'Pages, and notifications to receivers that are not pagers' },
+  { field: 'reachedNoOne', name: 'Reached no one', hint: 'Firings that should have paged', tone: 'bad' },
+  { field: 'reachedBackup', name: 'Reached the backup', hint: 'Firings that the pager missed', tone: 'late' },
   { field: 'undelivered', name: 'Not delivered', tone: 'bad' },
   { field: 'late', name: 'Late', hint: 'First pages that were over 1m late', tone: 'late' },
   { field: 'escalations', name: 'Escalations' },
@@ -240,14 +250,25 @@ function content(data, isWaiting, params) {
  * What was not delivered, which a review starts with.
  * @param {Report} data
  */
-function failures({ problems, unnotified, outages = [], fallbackPages, totals, more }) {
-  const problemList = problems.length > 0 && html`<ol>${problems.map(problemRow)}</ol>`;
+function failures({ shouldHavePaged, problems, outages = [], fallbackPages, totals, more }) {
+  const outageCard = outages.length > 0 && card('Alertmanager outages', rows(outages.map(outageRow)), totals.pages, more.outages);
+  if (!shouldHavePaged)
+    return html`
+      ${card('Late or not delivered', rows(problems.map(problemRow)), totals.undelivered, more.problems)}
+      ${fallbackPages.length > 0 && card('Paged by the fallback', rows(fallbackPages.map(fallbackRow)), totals.pages, more.fallbackPages)}
+      ${outageCard}
+    `;
+  const others = problems.filter(({ truncated, sender, pager }) => !truncated && (sender === 'tocsin' || pager === false));
   return html`
-    ${card('Late or not delivered', problemList, totals.undelivered, more.problems)}
-    ${unnotified.length > 0 && card('No page seen', html`<ol>${unnotified.map(unnotifiedRow)}</ol>`, totals.pages, more.unnotified)}
-    ${outages.length > 0 && card('Alertmanager outages', html`<ol>${outages.map(outageRow)}</ol>`, totals.pages, more.outages)}
-    ${fallbackPages.length > 0 && card('Paged by the fallback', html`<ol>${fallbackPages.map(fallbackRow)}</ol>`, totals.pages, more.fallbackPages)}
+    ${card('Should have paged', rows(shouldHavePaged.map(pagedRow)), totals.firings, more.shouldHavePaged)}
+    ${others.length > 0 && card('Other failures', rows(others.map(problemRow)), totals.undelivered)}
+    ${outageCard}
   `;
+}
+
+/** @param {unknown[]} items */
+function rows(items) {
+  return items.length > 0 && html`<ol>${items}</ol>`;
 }
 
 /** @param {Outage} outage */
@@ -279,10 +300,10 @@ function fallbackRow(page) {
  * Names a row's alerts, with a link to their history at that time.
  * @param {{ at: string, alertname: string, alerts: number }} row
  */
-function alertCell({ at, alertname, alerts }) {
+function alertCell({ at, alertname, alerts }, unit = 'alert') {
   const around = { since: iso(toMs(at) - HOUR), at: iso(toMs(at) + HOUR) };
   const link = linkTo('history', new URLSearchParams({ ...around, ...filterFor({ alertname }) }));
-  return html`<p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, 'alert')}</small>`}</p>`;
+  return html`<p><a href=${link}>${alertname || UNNAMED}</a> ${alerts > 1 && html`<small>${plural(alerts, unit)}</small>`}</p>`;
 }
 
 /** @param {string} time */
@@ -313,6 +334,7 @@ function filterFor(labels) {
  */
 function tile({ field, name, hint, tone, format = number }, totals) {
   if (!(field in totals)) return null;
+  if (totals.reachedNoOne && ['late', 'undelivered'].includes(field)) return null;
   const { current } = totals[field];
   if (field === 'notForwarded' && current === null) return null;
   const p90 = field === 'medianSecondsToAcknowledge' && current !== null && totals.p90SecondsToAcknowledge;
@@ -342,13 +364,13 @@ function card(title, body, total, omitted = 0) {
   `;
 }
 
-/** @param {Unnotified} row */
-function unnotifiedRow({ kind, alertname, firings, lastAt }) {
+/** @param {Paged} row */
+function pagedRow({ got, alertname, receivers, why, firings, lastAt }) {
   return html`
     <li>
-      ${icon(['unconfirmed', 'discarded'].includes(kind) ? 'warning' : kind)}
-      <p>${alertname || UNNAMED} <small>${plural(firings, 'firing')}</small></p>
-      <p class="outcome">${kind === 'unconfirmed' ? 'Never confirmed' : `Must page, but ${kind}`}</p>
+      ${icon(GOT[got].picture)}
+      ${alertCell({ at: lastAt, alertname, alerts: firings }, 'firing')}
+      <p class="outcome"><b>${GOT[got].name}</b>${receivers.length > 0 && ` (${receivers.join(', ')})`}<small>${why}</small></p>
       <time class="faint" datetime=${lastAt}>${dayAndTime(lastAt)}</time>
     </li>
   `;

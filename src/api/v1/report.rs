@@ -28,7 +28,7 @@ pub(crate) async fn get(
     let (query, rules, has_peers) = (Query::new(query), daemon.rules(), has_peers(daemon));
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let plans = daemon.alertmanager_plans();
-    let pagers = pagers(daemon);
+    let (pagers, paging) = (pagers(daemon), daemon.paging());
     let result = run_with_permit(SUMMARIES.acquire().await, move || {
         let now = clock::now();
         let until = time(&query, "until")?.map_or(now, |until| until.min(now));
@@ -45,6 +45,8 @@ pub(crate) async fn get(
             matchers: filter(&query, mode)?,
             receiver: receiver.map(String::from),
             must_page,
+            // One receiver's pages do not show who got a firing.
+            paging: paging.filter(|_| receiver.is_none()),
         };
         let alertmanagers = live.alertmanagers.clone();
         let request = Request {

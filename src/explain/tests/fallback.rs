@@ -9,7 +9,7 @@ use crate::engine::{Event, Options, Spared};
 use crate::history::Search;
 use crate::model::{Alert, ConfirmationState as State, UpstreamMute};
 
-fn fallback() -> (Instance, Arc<Alert>) {
+pub(super) fn fallback() -> (Instance, Arc<Alert>) {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let after = Some(Duration::from_mins(2));
     let options =

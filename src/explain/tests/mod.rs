@@ -11,6 +11,7 @@ mod period;
 mod reasons;
 mod report;
 mod rules;
+mod should_page;
 mod simulation;
 mod timeline;
 mod verdicts;

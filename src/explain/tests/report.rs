@@ -19,7 +19,11 @@ use crate::report::Request;
 const HOUR: u64 = 3600;
 const BY_NAME: &str = "route: {receiver: pager, group_by: [alertname]}";
 
-fn report_with(tocsin: &Instance, since: u64, change: impl FnOnce(&mut Request)) -> Value {
+pub(super) fn report_with(
+    tocsin: &Instance,
+    since: u64,
+    change: impl FnOnce(&mut Request),
+) -> Value {
     let sources = tocsin.sources();
     let mut request = Request {
         since: at(since),
@@ -168,7 +172,7 @@ pub(super) fn log(
     }
 }
 
-fn matchers(text: &str) -> Matchers {
+pub(super) fn matchers(text: &str) -> Matchers {
     let mode = crate::model::MatcherMode::default();
     mode.parse_filters(text, &mut crate::model::RegexBudget::default()).unwrap()
 }

@@ -17,10 +17,13 @@ use crate::model::{
 };
 
 /// The column `integration` of [`Subject::Pager`]. A real integration has an index.
-const PAGER: &str = "pager";
+pub(crate) const PAGER: &str = "pager";
 
 /// The column `cause` of a state with [`Confirmation::requests_failed`].
 pub(crate) const REQUESTS_FAILED: &str = "requests_failed";
+
+/// The column `rule` of a state that rests on the counters alone.
+pub(crate) const BY_COUNTERS: &str = "failure counters";
 
 /// The column `cause` of a notification with resolved alerts.
 pub(crate) const fn resolves(are_sent: bool) -> &'static str {

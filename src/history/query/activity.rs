@@ -2,11 +2,14 @@
 
 use std::collections::HashSet;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 use smol_str::SmolStr;
 
+use super::observed::{Observed, ObservedPager};
+use crate::engine::Paging;
 use crate::history::error::HistoryError;
 use crate::history::format::details::{self, NewAlerts};
 use crate::history::format::lists::{self, Alerts};
@@ -28,6 +31,8 @@ use crate::model::{
 const MAX_BYTES: usize = 100 << 20;
 /// The memory of a firing while it is read, and afterwards. Both include an entry in `labels`.
 const FIRING_BYTES: (usize, usize) = (250, 140);
+/// The memory for finding out who was paged for an alert.
+const PAGING_BYTES: usize = 200;
 /// How far outside the period events are read. They decide what is late and what flaps.
 const MARGIN: Duration = Duration::from_hours(24);
 /// How long an Alertmanager may take to respond to a push.
@@ -40,16 +45,8 @@ pub struct Scope {
     pub receiver: Option<String>,
     /// `--delivery.must-page`
     pub must_page: Vec<Matchers>,
-}
-
-/// What confirmation read about one alert at one of the Alertmanagers' receivers.
-#[derive(Debug)]
-pub struct Observed {
-    pub at: Timestamp,
-    pub alert: u64,
-    /// A hash of its name. `None` for the whole alert.
-    pub receiver: Option<u32>,
-    pub outcome: NotificationOutcome,
+    /// Set if the report lists the firings that should have paged.
+    pub paging: Option<Arc<Paging>>,
 }
 
 /// What happened in and around a period. Alerts are identified by their label hashes.
@@ -61,12 +58,12 @@ pub struct Activity {
     pub notifications: Vec<ActivityRecord>,
     /// Oldest first.
     pub firings: Vec<(u64, RecordedFiring)>,
-    /// Only `alertname`, unless the alert has fired more than once.
+    /// Only `alertname`, unless the alert has fired more than once or may page.
     pub labels: HashedMap<LabelSet>,
-    /// When each acknowledged firing began, and when it was first acknowledged.
-    pub acknowledgements: Vec<(Timestamp, Timestamp)>,
-    /// When each firing arrived that no Alertmanager accepted.
-    pub not_forwarded: Vec<Timestamp>,
+    /// The alert of each acknowledged firing, when that began, and when it was first acknowledged.
+    pub acknowledgements: Vec<(u64, Timestamp, Timestamp)>,
+    /// The alert and the arrival of each firing that no Alertmanager accepted.
+    pub not_forwarded: Vec<(u64, Timestamp)>,
     /// The time of the first state that confirmation read from an Alertmanager.
     pub confirmed_since: Option<Timestamp>,
     /// True if confirmation could not tell the state of some alert in the period.
@@ -75,6 +72,10 @@ pub struct Activity {
     pub observed: Vec<Observed>,
     /// The alerts that match [`Scope::must_page`].
     pub must_page: HashSet<u64>,
+    /// The alerts that may page under [`Scope::paging`], each with its shortest `group_wait` at a pager.
+    pub group_waits: HashedMap<Duration>,
+    /// The alerts that tocsin found silenced at a flush, each with its time.
+    pub silenced: Vec<(u64, Timestamp)>,
     /// An estimate of the memory that all this takes.
     bytes: usize,
 }
@@ -94,6 +95,8 @@ pub struct ActivityRecord {
     pub is_repeat: bool,
     /// True if tocsin notified as the fallback for the Alertmanagers.
     pub is_fallback: bool,
+    /// The reason that such a page gave. Empty if it was not recorded.
+    pub fallback_reason: Box<str>,
     /// The firing alerts that the message had.
     pub firing: Box<[u64]>,
     pub escalation: Option<Box<Escalation>>,
@@ -107,6 +110,8 @@ pub struct Trouble {
     pub new_alerts: Vec<u64>,
     pub error: String,
     pub may_have_arrived: bool,
+    /// The firing alerts that the delivered message counted, but had no room to list.
+    pub omitted: Vec<u64>,
 }
 
 impl History {
@@ -132,8 +137,13 @@ impl History {
         let mut query = connection.prepare(first)?;
         let mut rows = query.query([])?;
         while let Some(row) = rows.next()? {
-            if activity.includes(row.get::<_, i64>(2)?.cast_unsigned(), scope) {
-                activity.acknowledgements.push((timestamp(row.get(0)?), timestamp(row.get(1)?)));
+            let alert = row.get::<_, i64>(2)?.cast_unsigned();
+            if activity.includes(alert, scope) {
+                activity.acknowledgements.push((
+                    alert,
+                    timestamp(row.get(0)?),
+                    timestamp(row.get(1)?),
+                ));
             }
         }
         Ok(Some(activity))
@@ -153,18 +163,24 @@ impl Activity {
         }
         let is_included = |alert: &u64| self.includes(*alert, scope);
         record.firing = record.firing.iter().copied().filter(is_included).collect();
-        record.trouble.iter_mut().for_each(|trouble| trouble.new_alerts.retain(is_included));
+        if let Some(trouble) = &mut record.trouble {
+            trouble.new_alerts.retain(is_included);
+            trouble.omitted.retain(is_included);
+        }
         let has_trouble = record.trouble.as_ref().is_some_and(|it| !it.new_alerts.is_empty());
         if has_trouble || !record.firing.is_empty() { Some(record) } else { None }
     }
 
     /// Adds an Alertmanager's state or notification, and returns the memory that it takes.
-    fn observe(&mut self, entry: IndexEntry, alerts: &Alerts<'_>) -> usize {
-        let receiver = Some(entry.receiver).filter(|hash| *hash != notified::receiver_hash(""));
-        let (at, outcome, before) = (timestamp(entry.at), entry.outcome, self.observed.len());
+    fn observe(&mut self, shared: &Observed, alerts: &Alerts<'_>) -> usize {
+        let before = self.observed.len();
         let known = alerts.iter().filter(|(alert, _)| self.labels.contains_key(alert));
-        self.observed.extend(known.map(|(alert, _)| Observed { at, alert, receiver, outcome }));
-        2 * size_of::<Observed>() * (self.observed.len() - before)
+        self.observed.extend(known.map(|(alert, is_firing)| Observed {
+            alert,
+            is_firing,
+            ..shared.clone()
+        }));
+        2 * size_of::<Observed>() * (self.observed.len() - before) + size_of::<ObservedPager>()
     }
 
     /// Scans the index once, and reads only the rows that can count. Returns false if the memory
@@ -178,11 +194,12 @@ impl Activity {
         limit: usize,
     ) -> rusqlite::Result<bool> {
         let mut query = connection.prepare(
-            "SELECT why, escalated_when, answered_at, receiver, integration, omitted, fallback \
+            "SELECT why, escalated_when, answered_at, receiver, integration, omitted, fallback, cause \
              FROM notifications WHERE id = ?",
         )?;
         let (mut bytes, mut error) = (self.bytes, None);
         let receiver = scope.receiver.as_deref().map(notified::receiver_hash);
+        let pagers = scope.paging.as_ref().map(|paging| &paging.flags().pagers);
         notified::visit(connection, millis(*period.start() - MARGIN), |entry, alerts| {
             let (at, outcome) = (timestamp(entry.at), entry.outcome);
             if outcome == NotificationOutcome::UpstreamUnknown {
@@ -194,7 +211,13 @@ impl Activity {
                 return;
             }
             if outcome.is_upstream() {
-                bytes += self.observe(entry, &alerts);
+                match Observed::read(connection, entry, pagers) {
+                    Ok(shared) => bytes += self.observe(&shared, &alerts),
+                    Err(failure) => error = Some(failure),
+                }
+            } else if outcome == NotificationOutcome::Silenced && pagers.is_some() {
+                self.silenced.extend(firing(&alerts).map(|alert| (alert, at)));
+                bytes += 2 * size_of::<(u64, Timestamp)>() * firing(&alerts).count();
             }
             if !outcome.is_page() || at > *period.end() + MARGIN {
                 return;
@@ -203,10 +226,7 @@ impl Activity {
             let found = query.query_row([entry.id], read).optional();
             match found.map(|found| self.narrow(found??, scope)) {
                 Ok(Some(record)) => {
-                    let trouble = record.trouble.as_ref();
-                    bytes += 2 * size_of_val(&record)
-                        + size_of_val(&*record.firing)
-                        + trouble.map_or(0, |one| one.error.len() + 8 * one.new_alerts.len());
+                    bytes += record.bytes();
                     self.notifications.push(record);
                 }
                 Ok(None) => {}
@@ -250,6 +270,11 @@ impl Activity {
                 if scope.must_page.iter().any(|matchers| matchers.matches(&labels)) {
                     self.must_page.insert(span.alert);
                 }
+                if let Some(wait) = scope.paging.as_ref().and_then(|it| group_wait(it, &labels))
+                    && self.group_waits.insert(span.alert, wait).is_none()
+                {
+                    self.bytes += PAGING_BYTES;
+                }
                 self.add_labels(span.alert, labels, &mut names);
             }
             if self.bytes + transient > limit {
@@ -263,17 +288,17 @@ impl Activity {
             });
             let is_settled = resolved_at.is_some() || accepted_at + PUSH_TIME < *period.end();
             if !is_forwarded && is_settled && !span.lacks_start {
-                self.not_forwarded.push(accepted_at);
+                self.not_forwarded.push((span.alert, accepted_at));
             }
             self.firings.push((span.alert, span.times));
         }
         Ok(true)
     }
 
-    /// Only an alert that fires again can flap and be listed in full. The others share `names`.
+    /// Only an alert that may page or flap is listed in full. The others share `names`.
     fn add_labels(&mut self, alert: u64, mut labels: LabelSet, names: &mut HashSet<LabelSet>) {
         let is_first_firing = !self.labels.contains_key(&alert);
-        if is_first_firing {
+        if is_first_firing && !self.group_waits.contains_key(&alert) {
             labels = labels.only(|name| name == "alertname");
             if let Some(shared) = names.get(&labels) {
                 self.labels.insert(alert, shared.clone());
@@ -284,6 +309,23 @@ impl Activity {
         self.bytes += labels.as_packed().len() + 2 * size_of::<LabelSet>();
         self.labels.insert(alert, labels);
     }
+}
+
+/// Returns `None` if the alert does not page, and zero if it has no known route to a pager.
+fn group_wait(paging: &Paging, labels: &LabelSet) -> Option<Duration> {
+    if !paging.of(labels).may_page() {
+        return None;
+    }
+    let mut waits = Vec::new();
+    for entry in paging.entries() {
+        let Some(received) = entry.receives(labels) else { continue };
+        for plan in entry.plans() {
+            let routes = plan.routes.matching(&received).into_iter();
+            let routes = routes.filter(|route| paging.has_pager(plan, *route));
+            waits.extend(routes.filter_map(|it| Some(plan.routes.get(it)?.options.group_wait)));
+        }
+    }
+    Some(waits.into_iter().min().unwrap_or_default())
 }
 
 /// Returns each time at which an Alertmanager accepted a firing alert, or relabelling dropped it,
@@ -326,6 +368,7 @@ fn record(
     let is_resolve = why == SomeAlertsResolved.as_str() || why == AllAlertsResolved.as_str();
     let has_failed = entry.outcome.is_missed();
     let answered_at = row.get::<_, Option<i64>>(2)?.unwrap_or(entry.at);
+    let is_fallback: bool = row.get(6)?;
     let mut record = ActivityRecord {
         at: timestamp(entry.at),
         delivered_at: (!has_failed).then(|| timestamp(answered_at)),
@@ -334,7 +377,8 @@ fn record(
         integration: row.get_ref(4)?.as_str()?.into(),
         is_resolve,
         is_repeat: why == RepeatIntervalElapsed.as_str(),
-        is_fallback: row.get(6)?,
+        is_fallback,
+        fallback_reason: if is_fallback { row.get(7)? } else { Box::default() },
         firing: firing(&alerts).collect(),
         escalation: None,
         trouble: None,
@@ -357,9 +401,20 @@ impl ActivityRecord {
         self.sender == Sender::Alertmanager
     }
 
+    /// The firing alerts, including those that a truncated message only counted.
+    pub(crate) fn counted(&self) -> impl Iterator<Item = u64> {
+        self.firing.iter().chain(self.trouble.iter().flat_map(|it| &it.omitted)).copied()
+    }
+
+    fn bytes(&self) -> usize {
+        let trouble =
+            self.trouble.as_ref().map_or(0, |it| it.error.len() + 8 * it.new_alerts.len());
+        2 * size_of::<Self>() + 8 * self.counted().count() + self.fallback_reason.len() + trouble
+    }
+
     pub(crate) fn part(&self) -> PagePart<'_> {
-        let Self { at, receiver, integration, sender, firing, .. } = self;
-        let alerts = firing.iter().copied().fold(0, u64::wrapping_add);
+        let Self { at, receiver, integration, sender, .. } = self;
+        let alerts = self.counted().fold(0, u64::wrapping_add);
         PagePart { at: *at, receiver, integration, sender: *sender, alerts }
     }
 
@@ -378,13 +433,15 @@ impl ActivityRecord {
         // Older rows do not say which alerts were new.
         let may_be_new = !self.is_resolve && !self.is_repeat;
         let is_new = |alert: &u64| new.contains(*alert, true).unwrap_or(may_be_new);
+        let (omitted, listed): (Vec<u64>, Vec<u64>) =
+            self.firing.iter().copied().partition(|alert| omitted.contains(alert));
         self.trouble = Some(Box::new(Trouble {
             new_alerts: self.firing.iter().copied().filter(is_new).collect(),
             error,
             may_have_arrived: row.get("unconfirmed")?,
+            omitted,
         }));
-        self.firing =
-            self.firing.iter().copied().filter(|alert| !omitted.contains(alert)).collect();
+        self.firing = listed.into();
         Ok(())
     }
 }

@@ -11,6 +11,7 @@ mod gaps;
 mod muted_periods;
 pub(super) mod names;
 pub(super) mod notification;
+pub(super) mod observed;
 pub(super) mod outages;
 pub(super) mod recorded;
 pub(super) mod search;

@@ -57,6 +57,11 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     let text = other["verdict"]["text"].as_str().expect("a verdict");
     assert!(text.starts_with("Alertmanager routes the alert to works, not to dead."), "{text}");
 
+    let report = tocsin.printed(&["report"]).await;
+    let row = |name: &str| report.lines().find(|line| line.starts_with(name)).expect(name);
+    assert!(row("Broken").contains("the backup (oncall)  Alertmanager has not"), "{report}");
+    assert!(row("Delivered").ends_with("the pager (works)"), "{report}");
+
     // The fallback may yet page for an alert that it leaves to the Alertmanager.
     let covered = tocsin.json("/api/v1/acknowledgements?filter=alertname=Delivered").await;
     assert_eq!(covered["notifies"], "fallback");

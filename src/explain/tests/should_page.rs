@@ -1,0 +1,93 @@
+//! The report's table of the firings that should have paged.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::confirmation::{forward, notify, overdue, set, waiting};
+use super::fallback::fallback;
+use super::instance::{Instance, Reply, at};
+use super::report::{log, matchers, report_with};
+use crate::model::{ConfirmationState as State, UpstreamMute};
+
+/// No configuration of an Alertmanager is known, so every alert may page.
+fn report(tocsin: &Instance) -> Value {
+    report_with(tocsin, 0, |request| {
+        request.scope.paging = Some(Arc::default());
+        request.scope.must_page = vec![matchers("alertname=Critical")];
+    })
+}
+
+pub(super) fn rows(tocsin: &Instance) -> Vec<String> {
+    let row = |it: &Value| format!("{} {} {}", it["got"], it["alertname"], it["firings"]);
+    let rows = report(tocsin)["shouldHavePaged"].take();
+    rows.as_array().unwrap().iter().map(|it| row(it).replace('"', "")).collect()
+}
+
+#[test]
+fn a_short_firing_in_an_outage_reached_no_one_and_a_long_one_the_backup() {
+    let (mut tocsin, _) = fallback();
+    tocsin.fire("SiteDown site=eu");
+    tocsin.run_until(at(75));
+    tocsin.resolve("SiteDown site=eu", 0);
+    tocsin.run_until(at(600));
+    assert_eq!(rows(&tocsin), ["no_one SiteDown 1", "backup Disk 1"]);
+    let table = report(&tocsin)["shouldHavePaged"].take();
+    assert_eq!(table[0]["examples"][0]["labels"]["site"], "eu");
+    assert_eq!(table[1]["why"], "Alertmanager is down or unreachable");
+}
+
+#[test]
+fn a_failed_backup_reached_no_one() {
+    let (mut tocsin, _) = fallback();
+    tocsin.replies.insert(("pager", 0), Reply::BadRequest);
+    tocsin.run_until(at(600));
+    assert_eq!(report(&tocsin)["shouldHavePaged"][0]["why"], "The backup failed too");
+}
+
+#[test]
+fn a_truncated_page_is_one_page_for_all_its_alerts() {
+    let mut tocsin = Instance::new("route: {receiver: both}");
+    tocsin.replies.insert(("both", 0), Reply::FirstAlertOnly);
+    tocsin.fire("Pod n=1");
+    tocsin.fire("Pod n=2");
+    tocsin.run_until(at(60));
+    assert_eq!(rows(&tocsin), ["backup Pod 2"]);
+    assert_eq!(report(&tocsin)["totals"]["pages"]["current"], json!(1));
+}
+
+#[test]
+fn the_states_at_the_pager_decide() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let silenced = || State::Muted(UpstreamMute::Silence("id".into()));
+    let [paged, joined, ..] = [
+        ("Paged", waiting()),
+        ("Joined", waiting()),
+        ("Short", waiting()),
+        ("Young", waiting()),
+        ("Lost", overdue()),
+        ("Critical", silenced()),
+        ("Minor", silenced()),
+        ("Watchdog", overdue()),
+    ]
+    .map(|(name, state)| {
+        let alert = forward(&mut tocsin, name);
+        set(&mut tocsin, &alert, "oncall", state);
+        alert
+    });
+    tocsin.run_until(at(60));
+    notify(&mut tocsin, &paged, "oncall", 30);
+    tocsin.resolve("Short", 0);
+    tocsin.resolve("Joined", 0);
+    log(&mut tocsin, 330, &[&paged], &[&joined]);
+    assert_eq!(
+        rows(&tocsin),
+        [
+            "no_one Critical 1",
+            "no_one Lost 1",
+            "no_one Short 1",
+            "unknown Joined 1",
+            "pager Paged 1"
+        ]
+    );
+}

@@ -1,0 +1,81 @@
+//! What confirmation read about the alerts of a report's period.
+
+use std::sync::Arc;
+
+use rusqlite::{Connection, OptionalExtension as _};
+use smol_str::SmolStr;
+
+use crate::engine::Pagers;
+use crate::history::format::notified::{IndexEntry, receiver_hash};
+use crate::history::format::schema::timestamp;
+use crate::history::format::upstream::{BY_COUNTERS, PAGER, REQUESTS_FAILED, integration_kind};
+use crate::history::records::NotificationOutcome;
+use crate::model::Timestamp;
+
+/// One alert's part of an Alertmanager's state or notification.
+#[derive(Debug, Clone)]
+pub struct Observed {
+    pub at: Timestamp,
+    pub alert: u64,
+    pub is_firing: bool,
+    /// A hash of its name. `None` for the whole alert.
+    pub receiver: Option<u32>,
+    pub outcome: NotificationOutcome,
+    /// `None` unless it is about a pager.
+    pub pager: Option<Arc<ObservedPager>>,
+}
+
+#[derive(Debug)]
+pub struct ObservedPager {
+    /// Empty for the pager that a must-page alert has no route to.
+    pub receiver: SmolStr,
+    pub requests_failed: bool,
+    /// True if only the Alertmanager's counters were available.
+    pub is_uncertain: bool,
+}
+
+impl Observed {
+    pub(crate) fn is_by_counters(&self) -> bool {
+        self.outcome == NotificationOutcome::UpstreamNoFailureSeen
+            || self.pager.as_ref().is_some_and(|pager| pager.is_uncertain)
+    }
+
+    /// Reads what the alerts of one row share.
+    pub(super) fn read(
+        connection: &Connection,
+        entry: IndexEntry,
+        pagers: Option<&Pagers>,
+    ) -> rusqlite::Result<Self> {
+        let pager = pagers.map(|pagers| pager(connection, entry.id, pagers)).transpose()?;
+        Ok(Self {
+            at: timestamp(entry.at),
+            alert: 0,
+            is_firing: true,
+            receiver: Some(entry.receiver).filter(|hash| *hash != receiver_hash("")),
+            outcome: entry.outcome,
+            pager: pager.flatten().map(Arc::new),
+        })
+    }
+}
+
+fn pager(
+    connection: &Connection,
+    id: u32,
+    pagers: &Pagers,
+) -> rusqlite::Result<Option<ObservedPager>> {
+    let mut query = connection.prepare_cached(
+        "SELECT receiver, integration, cause IS ?2, rule IS ?3 FROM notifications WHERE id = ?1",
+    )?;
+    let found = query.query_row((id, REQUESTS_FAILED, BY_COUNTERS), |row| {
+        let (receiver, integration) = (row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?);
+        let is_pager = integration == PAGER
+            || integration_kind(integration).is_some_and(|kind| pagers.contains(receiver, kind));
+        let (requests_failed, is_uncertain) = (row.get(2)?, row.get(3)?);
+        Ok(is_pager.then(|| ObservedPager {
+            receiver: receiver.into(),
+            requests_failed,
+            is_uncertain,
+        }))
+    });
+    Ok(found.optional()?.flatten())
+}
