@@ -150,6 +150,7 @@ impl<'a> Case<'a> {
             Some(State::Unknown(_)) if self.has_state(target) || !is_routed_elsewhere() => {
                 Class::Unknown
             }
+            Some(State::NoFailureSeen { .. }) => Class::Unknown,
             // No phase of the flushes explains a receiver that the Alertmanagers do not route to.
             None if is_routed_elsewhere() => Class::OnlyTocsin,
             _ if !times.iter().any(was_unmuted) => Class::Timing,

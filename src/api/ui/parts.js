@@ -42,10 +42,11 @@ function waiting(next) {
 
 const NOTIFICATIONS = {
   misrouted: () => html`<b>No route to a pager</b>`,
-  overdue: one => html`<b>${one.receiver}</b> overdue`,
+  overdue: one => html`<b>${one.receiver}</b> ${one.uncertain ? 'may have missed it' : 'overdue'}`,
   failed: one => html`<b>${one.receiver}</b> failing`,
   unconfirmed: one => html`<b>${one.receiver}</b> unconfirmed`,
   pending: one => html`<b>${one.receiver}</b> ${waiting(one.next)}`,
+  no_failure_seen: one => html`<b>${one.receiver}</b>: no failure seen`,
   notified: one => html`<b>${one.receiver}</b> ${one.at && html`${distance(one.at, 1)} ago`}`,
   withheld: one => html`<b>${one.receiver}</b> would have been notified ${one.at && html`${distance(one.at, 1)} ago`}`,
   sent: one => html`<b>${one.receiver}</b> accepted`,
@@ -71,7 +72,7 @@ export function notificationList(notifications) {
   });
   const item = one => html`
     <li class=${one.state} title=${one.error}>
-      ${icon(one.state, one.state)}
+      ${icon(one.state, one.state.replaceAll('_', ' '))}
       <span>${NOTIFICATIONS[one.state](one)}${one.count && ` (${plural(one.count, 'alert')})`}</span>
     </li>
   `;

@@ -20,7 +20,7 @@ use crate::model::{LabelSet, MatcherMode, Timestamp};
 const HOUR: Duration = Duration::from_hours(1);
 /// The longest histogram: one week.
 const MAX_HOURS: u32 = 7 * 24;
-const UNCONFIRMED: &str = "Alertmanager accepted matching alerts, but its log has shown no \
+const UNCONFIRMED: &str = "Alertmanager accepted matching alerts, but tocsin has seen no \
     notification of them. tocsin explain says whether one was due.";
 
 /// Whose notifications the history lists, besides tocsin's own.

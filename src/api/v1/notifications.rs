@@ -24,6 +24,9 @@ enum LineState {
     /// There is no evidence of what the Alertmanagers did.
     Unconfirmed,
     Pending,
+    /// The Alertmanagers' logs are not available, and their counters show no failure.
+    #[serde(rename = "no_failure_seen")]
+    NoFailureSeen,
     Notified,
     /// Shadow mode: the receiver would have been notified.
     Withheld,
@@ -67,6 +70,9 @@ struct Summary {
     /// The earliest acceptance of an alert that is overdue or misrouted.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "millis")]
     since: Option<Timestamp>,
+    /// True if only the counters suggest that the alerts are overdue.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    uncertain: bool,
     /// True if the alert is muted because it is outside the active time intervals.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     outside: bool,
@@ -150,7 +156,7 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
     lines.dedup_by(|((state, name), _), ((kept, other), _)| {
         name == other && (*state != LineState::Notified || state == kept)
     });
-    for ((state, name), Confirmation { subject, state: found, .. }) in lines {
+    for ((state, name), Confirmation { subject, state: found, is_uncertain, .. }) in lines {
         let summary = count(summaries, state, name);
         match found {
             ConfirmationState::Confirmed { at } => summary.at = summary.at.max(Some(*at)),
@@ -158,6 +164,7 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
             ConfirmationState::Overdue { accepted_at, .. }
             | ConfirmationState::Excluded { accepted_at, .. }
             | ConfirmationState::Misrouted { accepted_at, .. } => {
+                summary.uncertain = *is_uncertain && (summary.alerts == 1 || summary.uncertain);
                 let accepted_at = Some(*accepted_at).filter(|at| !at.is_zero());
                 summary.since = summary.since.into_iter().chain(accepted_at).min();
                 if let ConfirmationSubject::Integration(id) = subject {
@@ -177,9 +184,14 @@ fn line_of(confirmation: &Confirmation) -> Option<(LineState, &str)> {
         ConfirmationState::Overdue { .. } | ConfirmationState::Excluded { .. } => {
             (LineState::Overdue, receiver.unwrap_or(ALERTMANAGER))
         }
-        ConfirmationState::Unknown(_) | ConfirmationState::NoFailureSeen { .. } => {
-            (LineState::Unconfirmed, receiver.unwrap_or(ALERTMANAGER))
+        ConfirmationState::Unknown(_) => (LineState::Unconfirmed, receiver.unwrap_or(ALERTMANAGER)),
+        ConfirmationState::Waiting { .. } if confirmation.requests_failed => {
+            (LineState::Failed, receiver?)
         }
+        ConfirmationState::Waiting { .. } if confirmation.is_uncertain => {
+            (LineState::Unconfirmed, receiver?)
+        }
+        ConfirmationState::NoFailureSeen { .. } => (LineState::NoFailureSeen, receiver?),
         ConfirmationState::Waiting { .. } => (LineState::Pending, receiver?),
         ConfirmationState::Confirmed { .. } => (LineState::Notified, receiver?),
         ConfirmationState::NoIntegrations => (LineState::Nobody, receiver?),

@@ -210,7 +210,8 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     set(&mut tocsin, &alert, "oncall", waiting());
     tocsin.run_until(at(20));
     tocsin.resolve("Disk", 0);
-    let text = "ended after 20s, and Alertmanager's log showed no notification to oncall";
+    let text =
+        "after 20s, before the deadline. Alertmanager's log showed no notification to oncall";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
     assert_eq!(tocsin.explain("Disk")["verdict"]["label"], "NO PAGE SEEN");
     let mut evidence = tocsin.evidence("Disk");

@@ -1,6 +1,7 @@
 //! Tests `explain` against a real engine and a real history, on a virtual clock.
 
 mod confirmation;
+mod counters;
 mod course;
 mod escalations;
 mod fallback;

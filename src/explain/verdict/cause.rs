@@ -208,7 +208,8 @@ fn forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     let all = urls.iter().copied().chain(others.filter(|url| !evidence.is_dropped_for(url)));
     let silenced: Option<Vec<_>> = all.map(|url| silenced_throughout(evidence, url)).collect();
     let silenced = silenced.and_then(|silenced| silenced.into_iter().next());
-    Some(silenced.unwrap_or(Cause::Forwarded { urls, mute }))
+    let ended_unread = evidence.confirmations.is_enabled && evidence.ended().is_some();
+    Some(silenced.unwrap_or(Cause::Forwarded { urls, mute, ended_unread }))
 }
 
 /// Only a silence has a start time. An inhibition may have begun after a notification.

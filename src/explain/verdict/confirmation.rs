@@ -20,7 +20,9 @@ pub(super) fn unconfirmed(evidence: &AlertEvidence) -> Vec<&Confirmation> {
     };
     let states = all.states.iter().filter(|one| match one.state {
         State::Confirmed { .. } => false,
-        State::Waiting { .. } | State::Unknown(_) => !is_notified(&one.subject, Timestamp::ZERO),
+        State::Waiting { .. } | State::NoFailureSeen { .. } | State::Unknown(_) => {
+            !is_notified(&one.subject, Timestamp::ZERO)
+        }
         // The alert may have ended before a read could confirm it.
         State::Overdue { deadline, .. } | State::Excluded { deadline, .. }
             if evidence.ended().is_some() =>
@@ -49,26 +51,37 @@ pub(super) fn kind(evidence: &AlertEvidence) -> Option<Kind> {
         State::Misrouted { .. } => Kind::Misrouted,
         State::Overdue { .. } | State::Excluded { .. } => Kind::Overdue,
         State::Waiting { .. } if evidence.ended().is_some() => Kind::Forwarded,
+        State::NoFailureSeen { .. } => Kind::Forwarded,
         State::Waiting { .. } => Kind::Pending,
         State::Muted(UpstreamMute::Silence(_)) => Kind::Silenced,
         State::Muted(UpstreamMute::Inhibition(_)) => Kind::Inhibited,
         State::Muted(UpstreamMute::Time(_)) => Kind::Muted,
         State::NoIntegrations => Kind::Nobody,
-        State::Unknown(_) | State::NoFailureSeen { .. } | State::Confirmed { .. } => Kind::Unknown,
+        State::Unknown(_) | State::Confirmed { .. } => Kind::Unknown,
     })
 }
 
-/// Returns true if a pager is waiting, and the Alertmanagers have notified no pager.
+/// Returns true if a pager is unconfirmed, and the Alertmanagers have notified no pager.
 pub(super) fn awaits_pager(evidence: &AlertEvidence) -> bool {
     let is_pager = |id: &IntegrationId| evidence.following.pagers.contains(&id.receiver, &id.kind);
     let is_awaited = |one: &Confirmation| match (&one.subject, &one.state) {
-        (ConfirmationSubject::Integration(id), State::Waiting { .. }) => is_pager(id),
+        (
+            ConfirmationSubject::Integration(id),
+            State::Waiting { .. } | State::NoFailureSeen { .. },
+        ) => is_pager(id),
         (ConfirmationSubject::Pager, State::Waiting { .. }) => true,
         _ => false,
     };
     let confirmations = &evidence.confirmations;
     confirmations.states.iter().any(is_awaited)
         && !confirmations.notified.iter().any(|(id, _)| is_pager(id))
+}
+
+/// Returns true if only the counters suggest each missed deadline.
+pub(super) fn is_miss_uncertain(evidence: &AlertEvidence) -> bool {
+    unconfirmed(evidence)
+        .iter()
+        .all(|one| one.is_uncertain || one.state.missed_deadline().is_none())
 }
 
 /// Returns true if the Alertmanagers' side says whether they notified.

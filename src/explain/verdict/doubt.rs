@@ -1,7 +1,7 @@
 //! Decides whether the evidence is complete. "Not notified" is certain only if every notification
 //! would have been recorded.
 
-use super::confirmation::is_conclusive;
+use super::confirmation::{is_conclusive, is_miss_uncertain};
 use super::types::{Cause, Doubt, Kind};
 use crate::engine::DecisionReason;
 use crate::explain::evidence::{AlertEvidence, CurrentState, Mode};
@@ -22,6 +22,7 @@ pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Optio
         | Cause::DeliveredBeforeHistory(_)
         | Cause::Upstream(Kind::Notified) => None,
         Cause::Upstream(kind) if !is_conclusive(*kind) => Some(Doubt::Unlogged),
+        Cause::Upstream(Kind::Overdue) if is_miss_uncertain(evidence) => Some(Doubt::Unlogged),
         // The logs decide for a firing alert, unless tocsin notifies too.
         Cause::Upstream(_) if evidence.current.is_some() && !notifies => None,
         Cause::Upstream(_) => local_doubt(evidence, cause),

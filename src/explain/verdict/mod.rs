@@ -36,7 +36,6 @@ pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
     }
     Verdict {
         missed_by_shadow: confirmation::missed_by_shadow(evidence, &cause, local.as_ref()),
-        is_confirming: evidence.confirmations.is_enabled,
         awaits_pager: confirmation::awaits_pager(evidence),
         unconfirmed: confirmation::unconfirmed(evidence),
         cause,

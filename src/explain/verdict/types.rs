@@ -24,8 +24,6 @@ pub(crate) struct Verdict<'a> {
     pub(crate) unconfirmed: Vec<&'a Confirmation>,
     /// True if a pager at the Alertmanagers is waiting, and none has been notified.
     pub(crate) awaits_pager: bool,
-    /// True if tocsin reads the Alertmanagers' logs.
-    pub(crate) is_confirming: bool,
     /// The receivers that were notified, but that this shadow would not have notified.
     pub(crate) missed_by_shadow: Vec<&'a str>,
     pub(crate) caveats: Vec<Caveat<'a>>,
@@ -70,6 +68,8 @@ pub(crate) enum Cause<'a> {
     Forwarded {
         urls: Vec<&'a str>,
         mute: Option<(&'a str, UpstreamMute)>,
+        /// True if tocsin confirms, and the alert ended before it had a state.
+        ended_unread: bool,
     },
     /// What the Alertmanagers' notification logs show. The evidence has the details.
     Upstream(Kind),
@@ -392,6 +392,15 @@ impl Verdict<'_> {
         let is_muted = |one: &&Confirmation| matches!(one.state, ConfirmationState::Muted(_));
         matches!(self.cause, Cause::Upstream(_))
             && (self.awaits_pager || self.unconfirmed.iter().any(is_muted))
+    }
+
+    /// Returns true if the Alertmanagers' counters are all the evidence, and show no failure.
+    pub(crate) fn is_no_failure_seen(&self) -> bool {
+        let is_quiet = |one: &&Confirmation| {
+            one.is_uncertain || matches!(one.state, ConfirmationState::NoFailureSeen { .. })
+        };
+        self.unconfirmed.first().is_some_and(is_quiet)
+            && !self.unconfirmed.iter().any(|one| one.requests_failed)
     }
 
     /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.

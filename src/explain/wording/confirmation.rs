@@ -17,6 +17,7 @@ use crate::model::{
 
 /// Further sentences of one kind are only counted.
 const MAX_SENTENCES: usize = 4;
+const NO_LOG: &str = "Without Alertmanager's notification log, tocsin cannot see";
 
 /// What the log shows of an integration's resolves.
 #[derive(Clone, Copy, PartialEq)]
@@ -64,12 +65,13 @@ impl Sentences<'_> {
     fn states(&self, has_missed: bool) -> Vec<String> {
         let states = self.verdict.unconfirmed.iter();
         let states = states.filter(|one| one.state.strands() == has_missed);
-        let states = grouped(
-            states.map(|one| ((&one.state, self.resolve(&one.subject)), one.subject.to_string())),
-        );
-        let states = states
-            .iter()
-            .map(|((state, resolve), names)| self.state(state, *resolve, &list(names)));
+        let states = grouped(states.map(|one| {
+            let alike =
+                Confirmation { url: Arc::default(), subject: Subject::Alert, ..(*one).clone() };
+            ((alike, self.resolve(&one.subject)), one.subject.to_string())
+        }));
+        let states =
+            states.iter().map(|((one, resolve), names)| self.state(one, *resolve, &list(names)));
         limited(states.collect())
     }
 
@@ -93,6 +95,7 @@ impl Sentences<'_> {
         let is_waiting = |one: &&Confirmation| {
             matches!((&one.subject, &one.state), (Subject::Integration(_), State::Waiting { .. }))
                 && !one.requests_failed
+                && !one.is_uncertain
         };
         let Some((wait, interval)) = confirmations.timers() else { return String::new() };
         let waited = confirmations.read_at.unwrap_or(*at).since(*began);
@@ -244,31 +247,64 @@ impl Sentences<'_> {
         }
     }
 
-    fn state(&self, state: &State, resolve: Option<Resolve>, to: &str) -> String {
+    fn still_waiting(&self, one: &Confirmation, deadline: Timestamp, to: &str) -> String {
+        let [is, has] = if self.verdict.is_firing_now { ["is", "has"] } else { ["was", "had"] };
+        let state = if one.requests_failed {
+            format!("Alertmanager {is} failing to notify {to}.")
+        } else if one.is_uncertain {
+            format!("{NO_LOG} whether it {has} notified {to}.")
+        } else {
+            format!("Alertmanager {has} not notified {to} yet{}.", self.as_of_last_read())
+        };
+        let time = self.time(deadline);
+        if deadline < self.evidence.at {
+            format!("{state} The deadline was {time}, so the next read decides.")
+        } else {
+            format!("{state} The deadline {is} {time}.")
+        }
+    }
+
+    /// For an alert that ended at `end`, without having become overdue.
+    fn ended_waiting(
+        &self,
+        one: &Confirmation,
+        [end, deadline]: [Timestamp; 2],
+        to: &str,
+    ) -> String {
+        let lasted = end.since(self.evidence.began);
+        let before = if end < deadline { "the deadline" } else { "tocsin could find it overdue" };
+        let ended = format!("The alert ended after {}, before {before}.", seconds(lasted));
+        if one.requests_failed {
+            format!("{ended} Alertmanager was failing to notify {to}.")
+        } else if one.is_uncertain {
+            format!("{ended} {NO_LOG} whether it notified {to}.")
+        } else {
+            let timers = self.timers(lasted);
+            format!("{ended} Alertmanager's log showed no notification to {to}. {timers}")
+        }
+    }
+
+    fn state(&self, one: &Confirmation, resolve: Option<Resolve>, to: &str) -> String {
         let is_now = self.verdict.is_firing_now;
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
-        match (state, self.evidence.ended()) {
-            (State::Waiting { .. }, Some(_)) if resolve == Some(Resolve::Sent) => format!(
-                "Alertmanager logged the resolve, so it had probably notified {to} before. tocsin \
-                 did not read its log in between."
-            ),
-            (State::Waiting { .. }, Some(end)) => {
-                let lasted = end.since(self.evidence.began);
+        match (&one.state, self.evidence.ended()) {
+            (State::Waiting { .. }, Some(_))
+                if resolve == Some(Resolve::Sent) && !one.requests_failed =>
+            {
                 format!(
-                    "The alert ended after {}, and Alertmanager's log showed no notification to \
-                     {to}. {}",
-                    seconds(lasted),
-                    self.timers(lasted)
+                    "Alertmanager logged the resolve, so it had probably notified {to} before. tocsin \
+                 did not read its log in between."
                 )
             }
-            (State::Waiting { deadline, .. }, None) => {
-                let (as_of, time) = (self.as_of_last_read(), self.time(*deadline));
-                let deadline = if *deadline < self.evidence.at {
-                    format!("was {time}, so the next read decides")
-                } else {
-                    format!("{is} {time}")
-                };
-                format!("Alertmanager {has} not notified {to} yet{as_of}. The deadline {deadline}.")
+            (State::Waiting { deadline, .. }, Some(end)) => {
+                self.ended_waiting(one, [end, *deadline], to)
+            }
+            (State::Waiting { deadline, .. }, None) => self.still_waiting(one, *deadline, to),
+            (State::NoFailureSeen { .. }, _) => format!(
+                "Alertmanager {has} no recent failure at {to}. {NO_LOG} whether the alert arrived."
+            ),
+            (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_uncertain => {
+                format!("Alertmanager may have missed the notification to {to}.")
             }
             (State::Overdue { .. }, _) if resolve == Some(Resolve::Missing) => format!(
                 "Alertmanager {has} not notified {to} again: it never sent the previous firing's \
@@ -310,7 +346,7 @@ impl Sentences<'_> {
                 let cause = sentence(&format!("The cause: {reason}"));
                 format!("It is unknown whether Alertmanager notified {to}{so}. {cause}")
             }
-            (State::Confirmed { .. } | State::NoFailureSeen { .. }, _) => String::new(),
+            (State::Confirmed { .. }, _) => String::new(),
         }
     }
 }
@@ -419,9 +455,8 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
             (State::Confirmed { at }, Subject::Integration(id)) if *at < evidence.began => {
                 notified(*at, id, &one.url, "", None)
             }
-            (State::Confirmed { .. } | State::Waiting { .. } | State::NoFailureSeen { .. }, _) => {
-                return None;
-            }
+            (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
+            (State::NoFailureSeen { .. }, _) => state("sent", "No failure seen", "by its counters"),
             (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
                 let by = if deadline.is_zero() {
                     "its deadline".to_owned()
@@ -429,7 +464,8 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
                     zone.time_from(*deadline, *seen_at)
                 };
                 let why = if one.requests_failed { "; its requests failed" } else { "" };
-                state("failed", "Overdue", &format!("not notified by {by}{why}"))
+                let not = if one.is_uncertain { "possibly not" } else { "not" };
+                state("failed", "Overdue", &format!("{not} notified by {by}{why}"))
             }
             (State::Misrouted { .. }, _) => {
                 state("failed", "Misrouted", "no route leads to a pager")
@@ -468,10 +504,13 @@ fn state_name(state: &State) -> &'static str {
 
 /// Returns an item of the JSON field `confirmations`.
 pub(super) fn to_json(confirmation: &Confirmation) -> Value {
-    let Confirmation { url, subject, state, requests_failed, .. } = confirmation;
+    let Confirmation { url, subject, state, requests_failed, is_uncertain } = confirmation;
     let mut json = json!({ "alertmanager": url, "state": state_name(state) });
     if *requests_failed {
         json["requestsFailed"] = json!(true);
+    }
+    if *is_uncertain {
+        json["uncertain"] = json!(true);
     }
     if let Some(receiver) = receiver_of(subject) {
         json["receiver"] = json!(receiver);
@@ -483,6 +522,7 @@ pub(super) fn to_json(confirmation: &Confirmation) -> Value {
         State::Waiting { accepted_at, deadline }
         | State::Overdue { accepted_at, deadline }
         | State::Misrouted { accepted_at, deadline }
+        | State::NoFailureSeen { accepted_at, deadline }
         | State::Excluded { accepted_at, deadline } => {
             json["acceptedAt"] =
                 json!((!accepted_at.is_zero()).then(|| accepted_at.to_rfc3339_millis()));
@@ -493,7 +533,7 @@ pub(super) fn to_json(confirmation: &Confirmation) -> Value {
             UpstreamMute::Silence(by) | UpstreamMute::Inhibition(by) | UpstreamMute::Time(by),
         ) => json["mutedBy"] = json!(by.as_str()),
         State::Unknown(reason) => json["reason"] = json!(reason),
-        State::NoIntegrations | State::NoFailureSeen { .. } => {}
+        State::NoIntegrations => {}
     }
     json
 }

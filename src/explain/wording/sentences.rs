@@ -246,7 +246,7 @@ impl Sentences<'_> {
             }
             Cause::NotYet => self.not_yet(),
             Cause::NoEvidence => "No notification is recorded.".to_owned(),
-            Cause::Forwarded { urls, mute } => self.forwarded(urls, mute.as_ref()),
+            Cause::Forwarded { urls, mute, .. } => self.forwarded(urls, mute.as_ref()),
             // `Sentences::upstream` words it.
             Cause::Upstream(_) => String::new(),
             Cause::SilencedUpstream { url, id, author } => {

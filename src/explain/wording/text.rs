@@ -31,12 +31,14 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
         Kind::Failed if matches!(cause, Some(Cause::Failed)) && is_waiting => "RETRYING",
         Kind::Failed => "FAILED",
         Kind::Pending => "PENDING",
-        // Where the log was read, the other label would sound like a success.
-        Kind::Forwarded if matches!(cause, Some(Cause::Upstream(_))) => "NO PAGE SEEN",
-        Kind::Forwarded if verdict.is_some_and(|it| it.is_confirming && !it.is_firing_now) => {
-            "NO PAGE SEEN"
-        }
-        Kind::Forwarded => "FORWARDED",
+        Kind::Forwarded if verdict.is_some_and(Verdict::is_no_failure_seen) => "NO FAILURE SEEN",
+        Kind::Forwarded => match cause {
+            // Where the log was read, the other label would sound like a success.
+            Some(Cause::Upstream(_) | Cause::Forwarded { ended_unread: true, .. }) => {
+                "NO PAGE SEEN"
+            }
+            _ => "FORWARDED",
+        },
         Kind::Overdue => "OVERDUE",
         Kind::Misrouted => "MISROUTED",
         Kind::Differs => "DIFFERS",

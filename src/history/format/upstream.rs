@@ -41,8 +41,9 @@ pub(crate) fn outcome(state: &State) -> Stored {
         State::Muted(UpstreamMute::Inhibition(_)) => Stored::UpstreamInhibited,
         State::Muted(UpstreamMute::Time(_)) => Stored::UpstreamMuted,
         State::NoIntegrations => Stored::UpstreamNoIntegrations,
-        State::Unknown(_) | State::NoFailureSeen { .. } => Stored::UpstreamUnknown,
+        State::Unknown(_) => Stored::UpstreamUnknown,
         State::Misrouted { .. } => Stored::UpstreamMisrouted,
+        State::NoFailureSeen { .. } => Stored::UpstreamNoFailureSeen,
     }
 }
 
@@ -57,6 +58,9 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
         Stored::UpstreamOverdue => State::Overdue { accepted_at, deadline: time("failed_at")? },
         Stored::UpstreamExcluded => State::Excluded { accepted_at, deadline: time("failed_at")? },
         Stored::UpstreamMisrouted => State::Misrouted { accepted_at, deadline: time("failed_at")? },
+        Stored::UpstreamNoFailureSeen => {
+            State::NoFailureSeen { accepted_at, deadline: time("failed_at")? }
+        }
         Stored::UpstreamConfirmed => State::Confirmed { at: time("answered_at")? },
         Stored::UpstreamSilenced => State::Muted(UpstreamMute::Silence(text("cause")?.into())),
         Stored::UpstreamInhibited => State::Muted(UpstreamMute::Inhibition(text("cause")?.into())),
@@ -68,7 +72,8 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
     // For a mute, the column has its cause.
     let requests_failed = !matches!(state, State::Muted(_)) && text("cause")? == REQUESTS_FAILED;
     let confirmation = Confirmation::new(text("file")?.into(), subject(row)?, state);
-    Ok(Some(Confirmation { requests_failed, ..confirmation }))
+    let is_uncertain = text("rule")? == BY_COUNTERS;
+    Ok(Some(Confirmation { requests_failed, is_uncertain, ..confirmation }))
 }
 
 /// Reads a row for an alert that it lists as `firing` or resolved. Returns `None` unless it stores

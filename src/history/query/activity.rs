@@ -16,6 +16,7 @@ use crate::history::format::lists::{self, Alerts};
 use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{self, millis, timestamp};
 use crate::history::format::texts::ContentReader;
+use crate::history::format::upstream::BY_COUNTERS;
 use crate::history::format::{blocks, forwarded};
 use crate::history::handle::History;
 use crate::history::pages::{PagePart, Sender};
@@ -438,7 +439,8 @@ impl ActivityRecord {
         self.trouble = Some(Box::new(Trouble {
             new_alerts: self.firing.iter().copied().filter(is_new).collect(),
             error,
-            may_have_arrived: row.get("unconfirmed")?,
+            may_have_arrived: row.get("unconfirmed")?
+                || row.get_ref("rule")?.as_str_or_null()? == Some(BY_COUNTERS),
             omitted,
         }));
         self.firing = listed.into();

@@ -139,7 +139,7 @@ impl RowWriter<'_> {
 /// Only a new deadline changes a wait. A repeated notification has its own row, and a restart
 /// changes the times of an overdue alert.
 fn is_same(old: &Confirmation, new: &Confirmation) -> bool {
-    if new.requests_failed && !old.requests_failed {
+    if (new.requests_failed && !old.requests_failed) || new.is_uncertain != old.is_uncertain {
         return false;
     }
     let (old, new) = (&old.state, &new.state);
@@ -159,12 +159,13 @@ fn row<'a>(url: &str, subject: &'a Subject) -> NotificationRow<'a> {
 }
 
 fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
-    let Confirmation { url, subject, state, requests_failed, .. } = confirmation;
+    let Confirmation { url, subject, state, requests_failed, is_uncertain } = confirmation;
     let mut row = NotificationRow { outcome: upstream::outcome(state), ..row(url, subject) };
     match state {
         State::Waiting { accepted_at, deadline }
         | State::Overdue { accepted_at, deadline }
         | State::Misrouted { accepted_at, deadline }
+        | State::NoFailureSeen { accepted_at, deadline }
         | State::Excluded { accepted_at, deadline } => {
             row.unconfirmed_at = (!accepted_at.is_zero()).then(|| millis(*accepted_at));
             row.deadline = Some(millis(*deadline));
@@ -175,10 +176,14 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
             | UpstreamMute::Inhibition(cause)
             | UpstreamMute::Time(cause),
         ) => row.cause = cause.to_string(),
-        State::NoIntegrations | State::Unknown(_) | State::NoFailureSeen { .. } => {}
+        State::NoIntegrations | State::Unknown(_) => {}
     }
     row.reason = match state {
         State::NoFailureSeen { .. } => "Alertmanager's counters show no failure".to_owned(),
+        State::Waiting { .. } if *is_uncertain => "the deadline has not passed".to_owned(),
+        State::Overdue { .. } | State::Excluded { .. } if *is_uncertain => {
+            "Alertmanager may have missed it".to_owned()
+        }
         State::Waiting { .. } => "Alertmanager has not notified yet".to_owned(),
         State::Confirmed { .. } => "Alertmanager's log lists the alert".to_owned(),
         State::Overdue { .. } => "Alertmanager did not notify by the deadline".to_owned(),
@@ -194,6 +199,9 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
         State::NoIntegrations => "Alertmanager's receiver has no integrations".to_owned(),
         State::Unknown(reason) => reason.to_string(),
     };
+    if *is_uncertain {
+        upstream::BY_COUNTERS.clone_into(&mut row.rule.to_mut().text);
+    }
     if *requests_failed {
         upstream::REQUESTS_FAILED.clone_into(&mut row.cause);
         row.reason.push_str("; it reports failed requests");

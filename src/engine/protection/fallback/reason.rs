@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use crate::engine::engine::Engine;
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
-use crate::model::{Alert, Fingerprint, LabelSetBuilder, Notification, Timestamp};
+use crate::model::{
+    Alert, ConfirmationSubject, Fingerprint, LabelSetBuilder, Notification, Timestamp,
+};
 
-/// How many of a page's different reasons are recorded.
-const MAX_REASONS: usize = 3;
+/// How many different reasons, or failing pagers, one string names.
+const MAX_LISTED: usize = 3;
 /// An older report comes from a replay of the journal, and the present state may not explain it.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
 
@@ -54,7 +56,7 @@ impl Engine {
                 reasons.extend(self.fallback_reason(alert, outage.as_deref()));
             }
         }
-        Vec::from_iter(reasons.into_iter().take(MAX_REASONS)).join("; ")
+        Vec::from_iter(reasons.into_iter().take(MAX_LISTED)).join("; ")
     }
 
     fn fallback_reason<'a>(&'a self, alert: &Alert, outage: Option<&'a str>) -> Option<&'a str> {
@@ -72,8 +74,19 @@ impl Engine {
     /// Says whether paging through the Alertmanagers is still broken. `None` outside a fallback.
     #[must_use]
     pub fn fallback_status(&self) -> Option<String> {
-        self.delivery.coverage.as_ref()?;
-        Some(self.outage().unwrap_or_else(|| "Alertmanager is accepting alerts".to_owned()))
+        let coverage = self.delivery.coverage.as_ref()?;
+        if let Some(outage) = self.outage() {
+            return Some(outage);
+        }
+        let failing = coverage.evidence.failing.values().flatten().take(MAX_LISTED);
+        let failing =
+            failing.map(|it| ConfirmationSubject::Integration(it.pager.clone()).to_string());
+        let failing = Vec::from_iter(failing).join(", ");
+        Some(if failing.is_empty() {
+            "Alertmanager is up, and no pager is known to be failing".to_owned()
+        } else {
+            format!("Alertmanager has not reached {failing} since its requests failed")
+        })
     }
 
     /// Describes the outage, if every Alertmanager is down.

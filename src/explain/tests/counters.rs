@@ -1,0 +1,50 @@
+//! The verdicts and the report at a failing pager, and without the notification log.
+
+use super::confirmation::{of, overdue, sidecar, waiting};
+use super::instance::at;
+use super::should_page::rows;
+use crate::engine::Report;
+use crate::model::{Confirmation, ConfirmationState as State};
+
+/// Asserts the label and a part of the text while the alert fires, the label after its end, and
+/// who got it. No verdict is certain.
+#[track_caller]
+fn assert_views(state: Confirmation, [firing, text]: [&str; 2], ended: &str, got: &str) {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.note(Report::Confirmations { alert, changed: vec![state] });
+    tocsin.run_until(at(60));
+    let verdict = tocsin.explain("Disk")["verdict"].take();
+    assert_eq!(verdict["label"], firing);
+    assert!(verdict["text"].to_string().contains(text), "{verdict:#}");
+    assert_eq!([&verdict["notified"], &verdict["known"]], [false; 2]);
+    tocsin.resolve("Disk", 0);
+    assert_eq!(tocsin.explain("Disk")["verdict"]["label"], ended);
+    assert_eq!(rows(&tocsin), [format!("{got} Disk 1")]);
+}
+
+#[test]
+fn no_failure_seen_is_not_notified() {
+    let state = of("oncall", State::NoFailureSeen { accepted_at: at(0), deadline: at(0) });
+    let firing = ["NO FAILURE SEEN", "cannot see whether the alert arrived"];
+    assert_views(state, firing, "NO FAILURE SEEN", "no_failure_seen");
+}
+
+#[test]
+fn a_short_firing_without_the_log_is_not_called_lost() {
+    let state = Confirmation { is_uncertain: true, ..of("oncall", waiting()) };
+    let firing = ["PENDING", "cannot see whether it has notified oncall"];
+    assert_views(state, firing, "NO FAILURE SEEN", "no_failure_seen");
+}
+
+#[test]
+fn a_short_firing_at_a_failing_pager_reached_no_one() {
+    let state =
+        Confirmation { is_uncertain: true, requests_failed: true, ..of("oncall", waiting()) };
+    assert_views(state, ["PENDING", "is failing to notify oncall"], "NO PAGE SEEN", "no_one");
+}
+
+#[test]
+fn a_miss_by_the_counters_alone_is_uncertain() {
+    let state = Confirmation { is_uncertain: true, ..of("oncall", overdue()) };
+    assert_views(state, ["OVERDUE", "may have missed"], "OVERDUE", "unknown");
+}
