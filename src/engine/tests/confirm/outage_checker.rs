@@ -2,9 +2,11 @@
 //! what the receivers got. `docs/reference/fallback.md` lists the exemptions.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::alertmanager::{Alertmanager, Link};
 use super::world::{DEADLINE, FALLBACK_AFTER, MINUTE, STEP, World, labels_of};
+use crate::engine::alert_hash;
 use crate::engine::tests::sim::{START, Sent, secs};
 use crate::model::Timestamp;
 
@@ -36,6 +38,8 @@ struct Watched {
     is_firing: bool,
     fired_at: Timestamp,
     fired_until: Timestamp,
+    /// The time between its last two firings.
+    pause: Duration,
     /// When it times out, unless a push comes sooner.
     ends_at: Timestamp,
     /// The start of the last firing that followed a pause of over a deadline. Only a page since then
@@ -75,11 +79,15 @@ fn resolved_at(alertmanager: &Alertmanager, name: &str) -> Option<Timestamp> {
     if last.names() == [name] { None } else { Some(last.at) }
 }
 
-/// Returns true if the Alertmanager resolved the alert, and crashed before a read could show that.
+/// Returns true if the Alertmanager resolved the alert, crashed before a read could show that, and
+/// has returned with an older log. That log may confirm a firing that follows a short pause.
 fn has_lost_resolve(alertmanager: &Alertmanager, watched: &Watched, name: &str) -> bool {
     let Some(at) = resolved_at(alertmanager, name) else { return false };
-    let has_crashed = alertmanager.started_at.is_none_or(|started_at| started_at >= at);
-    has_crashed && watched.read_resolve_at < Some(at)
+    let hash = alert_hash(&labels_of(name));
+    let log = alertmanager.sim.engine.delivery().nflog().sorted();
+    let has_older_log =
+        log.iter().any(|(_, entry)| entry.timestamp < at && entry.firing.contains(&hash));
+    has_older_log && watched.read_resolve_at < Some(at) && watched.pause <= secs(DEADLINE)
 }
 
 /// Returns true if an Alertmanager has the alert with a `startsAt` no later than `at`.
@@ -246,6 +254,7 @@ fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str)
         watched.excused_until = watched.excused_until.max(now);
         watched.confirmed_at = None;
         watched.was_demanded = false;
+        watched.pause = watched.fired_at.since(watched.fired_until);
         if now.since(watched.fired_until) > secs(DEADLINE + FALLBACK_AFTER) {
             watched.renewed_at = watched.fired_until;
         }
