@@ -576,6 +576,7 @@ impl Options {
             pagers: None,
             must_page: Vec::new(),
             dead_mans_switches: Vec::new(),
+            paging_revision: None,
             shadow: self.local == DeliveryMode::Shadow,
             max_requests: open_files::max_requests(),
         }
@@ -590,6 +591,7 @@ impl Options {
             fallback_name: Some(name),
             fallback_on: self.fallback_on.iter().map(definitions).collect(),
             confirms: self.confirm,
+            paging_revision: Some(engine::Options::PAGING_REVISION),
             ..self.delivery()
         };
         if let Some(pagers) = &self.pagers {

@@ -177,6 +177,10 @@ pub struct Options {
     /// `--alerts.dead-mans-switch`; set together with `pagers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dead_mans_switches: Vec<String>,
+    /// The revision of the rules by which a fallback decides. A plan that 0.5.0 stored
+    /// has none, so a replay repeats that release's decisions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub paging_revision: Option<u8>,
     /// `--delivery.local=shadow`: decide everything, but send nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
@@ -184,6 +188,12 @@ pub struct Options {
     pub peer_timeout: Duration,
     /// The limit on concurrent notification requests, derived from the limit on open files.
     pub max_requests: usize,
+}
+
+impl Options {
+    /// Revision 1 follows the timers of the copied routes, and pages for a `ProtectionLost` that no
+    /// Alertmanager accepts.
+    pub const PAGING_REVISION: u8 = 1;
 }
 
 impl Default for Options {
@@ -204,6 +214,7 @@ impl Default for Options {
             pagers: None,
             must_page: Vec::new(),
             dead_mans_switches: Vec::new(),
+            paging_revision: None,
             shadow: false,
             peer_timeout: Duration::from_secs(15),
             max_requests: usize::MAX,

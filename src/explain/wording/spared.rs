@@ -37,6 +37,12 @@ impl Sentences<'_> {
                     self.time(*until)
                 ));
             }
+            Spared::GroupWait { until } => {
+                return Some(format!(
+                    "The fallback waits until {}, when the group_wait of Alertmanager's route ends.",
+                    self.time(*until)
+                ));
+            }
             Spared::Inhibited { source } => format!(
                 "the alert is inhibited by Alertmanager's rule while {} fires",
                 truncate_for_display(source)

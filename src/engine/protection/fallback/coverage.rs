@@ -35,7 +35,7 @@ pub(crate) struct FallbackState {
     unaccepted: BTreeMap<AlertId, Timestamp>,
     /// The deadlines of `unaccepted` that have not passed.
     deadlines: BTreeSet<(Timestamp, AlertId)>,
-    /// For each stranded alert: when a cut-off Alertmanager has timed it out.
+    /// For each stranded alert: the time that its reminder follows by one `group_interval`.
     stranded: BTreeMap<AlertId, Timestamp>,
     /// When the last alert that matches `--delivery.fallback-on` times out.
     pub(crate) forced_until: Option<Timestamp>,
@@ -265,12 +265,12 @@ impl FallbackState {
         self.spared.insert(id, reason);
     }
 
-    /// `timed_out_at` is when a cut-off Alertmanager has timed the alert out, and `None` if it is
+    /// The reminder follows `remind_from` by one `group_interval`. That is `None` if the alert is
     /// only overdue. The first such time stays. Returns true if the alert was not stranded before.
-    pub(super) fn set_stranded(&mut self, id: AlertId, timed_out_at: Option<Timestamp>) -> bool {
+    pub(super) fn set_stranded(&mut self, id: AlertId, remind_from: Option<Timestamp>) -> bool {
         self.spared.remove(id);
         let known = self.stranded.get(&id).copied();
-        let at = match (known, timed_out_at) {
+        let at = match (known, remind_from) {
             (_, None) => NEVER,
             (None | Some(NEVER), Some(at)) => at,
             (Some(known), Some(_)) => known,

@@ -283,14 +283,16 @@ impl Engine {
         now: Timestamp,
         slots: impl IntoIterator<Item = AlertSlot>,
     ) {
-        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
-        let (Some(policy), Some(coverage)) = (policy, &mut self.delivery.coverage) else { return };
+        let Some(plan) = self.delivery.plan.as_deref() else { return };
+        let (Some(policy), Some(coverage)) = (&plan.fallback, &mut self.delivery.coverage) else {
+            return;
+        };
         let counts =
             |coverage: &FallbackState| (coverage.stranded().len(), coverage.spared.all().len());
         let before = counts(coverage);
         let (followed, grace) = (self.followed.as_mut(), self.delivery.grace);
         let mut stranding =
-            Stranding { policy, coverage, followed, alerts: &self.alerts, grace, now };
+            Stranding { plan, policy, coverage, followed, alerts: &self.alerts, grace, now };
         let mut newly_stranded = Vec::new();
         for slot in slots {
             let Some(stored) = self.alerts.at(slot) else { continue };

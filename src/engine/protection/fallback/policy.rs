@@ -22,6 +22,8 @@ pub(crate) struct FallbackPolicy {
     pub(in crate::engine) confirms: bool,
     /// `None` without `--delivery.pagers`.
     pub(super) paging: Option<PagingFlags>,
+    /// See [`Options::paging_revision`].
+    pub(super) revision: u8,
 }
 
 impl FallbackPolicy {
@@ -36,6 +38,7 @@ impl FallbackPolicy {
             triggers: selectors(&options.fallback_on)?,
             confirms: options.confirms,
             paging: paging_flags(options)?,
+            revision: options.paging_revision.unwrap_or_default(),
             entries: definition
                 .entries
                 .iter()

@@ -26,13 +26,15 @@ pub enum Spared {
     Inhibited { source: Arc<str> },
     /// A copied time interval mutes its routes to pagers.
     TimeMuted { interval: Arc<str> },
+    /// Alertmanager would still wait for the `group_wait` of its routes to pagers.
+    GroupWait { until: Timestamp },
 }
 
 impl Spared {
     fn until(&self) -> Option<Timestamp> {
         match self {
             Self::AlreadyPaged { until } => *until,
-            Self::WasMuted { until } => Some(*until),
+            Self::WasMuted { until } | Self::GroupWait { until } => Some(*until),
             _ => None,
         }
     }
@@ -87,8 +89,9 @@ impl SparedAlerts {
     pub(super) fn move_timers(&mut self, moved: impl Fn(Timestamp) -> Timestamp) {
         self.timers = self.timers.iter().map(|(at, id)| (moved(*at), *id)).collect();
         for reason in self.reasons.values_mut() {
-            if let Spared::AlreadyPaged { until: Some(at) } | Spared::WasMuted { until: at } =
-                reason
+            if let Spared::AlreadyPaged { until: Some(at) }
+            | Spared::WasMuted { until: at }
+            | Spared::GroupWait { until: at } = reason
             {
                 *at = moved(*at);
             }

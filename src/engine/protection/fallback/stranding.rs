@@ -12,6 +12,8 @@ use super::policy::FallbackPolicy;
 use super::spared::Spared;
 use crate::engine::protection::pagers::mutes::{CopiedMute, CopiedMutes};
 use crate::engine::protection::pagers::paging::Paging;
+use crate::engine::protection::pagers::timers::RouteTimers;
+use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{LabelSet, Timestamp};
@@ -42,6 +44,7 @@ impl Followed {
 }
 
 pub(super) struct Stranding<'a> {
+    pub(super) plan: &'a Plan,
     pub(super) policy: &'a FallbackPolicy,
     pub(super) coverage: &'a mut FallbackState,
     pub(super) followed: Option<&'a mut Followed>,
@@ -76,15 +79,15 @@ impl Stranding<'_> {
             self.coverage.set_spared(id, reason);
             return false;
         }
-        let timed_out_at = if cover == Cover::Overdue {
+        let remind_from = if cover == Cover::Overdue {
             None
         } else if self.coverage.is_confirmed(id) && self.coverage.forced_until.is_none() {
             // It was spared until that moment.
-            Some(self.now)
+            Some(self.now + self.reminder_delay(stored))
         } else {
-            Some(self.now + alert.ends_at.since(alert.updated_at))
+            Some(self.now + alert.ends_at.since(alert.updated_at) + self.reminder_delay(stored))
         };
-        self.coverage.set_stranded(id, timed_out_at)
+        self.coverage.set_stranded(id, remind_from)
     }
 
     fn reason_to_spare(&mut self, stored: &StoredAlert) -> Option<Spared> {
@@ -103,7 +106,44 @@ impl Stranding<'_> {
                 return Some(wait);
             }
         }
-        self.copied_mute(stored)
+        self.copied_mute(stored).or_else(|| self.group_wait(stored))
+    }
+
+    /// The timers of the alert's routes at the Alertmanagers, and those in the fallback.
+    fn timers(&self, stored: &StoredAlert) -> Option<(RouteTimers, RouteTimers)> {
+        if self.policy.revision == 0 || self.is_routed_otherwise(stored) {
+            return None;
+        }
+        let labels = &stored.alert.labels;
+        let copied = RouteTimers::copied(&self.followed.as_ref()?.paging, labels, self.now)?;
+        Some((copied, RouteTimers::own(self.plan, labels)?))
+    }
+
+    fn group_wait(&self, stored: &StoredAlert) -> Option<Spared> {
+        if self.coverage.is_stranded(stored.id) || self.coverage.is_confirmed(stored.id) {
+            return None;
+        }
+        let (copied, own) = self.timers(stored)?;
+        // The fallback's group waits long enough. A wait for each alert would only keep the later
+        // ones out of the group's first page.
+        if copied.group_wait <= own.group_wait {
+            return None;
+        }
+        // A `startsAt` in the future must not postpone the page, not even with each resend.
+        let mut until = stored.alert.starts_at.min(stored.alert.updated_at) + copied.group_wait;
+        if let Some(Spared::GroupWait { until: earlier }) = self.coverage.spared.get(stored.id) {
+            until = until.min(*earlier);
+        }
+        if until > self.now { Some(Spared::GroupWait { until }) } else { None }
+    }
+
+    /// By how much Alertmanager's `group_interval` exceeds the fallback's. The reminder must follow
+    /// the resolve that a cut-off Alertmanager sends.
+    fn reminder_delay(&self, stored: &StoredAlert) -> Duration {
+        match self.timers(stored) {
+            Some((copied, own)) => copied.group_interval.saturating_sub(own.group_interval),
+            None => Duration::ZERO,
+        }
     }
 
     fn is_routed_otherwise(&self, stored: &StoredAlert) -> bool {

@@ -401,3 +401,62 @@ fn only_an_alert_that_has_reached_no_one_counts_as_unreached() {
     world.sidecar.advance(secs(MINUTE));
     assert_eq!(counts(&world), (1, 0));
 }
+
+fn waiting(minutes: u64, receiver: &str) -> RouteDefinition {
+    let group_wait = Some(secs(minutes * MINUTE));
+    RouteDefinition { group_wait, continues: true, ..route("name=~page.*", receiver) }
+}
+
+#[test]
+fn an_outage_waits_for_the_shortest_group_wait_of_the_unmuted_routes_to_pagers() {
+    let muted = RouteDefinition { mute_time_intervals: vec!["noon".into()], ..waiting(1, "team") };
+    let routes = vec![waiting(20, "team"), waiting(10, "team"), waiting(1, "chat"), muted];
+    let mut world = protected(&with_routes(routes));
+    kill_alertmanagers(&mut world);
+    fire_all(&mut world, &["page", "page-short"]);
+    let (labels, now) =
+        ([("alertname", "page-skewed"), ("name", "page-skewed")], world.sidecar.now);
+    world.sidecar.push(&labels, now + secs(60 * MINUTE), now + secs(90 * MINUTE));
+    world.run(7);
+    world.resolve("page-short");
+    world.kill_sidecar();
+    world.run(15);
+    assert_eq!(world.pages(), ["11:00 page", "11:00 page-skewed"]);
+}
+
+#[test]
+fn the_alerts_of_a_groups_first_30_seconds_share_its_first_page() {
+    let mut world = protected(&usual());
+    kill_alertmanagers(&mut world);
+    world.run(5);
+    world.fire("page");
+    world.step();
+    let now = world.sidecar.now;
+    world.sidecar.push(&[("alertname", "second"), ("name", "page")], now, now + secs(MINUTE));
+    world.run(6);
+    assert_eq!(world.sidecar.sent[0].notification.alerts.len(), 2);
+}
+
+#[test]
+fn a_plan_without_a_revision_ignores_the_copied_group_wait() {
+    let mut world = protected(&with_routes(vec![waiting(10, "team")]));
+    let mut stored = world.sidecar.engine.delivery().plan().unwrap().definition().clone();
+    stored.options.paging_revision = None;
+    world.sidecar.apply(stored);
+    kill_alertmanagers(&mut world);
+    world.fire("page");
+    world.run(5);
+    assert_eq!(world.pages(), ["3:00 page"]);
+}
+
+#[test]
+fn the_reminder_waits_for_alertmanagers_longer_group_interval() {
+    let group_interval = Some(secs(20 * MINUTE));
+    let slow = RouteDefinition { group_interval, ..route("name=page", "team") };
+    let mut world = protected(&with_routes(vec![slow]));
+    world.fire("page");
+    world.run(5);
+    kill_alertmanagers(&mut world);
+    world.run(60);
+    assert_eq!(world.pages(), ["10:00 page", "30:00 page"]);
+}

@@ -66,6 +66,7 @@ fn fallback_plan() -> PlanDefinition {
         fallback_after: Some(secs(FALLBACK_AFTER)),
         fallback_name: Some("eu".into()),
         confirms: true,
+        paging_revision: Some(Options::PAGING_REVISION),
         ..Options::default()
     };
     PlanDefinition { options, ..plan(vec![root(&["name"])]) }

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::values::{self, at};
 use crate::engine::Spared;
+use crate::engine::persist::codec::Writer;
 use crate::engine::protection::failing::summary::{FailingPager, FailingPagers};
 use crate::engine::protection::fallback::evidence::{
     Ends, EvidenceChanges, Mark, Pauses, StoredEvidence,
@@ -63,17 +64,36 @@ pub(super) fn evidence() -> StoredEvidence {
     }
 }
 
-/// The fields are private, so they are set by name.
-pub(super) fn spared() -> SparedAlerts {
-    let reasons = variants!(Spared:
+/// How many of the [`reasons`] the snapshot's sample has. Its bytes must not change.
+const REASONS_IN_SNAPSHOT: usize = 6;
+
+fn reasons() -> Vec<(&'static str, Spared)> {
+    variants!(Spared:
         DoesNotPage,
         Ended,
         AlreadyPaged { until: Some(at(76)) },
         WasMuted { until: at(77) },
         Inhibited { source: "ZoneDown".into() },
         TimeMuted { interval: "night".into() },
-    );
-    let reasons = (1..).zip(reasons).map(|(id, (_, reason))| (format!("{id}"), json!(reason)));
+        GroupWait { until: at(78) },
+    )
+}
+
+/// The reasons that the snapshot's sample lacks.
+pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
+    let encode = |(name, reason): (&str, Spared)| {
+        let mut writer = Writer::default();
+        writer.value(&reason);
+        (format!("value/Spared/{name}"), writer.bytes)
+    };
+    reasons().into_iter().skip(REASONS_IN_SNAPSHOT).map(encode).collect()
+}
+
+/// The fields are private, so they are set by name.
+pub(super) fn spared() -> SparedAlerts {
+    let reasons = (1..=REASONS_IN_SNAPSHOT)
+        .zip(reasons())
+        .map(|(id, (_, reason))| (format!("{id}"), json!(reason)));
     let reasons = serde_json::Map::from_iter(reasons);
     let fields = json!({"reasons": reasons, "timers": [[at(76), 3]], "abandoned": [7]});
     serde_json::from_value(fields).unwrap()

@@ -54,7 +54,9 @@ fn line(name: &str, bytes: &[u8]) -> String {
 
 fn current() -> Samples {
     let mut samples = Samples::new();
-    for (name, bytes) in [identifiers::samples(), records::samples(), snapshot::samples()].concat()
+    for (name, bytes) in
+        [identifiers::samples(), records::samples(), snapshot::samples(), evidence::samples()]
+            .concat()
     {
         assert!(samples.insert(name.clone(), bytes).is_none(), "two samples are named {name}");
     }
