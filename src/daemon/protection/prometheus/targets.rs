@@ -86,6 +86,12 @@ struct Target {
     omitted_since: Option<Timestamp>,
 }
 
+impl Target {
+    fn is_alertmanager(&self) -> bool {
+        !matches!(self.identity, Some(Identity::Itself | Identity::Sidecar))
+    }
+}
+
 /// By push URL. This is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Targets(BTreeMap<String, Target>);
@@ -116,12 +122,17 @@ impl Targets {
     }
 
     /// Removes the targets that every list has omitted for `delay`. Prometheus's list is empty for a
-    /// few seconds after its startup.
+    /// few seconds after its startup. An Alertmanager leaves at once if others are listed, because
+    /// it would page for alerts that Prometheus does not send to it.
     pub(super) fn expire(&mut self, listed: &[String], now: Timestamp, delay: Duration) {
+        let lists_others = self.alertmanagers().any(|url| listed.iter().any(|it| it == url));
         self.0.retain(|url, target| {
             if listed.contains(url) {
                 target.omitted_since = None;
                 return true;
+            }
+            if lists_others && target.is_alertmanager() {
+                return false;
             }
             now.since(*target.omitted_since.get_or_insert(now)) < delay
         });
@@ -154,9 +165,7 @@ impl Targets {
 
     /// The push URLs of the Alertmanagers, as Prometheus lists them.
     pub(super) fn alertmanagers(&self) -> impl Iterator<Item = &str> {
-        let alertmanagers = self.0.iter().filter(|(_, target)| {
-            !matches!(target.identity, Some(Identity::Itself | Identity::Sidecar))
-        });
+        let alertmanagers = self.0.iter().filter(|(_, target)| target.is_alertmanager());
         alertmanagers.map(|(url, _)| url.as_str())
     }
 
@@ -215,6 +224,20 @@ mod tests {
         targets.identify("http://own".to_owned(), Some(Reply::Denied(Identity::Itself)), false);
         assert_eq!(Vec::from_iter(targets.alertmanagers()), ["http://standalone"]);
         assert!(targets.own().is_some_and(|own| own.address == "own" && !own.is_reachable));
+    }
+
+    #[test]
+    fn an_alertmanager_leaves_at_once_only_if_another_alertmanager_is_listed() {
+        let mut targets = Targets::default();
+        targets.identify("http://old".to_owned(), None, false);
+        for (url, is_own, remaining) in
+            [("http://own", true, "http://old"), ("http://new", false, "http://new")]
+        {
+            targets.identify(url.to_owned(), None, is_own);
+            targets.expire(&[url.to_owned()], Timestamp::from_unix(0, 0), Duration::from_mins(1));
+            assert_eq!(Vec::from_iter(targets.alertmanagers()), [remaining]);
+            assert!(targets.own().is_some());
+        }
     }
 
     #[test]
