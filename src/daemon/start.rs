@@ -37,7 +37,7 @@ use super::telemetry::discovery_log;
 use super::telemetry::metrics::DaemonMetrics;
 use super::{DeliveryMode, Options, clock};
 use crate::discovery::{ManagerTask, TargetSets};
-use crate::engine::{Cluster, Engine, WorkBudget};
+use crate::engine::{Cluster, DeliveryEvent, Engine, Event, WorkBudget};
 use crate::events::Recorder;
 use crate::history::{self, History};
 use crate::journal::{Durability, Files, Journal, SetAside, with_disk_timeout};
@@ -129,6 +129,10 @@ impl Daemon {
                 parts.targets = listed;
             }
             background.push(spawn(task.run(Arc::clone(&handle), delivery, sender)));
+        } else {
+            // An earlier run may have polled a Prometheus.
+            let none = DeliveryEvent::DirectPath(Box::default());
+            handle.engine.send_event(Event::Delivery(none)).await;
         }
         let discovering = CancellationToken::new();
         tokio::spawn(parts.discovery.run(discovering.clone()));

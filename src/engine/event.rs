@@ -13,6 +13,7 @@ use super::protection::failing::summary::FailingPagers;
 use super::protection::fallback::evidence::EvidenceChanges;
 use super::protection::fallback::overdue::OverdueChanges;
 use super::routing::plan::Plan;
+use super::store::direct_path::DirectPath;
 use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::model::{
     Accepted, Alert, AlertId, DeliveryId, DeliveryOutcome, Destination, ForwardOutcome, LogEntry,
@@ -139,6 +140,8 @@ pub enum DeliveryEvent {
     ReceiversReloaded,
     /// tocsin is shutting down, so no more requests are started.
     Stopping,
+    /// The result of a poll of Prometheus. It is recorded only if it differs from the last one.
+    DirectPath(Box<DirectPath>),
     /// In fallback mode: no Alertmanager has the silence with this id any more.
     SilenceGone(SmolStr),
     /// In fallback mode: the entries of `alertmanagers` that own each of these silences. It

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::engine::Engine;
+use super::persist::record;
 use super::report::Report;
 use super::store::alerts::StoredAlert;
 use super::store::ledger::RecordedOutcome;
@@ -14,7 +15,7 @@ use crate::model::{
 impl Engine {
     /// Up to `limit` alerts that are due for a destination. No request to it has failed since
     /// `works_since`. If it `has_restarted`, the firing alerts received since tocsin's startup are
-    /// due again, unless a log lists them as resolved.
+    /// due again, unless they are direct or a log lists them as resolved.
     pub fn backlog(
         &mut self,
         now: Timestamp,
@@ -23,14 +24,35 @@ impl Engine {
         has_restarted: bool,
         limit: usize,
     ) -> PendingAlerts {
+        if has_restarted && self.delivery.direct.listed.contains(&destination.url) {
+            self.skip_direct_resends(now, destination, works_since);
+        }
+        let to = Recipient { destination, works_since, direct: &self.delivery.direct };
         if has_restarted {
             let coverage = self.delivery.coverage.as_ref();
             let has_ended =
                 |stored: &StoredAlert| coverage.is_some_and(|it| it.evidence.has_ended(stored));
-            self.ledger.refill(now, destination, self.delivery.grace, &self.alerts, has_ended);
+            self.ledger.refill(now, to, self.delivery.grace, &self.alerts, has_ended);
         }
-        let to = Recipient { destination, works_since };
         self.ledger.backlog(now, to, has_restarted, self.delivery.grace, limit, &self.alerts)
+    }
+
+    /// Leaves a restarted Alertmanager's direct alerts to Prometheus. A skipped resend counts as
+    /// accepted, or the fallback would page for it.
+    fn skip_direct_resends(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        works_since: Timestamp,
+    ) {
+        // A replay fires the timers before it applies the record.
+        self.poll(now);
+        let to = Recipient { destination, works_since, direct: &self.delivery.direct };
+        let (skipped, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
+        self.track_accepted(now, destination, &skipped);
+        self.report_forwarded(now, destination, &recorded);
+        self.revision += u64::from(!recorded.is_empty());
+        self.unwritten_records.extend(record::outcomes(now, destination, &recorded, &skipped));
     }
 
     /// Makes rejected alerts due again, if they are still worth sending, and returns their ids.
@@ -47,7 +69,8 @@ impl Engine {
         ids: &[AlertId],
         works_since: Timestamp,
     ) -> Vec<Accepted> {
-        self.ledger.batch(now, Recipient { destination, works_since }, ids, &self.alerts)
+        let to = Recipient { destination, works_since, direct: &self.delivery.direct };
+        self.ledger.batch(now, to, ids, &self.alerts)
     }
 
     /// Returns true if the set of Alertmanagers changed.

@@ -123,6 +123,9 @@ impl Engine {
                 let result = self.delivery.expire_silence(&id, now);
                 self.silence_handled(now, result)
             }
+            Event::Delivery(DeliveryEvent::DirectPath(path)) if *path == self.delivery.direct => {
+                Handled::default()
+            }
             Event::Delivery(event) => {
                 self.apply_to_store(now, &event);
                 let entry = self.delivery.handle_recorded(now, event);
@@ -160,6 +163,7 @@ impl Engine {
                 self.excuse_resends(Timestamp::MAX);
                 self.rule_engines.forget();
             }
+            DeliveryEvent::DirectPath(path) => self.track_direct_path(now, path),
             DeliveryEvent::Overdue(changes) => self.track_overdue(now, changes),
             DeliveryEvent::Evidence(changes) => self.track_evidence(now, changes),
             DeliveryEvent::FailingPagers(failing) => {

@@ -66,6 +66,7 @@ pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, 
 pub use routing::plan::Plan;
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;
+pub use store::direct_path::DirectPath;
 pub use store::disagreements::Disagreement;
 pub use store::limits::StoreLimits;
 pub use store::rule_engines::{RULE_ENGINE_SILENT, SilentRuleEngine};

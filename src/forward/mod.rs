@@ -24,6 +24,8 @@ mod store;
 mod target;
 mod view;
 
+#[cfg(test)]
+pub use alertmanager::LastResponse;
 pub use chain::{PeerInfo, TOCSIN_ID, TOCSIN_PATH, leads_through, tocsin_path};
 pub use config::SetConfig;
 pub use http::HttpPost;

@@ -63,7 +63,7 @@ impl Discovered {
 }
 
 /// The queue of one Alertmanager.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct QueueView {
     /// The push URL.

@@ -21,6 +21,10 @@ impl Handle {
             self.delivery_metrics.set(&stats);
         }
         self.metrics.set_silent(&self.silent_rule_engines());
+        if let Some(prometheus) = &self.prometheus {
+            let is_locked_out = !prometheus.observed.borrow().locked_out.is_empty();
+            self.metrics.locked_out.set(i64::from(is_locked_out));
+        }
         self.metrics.set_heartbeats(&self.heartbeats.borrow());
         self.metrics.set_unreadable(&self.unreadable.borrow());
         self.metrics.journal.set(&self.journal.status(), &self.journal.stats());

@@ -27,6 +27,7 @@ pub(crate) struct DaemonMetrics {
     history_dropped: IntCounter,
     log_dropped: IntCounter,
     silent: IntGaugeVec,
+    pub(crate) locked_out: IntGauge,
     heartbeats: IntGaugeVec,
     receivers_failing: IntGaugeVec,
     rejects_resolves: IntGaugeVec,
@@ -86,6 +87,10 @@ impl DaemonMetrics {
                 "Firing alerts that timed out because their rule engine stopped sending. A rule \
                  engine that is sending has no series.",
                 &["rule_engine"],
+            )?,
+            locked_out: instruments.gauge(
+                "tocsin_locked_out",
+                "1 while tocsin cannot connect or log in to an Alertmanager that Prometheus delivers to.",
             )?,
             heartbeats: instruments.gauges(
                 "tocsin_expected_alert_last_received_timestamp_seconds",

@@ -25,6 +25,7 @@ impl LocalDelivery {
             | DeliveryEvent::Evidence(_)
             | DeliveryEvent::FailingPagers(_)
             | DeliveryEvent::TimeoutsConfirmed(_) => self.coverage.is_some(),
+            DeliveryEvent::DirectPath(_) => true,
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
             DeliveryEvent::ReceiversReloaded => self.restart_retries(now),

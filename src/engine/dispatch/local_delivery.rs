@@ -23,6 +23,7 @@ use crate::engine::protection::fallback::coverage::FallbackState;
 use crate::engine::routing::definition::Options;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
+use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::restart_grace::RestartGrace;
 #[cfg(test)]
 use crate::model::LabelSet;
@@ -42,6 +43,7 @@ pub struct LocalDelivery {
     pub(in crate::engine) firings: Firings,
     /// `None` unless tocsin is a fallback.
     pub(in crate::engine) coverage: Option<FallbackState>,
+    pub(in crate::engine) direct: DirectPath,
     pub(in crate::engine) balance: Balance,
     pub(in crate::engine) counts: PipelineCounts,
     pub(in crate::engine) outbox: Outbox,

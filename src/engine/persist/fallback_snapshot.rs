@@ -1,5 +1,5 @@
-//! The snapshot sections of the fallback's timeouts, overdue alerts, evidence and spared alerts.
-//! Each is one value, and is absent while that is empty.
+//! The snapshot sections of the fallback's timeouts, overdue alerts, evidence and spared alerts, and
+//! of the direct path. Each is one value, and is absent while that is empty.
 
 use serde::Serialize;
 
@@ -12,6 +12,7 @@ pub(super) const EVIDENCE: u8 = 24;
 pub(super) const SPARED: u8 = 25;
 /// Follows `EVIDENCE`, of which it is a part.
 pub(super) const FAILING_PAGERS: u8 = 26;
+pub(super) const DIRECT_PATH: u8 = 27;
 
 pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.coverage.iter().flat_map(|coverage| {
@@ -23,7 +24,7 @@ pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Ve
             section(FAILING_PAGERS, &coverage.evidence.failing),
         ]
     });
-    sections.flatten()
+    sections.flatten().chain(section(DIRECT_PATH, &delivery.direct))
 }
 
 fn section<T: Serialize + Default + PartialEq>(number: u8, value: &T) -> Option<(u8, Vec<u8>)> {
@@ -38,6 +39,9 @@ pub(super) fn restore(
     mut delivery: LocalDelivery,
     sections: &[(u8, Vec<u8>)],
 ) -> Result<LocalDelivery, DecodeError> {
+    if let Some((_, content)) = sections.iter().find(|(number, _)| *number == DIRECT_PATH) {
+        delivery.direct = Reader::new(content).value("direct path")?;
+    }
     let Some(coverage) = &mut delivery.coverage else { return Ok(delivery) };
     for (number, content) in sections {
         match *number {

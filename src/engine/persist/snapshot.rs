@@ -15,6 +15,7 @@
 //!   `delivery_snapshot`.
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 //! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 spared alerts: see `fallback_snapshot`.
+//! - 27 the direct path: likewise.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read as _};
@@ -33,7 +34,7 @@ use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
 use crate::engine::persist::fallback_snapshot::{
-    self, EVIDENCE, FAILING_PAGERS, OVERDUE, SPARED, TIMEOUTS,
+    self, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, OVERDUE, SPARED, TIMEOUTS,
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::Ledger;
@@ -206,7 +207,7 @@ impl Snapshot {
                 // error.
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
-                DELIVERY..=SILENCE_OWNERS => snapshot.delivery.push((section, bytes)),
+                DELIVERY..=SILENCE_OWNERS | DIRECT_PATH => snapshot.delivery.push((section, bytes)),
                 _ => {}
             }
         }

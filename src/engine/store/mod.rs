@@ -4,6 +4,7 @@
 pub(super) mod alertname_limit;
 pub(super) mod alerts;
 mod capacity;
+pub(super) mod direct_path;
 pub(super) mod disagreements;
 pub(super) mod eviction;
 pub(super) mod ledger;

@@ -43,6 +43,21 @@ impl Sentences<'_> {
                     self.time(*until)
                 ));
             }
+            Spared::AwaitsResend { until: None } => {
+                "an Alertmanager accepted the alert's last push, \
+                and Prometheus resends it to the Alertmanagers itself"
+                    .to_owned()
+            }
+            Spared::LockedOut { until: None } => "only tocsin cannot reach Alertmanager, and \
+                Prometheus's counters show that it still delivers there"
+                .to_owned(),
+            Spared::AwaitsResend { until: Some(at) } | Spared::LockedOut { until: Some(at) } => {
+                return Some(format!(
+                    "The fallback waits until {} at the latest, because Prometheus may deliver the \
+                     alert to an Alertmanager itself.",
+                    self.time(*at)
+                ));
+            }
             Spared::Inhibited { source } => format!(
                 "the alert is inhibited by Alertmanager's rule while {} fires",
                 truncate_for_display(source)

@@ -26,7 +26,7 @@ pub(super) fn alertmanager_findings(
     if let Some(finding) = followed.and_then(unusable_list) {
         return vec![finding];
     }
-    let link = Link { forwarding, followed, is_fallback };
+    let link = Link { forwarding, observed, followed, is_fallback };
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
     if let Some(error) = followed.and_then(|observed| observed.settings_error.as_ref()) {
@@ -78,6 +78,7 @@ fn unusable_list(observed: &Observation) -> Option<Finding> {
 
 struct Link<'a> {
     forwarding: &'a Forwarding,
+    observed: Option<&'a Observation>,
     /// Set if the Alertmanagers are those that Prometheus lists.
     followed: Option<&'a Observation>,
     is_fallback: bool,
@@ -95,10 +96,13 @@ impl Link<'_> {
             return vec![self.none_discovered(entry)];
         }
         let accepting = members.iter().filter(|queue| self.is_accepting(queue)).count();
+        let is_locked_out = self.observed.is_some_and(|observed| {
+            members.iter().any(|queue| observed.locked_out.contains(&queue.alertmanager))
+        });
         let mut findings = Vec::new();
         for queue in &members {
             if let Some(error) = self.error(queue) {
-                findings.push(self.failing(queue, error, accepting));
+                findings.push(self.failing(queue, error, accepting, is_locked_out));
             }
         }
         if accepting > 0 {
@@ -139,8 +143,15 @@ impl Link<'_> {
         }
     }
 
-    /// `accepting` counts the other Alertmanagers of its entry that accept alerts.
-    fn failing(&self, queue: &QueueView, error: &str, accepting: usize) -> Finding {
+    /// `accepting` counts the other Alertmanagers of its entry that accept alerts. `is_locked_out`
+    /// means that Prometheus still delivers to the entry.
+    fn failing(
+        &self,
+        queue: &QueueView,
+        error: &str,
+        accepting: usize,
+        is_locked_out: bool,
+    ) -> Finding {
         let message = format!("{} accepts no alerts: {error}", queue.alertmanager);
         let reason = queue.last_response.as_ref().and_then(|last| last.reason);
         let is_rejected = reason.is_some_and(needs_credentials);
@@ -150,6 +161,8 @@ impl Link<'_> {
         } else if is_unproven {
             "If it runs, Prometheus may reach it in a way that tocsin cannot. Pass a prometheus.yml \
              with its address, proxy and credentials with --config.file."
+        } else if is_locked_out {
+            "Give tocsin the same network access and credentials as Prometheus."
         } else {
             "Check that it runs at this address, with this scheme and these credentials."
         };
@@ -160,6 +173,11 @@ impl Link<'_> {
         } else if is_unproven {
             Finding::failed(
                 format!("the fallback is off until forwarding has worked; {message}"),
+                fix,
+            )
+        } else if is_locked_out {
+            Finding::failed(
+                format!("only tocsin is locked out, and Prometheus still delivers; {message}"),
                 fix,
             )
         } else {

@@ -3,9 +3,11 @@
 //!
 //! At each poll of `task`, `reader` updates the `observation`. Three parts then judge it: `proof`
 //! (may the fallback rely on the list?), `outage` (has a `fault` lasted long enough to page?) and
-//! `timeouts` (has a timed-out alert really ended?).
+//! `timeouts` (has a timed-out alert really ended?). `direct` tells the engine what Prometheus
+//! delivers without tocsin.
 
 mod client;
+mod direct;
 mod fault;
 mod implied;
 mod metrics;

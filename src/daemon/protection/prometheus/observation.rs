@@ -104,6 +104,8 @@ pub(crate) struct Observation {
     pub(crate) separate_pair: Option<[String; 2]>,
     /// Whether the fallback pages for all alerts that the listed Alertmanagers do not accept.
     pub(crate) is_proven: bool,
+    /// The push URLs that Prometheus delivers to, while tocsin cannot connect or log in.
+    pub(crate) locked_out: BTreeSet<String>,
     /// Set once a fault has lasted long enough for `RuleEngineSilent`.
     pub(super) silent: Option<SilentRuleEngine>,
     /// When the last poll that read the rules began.
@@ -139,6 +141,7 @@ impl Observation {
             last_push_at: None,
             separate_pair: None,
             is_proven: state.has_accepted,
+            locked_out: BTreeSet::new(),
             silent: None,
             refreshed_at: None,
             state,

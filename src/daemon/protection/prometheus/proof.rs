@@ -6,9 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tokio::time::Instant;
-
 use super::metrics::Notifications;
+use super::targets::with_api_v2;
 use crate::model::{FailureReason, Timestamp};
 
 /// Returns true for a forwarding failure that credentials or a CA would fix.
@@ -20,6 +19,7 @@ pub(crate) fn needs_credentials(reason: FailureReason) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct Proof {
     deliveries: Deliveries,
+    read_at: Option<Timestamp>,
     /// When an entry's HTTP client settings last changed. Earlier responses prove nothing.
     withdrawn_at: Timestamp,
 }
@@ -31,15 +31,33 @@ enum Deliveries {
     Unread,
     /// The server has no such metrics.
     Unreported,
-    /// By push URL.
+    /// By push URL, with API v2.
     Reported(BTreeMap<String, Target>),
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Target {
     counters: Notifications,
     /// The first and the last poll that found new errors, with no success in between.
-    failures: Option<(Instant, Instant)>,
+    failures: Option<(Timestamp, Timestamp)>,
+    /// The last poll that found new deliveries.
+    delivered_at: Option<Timestamp>,
+}
+
+impl Target {
+    fn update(mut self, counters: Notifications, now: Timestamp) -> Self {
+        if counters.sent < self.counters.sent || counters.errors < self.counters.errors {
+            // Prometheus has restarted.
+            self = Self::default();
+        }
+        if counters.errors > self.counters.errors {
+            self.failures = Some((self.failures.map_or(now, |(first, _)| first), now));
+        } else if counters.sent > self.counters.sent {
+            self.failures = None;
+            self.delivered_at = Some(now);
+        }
+        Self { counters, ..self }
+    }
 }
 
 /// When Prometheus's errors count as rising.
@@ -55,24 +73,40 @@ impl Proof {
     pub(super) fn record(
         &mut self,
         counters: Option<&BTreeMap<String, Notifications>>,
-        now: Instant,
+        now: Timestamp,
     ) {
+        self.read_at = Some(now);
         let Some(counters) = counters else {
             self.deliveries = Deliveries::Unreported;
             return;
         };
         let mut targets = BTreeMap::new();
         for (url, counters) in counters {
-            let failures = match self.target(url) {
-                Some(old) if counters.errors > old.counters.errors => {
-                    Some((old.failures.map_or(now, |(first, _)| first), now))
+            let target = match self.deliveries {
+                Deliveries::Reported(_) => {
+                    self.target(url).copied().unwrap_or_default().update(*counters, now)
                 }
-                Some(old) if *counters == old.counters => old.failures,
-                _ => None,
+                // The first read is only a baseline.
+                _ => Target { counters: *counters, ..Target::default() },
             };
-            targets.insert(url.clone(), Target { counters: *counters, failures });
+            targets.insert(with_api_v2(url), target);
         }
         self.deliveries = Deliveries::Reported(targets);
+    }
+
+    /// When the counters were last read.
+    pub(super) fn read_at(&self) -> Option<Timestamp> {
+        self.read_at
+    }
+
+    /// Returns true unless Prometheus's last push to `url` has failed, or it would not report that.
+    pub(super) fn may_deliver(&self, url: &str) -> bool {
+        !matches!(self.deliveries, Deliveries::Unreported)
+            && self.target(url).is_none_or(|target| target.failures.is_none())
+    }
+
+    pub(super) fn delivered_at(&self, url: &str) -> Option<Timestamp> {
+        self.target(url)?.delivered_at
     }
 
     pub(super) fn withdraw(&mut self, now: Timestamp) {
@@ -91,11 +125,13 @@ impl Proof {
         urls: &[&str],
         failures: &[FailureReason],
         rising: Rising,
-        now: Instant,
+        now: Timestamp,
     ) -> bool {
         let is_failing = |url: &&str| match self.target(url).and_then(|target| target.failures) {
             Some((first, last)) => {
-                first < last && now - first >= rising.lasting && now - last <= rising.recent
+                first < last
+                    && now.since(first) >= rising.lasting
+                    && now.since(last) <= rising.recent
             }
             None => false,
         };
@@ -109,7 +145,7 @@ impl Proof {
 
     fn target(&self, url: &str) -> Option<&Target> {
         match &self.deliveries {
-            Deliveries::Reported(targets) => targets.get(url),
+            Deliveries::Reported(targets) => targets.get(&with_api_v2(url)),
             Deliveries::Unread | Deliveries::Unreported => None,
         }
     }
@@ -119,6 +155,7 @@ impl Proof {
 mod tests {
     use super::*;
 
+    const START: Timestamp = Timestamp::from_unix(0, 0);
     const RISING: Rising =
         Rising { lasting: Duration::from_mins(2), recent: Duration::from_mins(5) };
 
@@ -127,7 +164,7 @@ mod tests {
     fn outage(first: &str, second: &str) -> String {
         let mut proof = Proof::default();
         let mut counters: BTreeMap<String, Notifications> = BTreeMap::new();
-        let mut now = Instant::now();
+        let mut now = START;
         let mut result = String::new();
         for pushes in first.chars().zip(second.chars()) {
             for (url, push) in [("a", pushes.0), ("b", pushes.1)] {
@@ -137,7 +174,7 @@ mod tests {
             }
             proof.record(Some(&counters), now);
             result.push(if proof.is_outage(&["a", "b"], &[], RISING, now) { '#' } else { '-' });
-            now += Duration::from_mins(1);
+            now = now + Duration::from_mins(1);
         }
         result
     }
@@ -152,14 +189,13 @@ mod tests {
 
     #[test]
     fn only_a_server_without_the_metric_is_judged_by_the_kind_of_failure() {
-        let is_outage =
-            |proof: &Proof, reason| proof.is_outage(&["a"], &[reason], RISING, Instant::now());
+        let is_outage = |proof: &Proof, reason| proof.is_outage(&["a"], &[reason], RISING, START);
         let mut proof = Proof::default();
         assert!(!is_outage(&proof, FailureReason::ServerError));
-        proof.record(None, Instant::now());
+        proof.record(None, START);
         assert!(is_outage(&proof, FailureReason::ServerError));
         assert!(!is_outage(&proof, FailureReason::Redirected));
-        proof.record(Some(&BTreeMap::new()), Instant::now());
+        proof.record(Some(&BTreeMap::new()), START);
         assert!(!is_outage(&proof, FailureReason::ServerError));
     }
 }

@@ -191,7 +191,7 @@ impl Reader {
             let state = &mut self.observed.state;
             state.stalled_at = metrics.stalled_at(previous, state.stalled_at);
         }
-        self.proof.record(metrics.notifications.as_ref(), Instant::now());
+        self.proof.record(metrics.notifications.as_ref(), clock::now());
         let reload = if metrics.config_loaded_at.is_none() {
             Reload::Unknown
         } else if metrics.config_loaded_at != previous.and_then(|it| it.config_loaded_at) {

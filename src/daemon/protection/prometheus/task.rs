@@ -8,6 +8,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::client::Client;
+use super::direct::DirectWatch;
 use super::implied::is_implied;
 use super::observation::{Observation, State};
 use super::outage::Outage;
@@ -16,7 +17,7 @@ use super::reader::Reader;
 use super::timeouts::{QuietTimeouts, TimedOut};
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
-use crate::daemon::{Handle, IntakeRules, Options};
+use crate::daemon::{Handle, IntakeRules, Options, clock};
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{DeliveryEvent, Event};
 use crate::model::Timestamp;
@@ -49,6 +50,7 @@ impl PrometheusHandle {
 
 pub(crate) struct PrometheusTask {
     reader: Reader,
+    direct: DirectWatch,
     outage: Outage,
     timeouts: QuietTimeouts,
     interval: Duration,
@@ -80,6 +82,7 @@ impl PrometheusTask {
         Ok(Some(Self {
             observed: watch::Sender::new(observed.clone()),
             reader: Reader::new(client, observed, interval, listeners),
+            direct: DirectWatch::new(interval, clock::now()),
             outage: Outage::new(interval),
             timeouts: QuietTimeouts::default(),
             interval,
@@ -127,12 +130,14 @@ impl PrometheusTask {
             let began = Instant::now();
             let has_read_rules = self.reader.poll(&daemon.id, is_asked).await;
             self.publish_own_rules(&Arc::clone(&daemon.rules.borrow()));
+            self.identify_sender(&daemon).await;
+            // This comes first, or a new target would be sent all firing alerts.
+            self.send_direct_path(&daemon, set.is_some()).await;
             if let Some(set) = &set {
                 self.send_targets(set, &targets).await;
                 self.reader.observed.is_proven = self.judge_forwarding(&daemon).await;
                 delivery.set_proven(self.reader.observed.is_proven);
             }
-            self.identify_sender(&daemon).await;
             self.outage.judge(&daemon, &mut self.reader.observed).await;
             self.confirm_timeouts(&daemon, has_read_rules).await;
 
@@ -168,6 +173,14 @@ impl PrometheusTask {
         }
     }
 
+    async fn send_direct_path(&mut self, daemon: &Handle, follows_list: bool) {
+        let Reader { observed, proof, .. } = &mut self.reader;
+        let queues = daemon.manager.queues().await;
+        let path = self.direct.path(observed, proof, &queues, follows_list, clock::now());
+        observed.locked_out = self.direct.locked_out(&path);
+        daemon.engine.send_event(Event::Delivery(DeliveryEvent::DirectPath(Box::new(path)))).await;
+    }
+
     /// Returns false while a wrong setup may be why no Alertmanager accepts alerts.
     async fn judge_forwarding(&mut self, daemon: &Handle) -> bool {
         let Reader { observed, proof, .. } = &mut self.reader;
@@ -186,7 +199,7 @@ impl PrometheusTask {
         let urls: Vec<&str> = state.targets.alertmanagers().collect();
         let rising =
             Rising { lasting: self.fallback_after, recent: self.interval * ERROR_RETENTION };
-        state.has_accepted || proof.is_outage(&urls, &failures, rising, Instant::now())
+        state.has_accepted || proof.is_outage(&urls, &failures, rising, clock::now())
     }
 
     /// Finds Prometheus's pushes, and tells the engine to leave that sender to the [`Outage`].

@@ -17,6 +17,7 @@ use super::policy::{FallbackPolicy, probe_interval};
 use super::spared::{Spared, SparedAlerts};
 use super::timeouts::Timeouts;
 use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::direct_path::DirectPath;
 use crate::model::{AlertId, Destination, Timestamp};
 
 /// After a startup, notifications wait at most this long for each Alertmanager to be tried.
@@ -111,6 +112,11 @@ impl FallbackState {
             return None;
         }
         self.unaccepted.get(&id).copied()
+    }
+
+    /// Each Alertmanager, and whether it is up.
+    pub(super) fn alertmanagers(&self) -> impl Iterator<Item = (&Destination, bool)> {
+        self.alertmanagers.iter().map(|health| (&health.destination, health.is_up()))
     }
 
     /// Returns true if an Alertmanager outside these entries is up.
@@ -223,6 +229,7 @@ impl FallbackState {
     pub(super) fn cover(
         &mut self,
         policy: &FallbackPolicy,
+        direct: &DirectPath,
         stored: &StoredAlert,
         accepted: impl Iterator<Item = bool> + Clone,
         bystanders: &[EntryHash],
@@ -235,7 +242,9 @@ impl FallbackState {
         // The only Alertmanager that had the alert has left discovery.
         if !is_held && !self.unaccepted.contains_key(&id) {
             self.add_unaccepted(id, now + policy.after);
-            if policy.confirms {
+            if policy.confirms
+                || self.alertmanagers().any(|(to, _)| direct.carries(&stored.alert, to))
+            {
                 self.spared.abandoned.insert(id);
             }
         }

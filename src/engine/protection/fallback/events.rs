@@ -10,6 +10,7 @@ use super::spared::Spared;
 use super::stranding::Stranding;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
+use crate::engine::store::direct_path::DirectPath;
 use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
 
 impl Engine {
@@ -135,6 +136,11 @@ impl Engine {
         }
     }
 
+    pub(in crate::engine) fn track_direct_path(&mut self, now: Timestamp, path: &DirectPath) {
+        self.delivery.direct.clone_from(path);
+        self.decide_all(now);
+    }
+
     pub(in crate::engine) fn track_overdue(&mut self, now: Timestamp, changes: &OverdueChanges) {
         let Some(coverage) = &mut self.delivery.coverage else { return };
         let mut slots = Vec::new();
@@ -167,7 +173,10 @@ impl Engine {
             let bystanders = self.bystanders(slot);
             let Some(coverage) = &mut self.delivery.coverage else { return };
             let is_waiting = coverage.is_undecided(stored.id)
-                || matches!(coverage.spared.get(stored.id), Some(Spared::AlreadyPaged { .. }));
+                || matches!(
+                    coverage.spared.get(stored.id),
+                    Some(Spared::AlreadyPaged { .. } | Spared::LockedOut { .. })
+                );
             if is_waiting
                 && (!confirms || coverage.is_up_outside(&bystanders))
                 && self.ledger.excuse_resend(slot)
@@ -291,8 +300,16 @@ impl Engine {
             |coverage: &FallbackState| (coverage.stranded().len(), coverage.spared.all().len());
         let before = counts(coverage);
         let (followed, grace) = (self.followed.as_mut(), self.delivery.grace);
-        let mut stranding =
-            Stranding { plan, policy, coverage, followed, alerts: &self.alerts, grace, now };
+        let mut stranding = Stranding {
+            plan,
+            policy,
+            direct: &self.delivery.direct,
+            coverage,
+            followed,
+            alerts: &self.alerts,
+            grace,
+            now,
+        };
         let mut newly_stranded = Vec::new();
         for slot in slots {
             let Some(stored) = self.alerts.at(slot) else { continue };

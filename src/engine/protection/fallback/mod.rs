@@ -6,6 +6,7 @@
 //! own, so neither side can close the other's incident.
 
 pub(in crate::engine) mod coverage;
+mod direct;
 pub(in crate::engine) mod events;
 pub(in crate::engine) mod evidence;
 mod following;

@@ -28,12 +28,20 @@ pub enum Spared {
     TimeMuted { interval: Arc<str> },
     /// Alertmanager would still wait for the `group_wait` of its routes to pagers.
     GroupWait { until: Timestamp },
+    /// It is direct, an Alertmanager has accepted it, and Prometheus has yet to resend it to those
+    /// that run now. `until` is set once tocsin should be able to reach them.
+    AwaitsResend { until: Option<Timestamp> },
+    /// It is direct, and only tocsin fails to reach the Alertmanager. `until` is set while
+    /// Prometheus's counters have yet to show its delivery.
+    LockedOut { until: Option<Timestamp> },
 }
 
 impl Spared {
     fn until(&self) -> Option<Timestamp> {
         match self {
-            Self::AlreadyPaged { until } => *until,
+            Self::AlreadyPaged { until }
+            | Self::AwaitsResend { until }
+            | Self::LockedOut { until } => *until,
             Self::WasMuted { until } | Self::GroupWait { until } => Some(*until),
             _ => None,
         }
@@ -90,6 +98,8 @@ impl SparedAlerts {
         self.timers = self.timers.iter().map(|(at, id)| (moved(*at), *id)).collect();
         for reason in self.reasons.values_mut() {
             if let Spared::AlreadyPaged { until: Some(at) }
+            | Spared::AwaitsResend { until: Some(at) }
+            | Spared::LockedOut { until: Some(at) }
             | Spared::WasMuted { until: at }
             | Spared::GroupWait { until: at } = reason
             {

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use super::coverage::{Cover, FallbackState};
+use super::direct;
 use super::evidence::Mark;
 use super::overdue::EntryHash;
 use super::policy::FallbackPolicy;
@@ -15,6 +16,7 @@ use crate::engine::protection::pagers::paging::Paging;
 use crate::engine::protection::pagers::timers::RouteTimers;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{LabelSet, Timestamp};
 
@@ -48,6 +50,7 @@ pub(super) struct Stranding<'a> {
     pub(super) policy: &'a FallbackPolicy,
     pub(super) coverage: &'a mut FallbackState,
     pub(super) followed: Option<&'a mut Followed>,
+    pub(super) direct: &'a DirectPath,
     pub(super) alerts: &'a Alerts,
     pub(super) grace: RestartGrace,
     pub(super) now: Timestamp,
@@ -70,12 +73,13 @@ impl Stranding<'_> {
             Some(followed) => followed.bystanders(&alert.labels),
             None => Vec::new(),
         };
-        let cover = self.coverage.cover(self.policy, stored, accepted, &bystanders, self.now);
+        let cover =
+            self.coverage.cover(self.policy, self.direct, stored, accepted, &bystanders, self.now);
         if cover == Cover::Covered {
             self.coverage.set_covered(id);
             return false;
         }
-        if let Some(reason) = self.reason_to_spare(stored) {
+        if let Some(reason) = self.reason_to_spare(stored, &bystanders) {
             self.coverage.set_spared(id, reason);
             return false;
         }
@@ -90,7 +94,11 @@ impl Stranding<'_> {
         self.coverage.set_stranded(id, remind_from)
     }
 
-    fn reason_to_spare(&mut self, stored: &StoredAlert) -> Option<Spared> {
+    fn reason_to_spare(
+        &mut self,
+        stored: &StoredAlert,
+        bystanders: &[EntryHash],
+    ) -> Option<Spared> {
         if !self.may_page(stored) {
             return Some(Spared::DoesNotPage);
         }
@@ -98,11 +106,14 @@ impl Stranding<'_> {
         if self.coverage.overdue.contains(stored.id) {
             return None;
         }
-        if self.policy.confirms && !self.coverage.is_stranded(stored.id) {
-            if self.has_ended(stored) {
+        if !self.coverage.is_stranded(stored.id) {
+            if self.policy.confirms && self.has_ended(stored) {
                 return Some(Spared::Ended);
             }
-            if let Some(wait) = self.wait(stored) {
+            let (path, policy) = (self.direct, self.policy);
+            let direct =
+                direct::reason_to_spare(path, policy, self.coverage, stored, bystanders, self.now);
+            if let Some(wait) = direct.or_else(|| self.wait(stored)) {
                 return Some(wait);
             }
         }
@@ -166,6 +177,9 @@ impl Stranding<'_> {
     /// An alert that was paged or muted waits for a later push to go unaccepted. None comes while
     /// Prometheus restarts.
     fn wait(&self, stored: &StoredAlert) -> Option<Spared> {
+        if !self.policy.confirms {
+            return None;
+        }
         let previous = self.coverage.spared.get(stored.id);
         if self.coverage.forced_until.is_some() || previous.is_some_and(Spared::is_copied_mute) {
             return None;

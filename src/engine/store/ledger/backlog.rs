@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Ledger;
 use super::state::{CHANGE_ACCEPTED, LOST_IN_RESTART, PENDING, STATE_UNSENT};
+use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Accepted, AlertId, Change, Destination, PendingAlerts, Sequence, Timestamp};
+use crate::model::{
+    Accepted, AlertId, Change, Destination, Outcome, PendingAlerts, Sequence, Timestamp,
+};
 
 /// How long rule engines keep resending a resolved alert.
 const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
@@ -25,6 +28,14 @@ pub(crate) struct Recipient<'a> {
     pub(crate) destination: &'a Destination,
     /// No request to it has failed since this time.
     pub(crate) works_since: Timestamp,
+    pub(crate) direct: &'a DirectPath,
+}
+
+impl Recipient<'_> {
+    /// Returns true if Prometheus itself resends the alert to it, if it still fires.
+    fn is_direct_firing(&self, stored: &StoredAlert) -> bool {
+        stored.phase == Change::Firing && self.direct.carries(&stored.alert, self.destination)
+    }
 }
 
 impl Ledger {
@@ -65,8 +76,8 @@ impl Ledger {
     }
 
     /// Marks what a restarted Alertmanager has lost. The firing alerts and recent resolves received
-    /// since tocsin's startup are due again. Restored firing alerts are awaited from the rule
-    /// engines.
+    /// since tocsin's startup are due again. Restored and direct firing alerts are awaited from the
+    /// rule engines.
     ///
     /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that
     /// reaches it before the other alerts of its group would close their incident, so resolves are
@@ -74,12 +85,12 @@ impl Ledger {
     pub(in crate::engine) fn refill(
         &mut self,
         now: Timestamp,
-        destination: &Destination,
+        to: Recipient<'_>,
         grace: RestartGrace,
         alerts: &Alerts,
         has_ended: impl Fn(&StoredAlert) -> bool,
     ) {
-        let Some(index) = self.index_of(destination) else { return };
+        let Some(index) = self.index_of(to.destination) else { return };
         let set = self.destinations[index].destination.set;
         let mut has_lost_firing = false;
         for (slot, stored) in alerts.slots() {
@@ -88,6 +99,7 @@ impl Ledger {
             let marks = match stored.phase {
                 // Sending it would reopen an incident that another rule engine has resolved.
                 _ if has_ended(stored) => 0,
+                _ if to.is_direct_firing(stored) => LOST_IN_RESTART,
                 Change::Firing if is_restored && grace.is_firing(alert, now) => LOST_IN_RESTART,
                 _ if is_restored => 0,
                 // Resending an alert without `endsAt` would extend it.
@@ -106,13 +118,44 @@ impl Ledger {
         self.destinations[index].resolves_held_until = has_lost_firing.then_some(now + MAX_HOLD);
     }
 
+    /// Stops retrying the direct firing alerts that an Alertmanager of the entry has accepted before.
+    /// Returns those alerts, and the pending changes that this has ended.
+    ///
+    /// Prometheus may have restarted or lost the rule since their last push. At a restarted
+    /// Alertmanager, tocsin's copy would then page again, or time out and close the incident.
+    pub(in crate::engine) fn skip_direct_resends(
+        &mut self,
+        to: Recipient<'_>,
+        alerts: &Alerts,
+    ) -> (Vec<AlertId>, Vec<RecordedOutcome>) {
+        let (mut skipped, mut recorded) = (Vec::new(), Vec::new());
+        let Some(index) = self.index_of(to.destination) else { return (skipped, recorded) };
+        let set = self.destinations[index].destination.set;
+        for (slot, stored) in alerts.slots() {
+            if !to.is_direct_firing(stored) || self.acceptances(set, slot) == 0 {
+                continue;
+            }
+            let state = &mut self.destinations[index];
+            state.set_flags(slot, state.flags(slot) & !STATE_UNSENT);
+            let (id, change, outcome) = (stored.id, Change::Firing, Outcome::Superseded);
+            if state.record_outcome(slot, change, outcome) {
+                recorded.push(RecordedOutcome { id, change, outcome });
+            }
+            skipped.push(id);
+        }
+        skipped.sort_unstable();
+        recorded.sort_unstable_by_key(|ended| ended.id);
+        (skipped, recorded)
+    }
+
     /// Ends the hold on resolves once every lost firing alert has been accepted or rejected, or has
-    /// timed out. Returns how long it may still last.
+    /// timed out. A direct alert is awaited even after its timeout, because a restarted Prometheus
+    /// sends nothing for the rule's `for`. Returns how long the hold may still last.
     fn check_hold(
         &mut self,
         now: Timestamp,
         index: usize,
-        works_since: Timestamp,
+        to: Recipient<'_>,
         grace: RestartGrace,
         alerts: &Alerts,
     ) -> Option<Duration> {
@@ -122,7 +165,9 @@ impl Ledger {
             let may_be_resent =
                 || grace.is_restored(&stored.alert, now) && grace.is_firing(&stored.alert, now);
             state.flags(slot) & LOST_IN_RESTART != 0
-                && (may_be_resent() || self.is_due(index, works_since, slot, stored, now))
+                && (may_be_resent()
+                    || to.is_direct_firing(stored)
+                    || self.is_due(index, to.works_since, slot, stored, now))
         });
         let until = Some(if is_waiting { until } else { until.min(now + GROUPING_DELAY) })
             .filter(|until| *until > now);
@@ -144,7 +189,7 @@ impl Ledger {
         let Some(index) = self.index_of(to.destination) else { return PendingAlerts::default() };
         // A hold usually ends with the refill, so the first check comes early.
         let interval = if has_restarted { GROUPING_DELAY } else { HOLD_CHECK_INTERVAL };
-        let held_for = self.check_hold(now, index, to.works_since, grace, alerts);
+        let held_for = self.check_hold(now, index, to, grace, alerts);
         let ask_again = held_for.map(|held_for| held_for.min(interval));
         let mut due: Vec<(bool, Sequence, AlertId)> = (alerts.slots())
             .filter(|(slot, stored)| self.is_due(index, to.works_since, *slot, stored, now))

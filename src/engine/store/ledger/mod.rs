@@ -15,6 +15,7 @@
 //! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
 //! | a resolve is older than `StoreLimits::end_expiry` | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
+//! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
 //! | the entry is removed | expired (destination gone) |
 //!
 //! An *entry* is one item of `alertmanagers` in `prometheus.yml`. A firing is *unnoticed* if no

@@ -2,6 +2,7 @@
 //! engine resends every minute with a validity of 4m, and `--delivery.fallback-after` is 2m.
 
 mod coverage;
+mod direct;
 mod escalation;
 mod incidents;
 mod scenarios;

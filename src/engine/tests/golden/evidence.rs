@@ -5,7 +5,6 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::values::{self, at};
-use crate::engine::Spared;
 use crate::engine::persist::codec::Writer;
 use crate::engine::protection::failing::summary::{FailingPager, FailingPagers};
 use crate::engine::protection::fallback::evidence::{
@@ -13,6 +12,7 @@ use crate::engine::protection::fallback::evidence::{
 };
 use crate::engine::protection::fallback::spared::SparedAlerts;
 use crate::engine::protection::pagers::copies::{ConfigCopy, Copies};
+use crate::engine::{DirectPath, Spared};
 use crate::model::AlertId;
 
 /// How many kinds of mark 0.5.0 has. Its samples do not change.
@@ -76,6 +76,8 @@ fn reasons() -> Vec<(&'static str, Spared)> {
         Inhibited { source: "ZoneDown".into() },
         TimeMuted { interval: "night".into() },
         GroupWait { until: at(78) },
+        AwaitsResend { until: Some(at(79)) },
+        LockedOut { until: Some(at(80)) },
     )
 }
 
@@ -97,4 +99,13 @@ pub(super) fn spared() -> SparedAlerts {
     let reasons = serde_json::Map::from_iter(reasons);
     let fields = json!({"reasons": reasons, "timers": [[at(76), 3]], "abandoned": [7]});
     serde_json::from_value(fields).unwrap()
+}
+
+pub(super) fn direct_path() -> DirectPath {
+    DirectPath {
+        sender: Some("http://prometheus".into()),
+        is_ready: true,
+        listed: ["http://a".into(), "http://b".into()].into(),
+        unreached: [("http://a".into(), Some(at(81))), ("http://b".into(), None)].into(),
+    }
 }

@@ -180,6 +180,7 @@ fn events() -> Named<DeliveryEvent> {
         Started { cluster: cluster(), stopped_at: at(8) },
         ReceiversReloaded,
         Stopping,
+        DirectPath(Box::new(super::evidence::direct_path())),
         SilenceGone(silence().id),
         SilenceOwners(super::snapshot::silence_owners()),
         Overdue(OverdueChanges {

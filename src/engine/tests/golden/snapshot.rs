@@ -118,6 +118,7 @@ pub(super) fn engine() -> Engine {
     }
     delivery.silences.restore_owners(silence_owners().into_iter().collect());
     delivery.coverage = Some(coverage());
+    delivery.direct = super::evidence::direct_path();
     delivery.firings.suspend();
     delivery.firings.resume(at(55));
     delivery.firings.end("{}:{}", 7, at(56), &delivery.nflog);

@@ -1,0 +1,56 @@
+//! Spares a direct alert while only tocsin has lost contact with the Alertmanagers.
+
+use std::time::Duration;
+
+use super::coverage::FallbackState;
+use super::overdue::EntryHash;
+use super::policy::FallbackPolicy;
+use super::spared::Spared;
+use crate::engine::store::alerts::StoredAlert;
+use crate::engine::store::direct_path::DirectPath;
+use crate::model::Timestamp;
+
+/// Why an uncovered alert can be left to Prometheus. The entries in `bystanders` do not page for it.
+pub(super) fn reason_to_spare(
+    path: &DirectPath,
+    policy: &FallbackPolicy,
+    coverage: &FallbackState,
+    stored: &StoredAlert,
+    bystanders: &[EntryHash],
+    now: Timestamp,
+) -> Option<Spared> {
+    let direct = coverage.alertmanagers().filter(|(to, _)| {
+        path.carries(&stored.alert, to)
+            && !bystanders.contains(&to.set)
+            && !policy.is_dropped_by(to.set, &stored.alert.labels)
+    });
+    let direct: Vec<_> = direct.collect();
+    if direct.is_empty() || coverage.forced_until.is_some() {
+        return None;
+    }
+    let previous = coverage.spared.get(stored.id);
+    if let Some(too_old_at) = coverage.unaccepted_push(stored.id) {
+        let unreached = direct.iter().filter_map(|(to, _)| path.unreached.get(&to.url));
+        if let Some(delivered_at) = unreached.max() {
+            // A restarted tocsin has yet to see the counters move.
+            let was_delivered = previous == Some(&Spared::LockedOut { until: None });
+            if was_delivered || *delivered_at >= Some(too_old_at - policy.after) {
+                return Some(Spared::LockedOut { until: None });
+            }
+            if now < too_old_at {
+                return Some(Spared::LockedOut { until: Some(too_old_at) });
+            }
+        }
+    } else if !path.is_ready || direct.iter().any(|(_, is_up)| *is_up) {
+        return Some(Spared::AwaitsResend { until: None });
+    }
+    time_to_reconnect(previous?, policy.after, now)
+}
+
+/// A Prometheus that returns may list other Alertmanagers. They count as down until tocsin has read
+/// that list and reached them.
+fn time_to_reconnect(previous: &Spared, limit: Duration, now: Timestamp) -> Option<Spared> {
+    let Spared::AwaitsResend { until } = previous else { return None };
+    let until = until.unwrap_or(now + limit);
+    if now < until { Some(Spared::AwaitsResend { until: Some(until) }) } else { None }
+}

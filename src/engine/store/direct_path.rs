@@ -1,0 +1,37 @@
+//! What the polled Prometheus sends to the Alertmanagers itself.
+//!
+//! An alert is *direct* at an Alertmanager if it comes from that Prometheus, and Prometheus lists
+//! that Alertmanager. tocsin's copy is then a second one, and must not change whom Alertmanager
+//! pages.
+//!
+//! Records and snapshots store this type, so the order of its fields is part of the journal format.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::rule_engines::{has_name, is_resent};
+use crate::model::{Alert, Destination, Timestamp};
+
+/// With the default value, no alert is direct.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectPath {
+    /// The name under which Prometheus pushes.
+    pub sender: Option<Box<str>>,
+    pub is_ready: bool,
+    /// The push URLs of the Alertmanagers in its last list.
+    pub listed: BTreeSet<Arc<str>>,
+    /// Those that tocsin has not reached, while Prometheus's counters show no error there. Each has
+    /// the time at which the counters last showed a new delivery.
+    pub unreached: BTreeMap<Arc<str>, Option<Timestamp>>,
+}
+
+impl DirectPath {
+    /// Returns true if the alert is direct at this Alertmanager.
+    pub(in crate::engine) fn carries(&self, alert: &Alert, to: &Destination) -> bool {
+        self.sender.as_deref().is_some_and(|sender| has_name(alert, sender))
+            && is_resent(alert)
+            && self.listed.contains(&to.url)
+    }
+}
