@@ -74,6 +74,7 @@ mod surface;
 mod template;
 mod template_render;
 mod transport;
+mod twin;
 mod ui_data;
 mod upgrades;
 mod upstream;

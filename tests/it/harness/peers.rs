@@ -89,6 +89,11 @@ impl Alertmanager {
         eventually("the Alertmanager is ready", || async { self.get(&ready).await }).await;
     }
 
+    /// Gives it another address from its next startup on.
+    pub(crate) fn change_port(&mut self) {
+        self.port = free_port();
+    }
+
     /// Replaces the config file without reloading it.
     pub(crate) fn set_config(&self, alertmanager_yml: &str) {
         std::fs::write(self.directory.path().join("alertmanager.yml"), alertmanager_yml)
@@ -225,10 +230,15 @@ impl Prometheus {
         assert_eq!(status, 200, "{text}");
     }
 
-    /// Replaces the config file and reloads it.
-    pub(crate) async fn set_config(&self, prometheus_yml: &str) {
+    /// Replaces the config file without reloading it.
+    pub(crate) fn write_config(&self, prometheus_yml: &str) {
         std::fs::write(self.directory.path().join("prometheus.yml"), prometheus_yml)
             .expect("the config file");
+    }
+
+    /// Replaces the config file and reloads it.
+    pub(crate) async fn set_config(&self, prometheus_yml: &str) {
+        self.write_config(prometheus_yml);
         let (status, text) = self.api.reload().await;
         assert_eq!(status, 200, "{text}");
     }

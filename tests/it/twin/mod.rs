@@ -1,0 +1,149 @@
+//! The twin test: adding tocsin does not change whom Alertmanager pages.
+//!
+//! Each operation runs at two sites of real programs, with the same seeded traffic. One has the
+//! README's sidecar and the shipped rules. The pagers of both must receive the same, and the backup
+//! nothing.
+
+mod firewall;
+mod operations;
+mod setup;
+mod site;
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use self::operations::{
+    block_tocsin, change_backup, delete_rule_and_volume, kill_prometheus, move_to_another_cluster,
+    restart_both, roll_everything, suspend_tocsin,
+};
+use self::setup::{Setup, Timers};
+use self::site::Site;
+use crate::harness::ago;
+
+/// Returns the differences between the two sites.
+async fn differences(setup: Setup, operation: impl AsyncFn(&mut Site)) -> Vec<String> {
+    let run = async |has_tocsin| {
+        let mut site = Site::start(setup, has_tocsin).await;
+        site.change_traffic().await;
+        operation(&mut site).await;
+        site.change_traffic().await;
+        site
+    };
+    let (plain, with_tocsin) = tokio::join!(Box::pin(run(false)), Box::pin(run(true)));
+    let (expected, mut received) = (plain.notifications(), with_tocsin.notifications());
+    println!("without tocsin: {expected:?} after {:.1?}", plain.waits);
+    println!("with tocsin: {received:?} after {:.1?}", with_tocsin.waits);
+    received.retain(|(_, alert), _| Some(alert.as_str()) != setup.failure_alert);
+    let mut differences = Vec::new();
+    if received != expected {
+        differences.push(format!("{received:?} instead of {expected:?}"));
+    }
+    for ((what, usual), (_, wait)) in plain.waits.iter().zip(&with_tocsin.waits) {
+        // A resolve also waits for its group's next flush.
+        let flush = if what.ends_with('-') { setup.timers.group_interval } else { Duration::ZERO };
+        if setup.compares_delays && *wait > *usual + setup.timers.resend() + flush {
+            differences.push(format!("{what} took {wait:?} instead of {usual:?}"));
+        }
+    }
+    differences
+}
+
+async fn assert_harmless(setup: Setup, operation: impl AsyncFn(&mut Site)) {
+    assert_eq!(differences(setup, operation).await, [""; 0]);
+}
+
+/// They run together, because they mostly wait.
+async fn assert_upgrades_harmless(setup: Setup) {
+    let found = tokio::join!(
+        differences(setup, restart_both),
+        differences(setup, delete_rule_and_volume),
+        differences(setup, move_to_another_cluster),
+        differences(setup, roll_everything),
+    );
+    assert!(found == Default::default(), "{found:#?}");
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn restarts_moves_and_upgrades_change_no_page() {
+    assert_upgrades_harmless(Setup { compares_delays: false, ..Setup::USUAL }).await;
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_restarts_moves_and_upgrades_delay_no_page() {
+    assert_upgrades_harmless(Setup { timers: Timers::SLOW, seed: 2, ..Setup::USUAL }).await;
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_a_restart_with_default_timers() {
+    assert_harmless(Setup { timers: Timers::DEFAULT, ..Setup::USUAL }, restart_both).await;
+}
+
+async fn assert_suspension_harmless(timers: Timers) {
+    let setup = Setup { timers, warnings: 1000, failure_alert: Some("TocsinDown"), ..Setup::USUAL };
+    tokio::join!(
+        assert_harmless(Setup { prometheus: "2.", ..setup }, suspend_tocsin),
+        assert_harmless(setup, suspend_tocsin),
+    );
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_a_suspended_tocsin() {
+    assert_suspension_harmless(Timers::SLOW).await;
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_a_suspended_tocsin_with_default_timers() {
+    assert_suspension_harmless(Timers::DEFAULT).await;
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_a_dead_prometheus() {
+    let setup = Setup { traffic: &[], failure_alert: Some("RuleEngineSilent"), ..Setup::USUAL };
+    tokio::join!(
+        assert_harmless(setup, kill_prometheus),
+        assert_harmless(Setup { has_grace: true, ..setup }, kill_prometheus),
+    );
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_a_rotated_key_and_a_renamed_backup() {
+    assert_harmless(Setup::USUAL, change_backup).await;
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn long_a_lockout() {
+    assert_harmless(Setup::USUAL, block_tocsin).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_script_still_reaches_a_restarted_alertmanager_and_the_backup() {
+    let push = async |site: &Site, name: &str| {
+        let labels = json!({ "alertname": name, "severity": "critical" });
+        let alerts = json!([{ "labels": labels, "endsAt": ago(-3600) }]);
+        assert_eq!(site.tocsin.as_ref().expect("a tocsin").push(&alerts).await, Ok(200));
+    };
+    let mut site = Site::start(Setup::USUAL, true).await;
+    push(&site, "Script").await;
+    site.fire("Page").await;
+    site.expect("Script", "+").await;
+    site.replace_alertmanager().await;
+    site.expect("Script", "++").await;
+
+    site.prometheus.kill().await;
+    site.alertmanager.kill().await;
+    push(&site, "Outage").await;
+    let is_outage_page = |body: &serde_json::Value| {
+        body["receiver"] == "backup" && body["groupLabels"]["alertname"] == "Outage"
+    };
+    site.sink.wait_for_body(is_outage_page).await;
+}
