@@ -14,16 +14,16 @@ use super::observation::{ExpectedPush, List, Observation};
 use super::proof::Proof;
 use super::rules::{Rule, RuleHealth, RuleState};
 use crate::daemon::clock;
+use crate::daemon::protection::timers::scaled;
 use crate::forward::is_own;
 use crate::model::Timestamp;
 
-// Periods in polls. At the default interval, 4 are 1m and 20 are 5m.
-const IDENTIFY_PERIOD: u32 = 4;
-const LARGE_METRICS_PERIOD: u32 = 4;
-const REMOVAL_DELAY: u32 = 4;
-const RETRY_DELAY: u32 = 4;
-const READ_PERIOD: u32 = 20;
-const SEPARATION_DELAY: u32 = 20;
+const IDENTIFY_PERIOD: Duration = Duration::from_mins(1);
+const LARGE_METRICS_PERIOD: Duration = Duration::from_mins(1);
+const REMOVAL_DELAY: Duration = Duration::from_mins(1);
+const RETRY_DELAY: Duration = Duration::from_mins(1);
+const READ_PERIOD: Duration = Duration::from_mins(5);
+const SEPARATION_DELAY: Duration = Duration::from_mins(5);
 
 const MAX_TARGETS: usize = 100;
 /// Prometheus exports about 2 KB for each scrape job, and gathers all of it for each request.
@@ -127,8 +127,8 @@ impl Reader {
         true
     }
 
-    fn after(&self, polls: u32) -> Instant {
-        Instant::now() + self.interval * polls
+    fn after(&self, timer: Duration) -> Instant {
+        Instant::now() + scaled(timer, self.interval)
     }
 
     async fn read_readiness(&mut self) {
@@ -227,8 +227,8 @@ impl Reader {
             }
             Err(error) => self.observed.settings_error = Some(error),
         }
-        let polls = if self.observed.has_settings() { READ_PERIOD } else { RETRY_DELAY };
-        self.read_settings_at = self.after(polls);
+        let delay = if self.observed.has_settings() { READ_PERIOD } else { RETRY_DELAY };
+        self.read_settings_at = self.after(delay);
     }
 
     /// Asks the new targets what they are, and periodically all of them.
@@ -255,7 +255,7 @@ impl Reader {
     fn update_targets(&mut self) {
         let has_settings = self.observed.has_settings();
         let state = &mut self.observed.state;
-        state.targets.expire(&self.listed, clock::now(), self.interval * REMOVAL_DELAY);
+        state.targets.expire(&self.listed, clock::now(), scaled(REMOVAL_DELAY, self.interval));
         if !self.listed.is_empty() && state.targets.own().is_some() {
             state.has_listed_tocsin = true;
         }
@@ -272,7 +272,7 @@ impl Reader {
             return;
         };
         let since = self.separate_since.get_or_insert_with(Instant::now);
-        if since.elapsed() >= self.interval * SEPARATION_DELAY {
+        if since.elapsed() >= scaled(SEPARATION_DELAY, self.interval) {
             self.observed.separate_pair = Some(pair);
         }
     }
@@ -326,7 +326,7 @@ impl Reader {
             observed.rules.as_deref().unwrap_or_default().iter().filter(is_sent).peekable();
         let has_alerts_to_push = sent.peek().is_some();
         // Prometheus resends an alert at the first successful evaluation after the resend delay.
-        let period = self.interval * READ_PERIOD;
+        let period = scaled(READ_PERIOD, self.interval);
         let resend_delay = observed.server.resend_delay;
         let resent = sent.find(|rule| rule.health == RuleHealth::Ok && rule.interval <= period / 2);
         let name = resent.map(|rule| rule.name.clone());

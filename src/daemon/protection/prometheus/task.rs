@@ -15,6 +15,7 @@ use super::outage::Outage;
 use super::proof::Rising;
 use super::reader::Reader;
 use super::timeouts::{QuietTimeouts, TimedOut};
+use crate::daemon::protection::timers::scaled;
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, IntakeRules, Options, clock};
@@ -22,8 +23,8 @@ use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{DeliveryEvent, Event};
 use crate::model::Timestamp;
 
-/// For how many polls Prometheus's last failed push counts. That is 5m at the default interval.
-const ERROR_RETENTION: u32 = 20;
+/// For how long Prometheus's last failed push counts.
+const ERROR_RETENTION: Duration = Duration::from_mins(5);
 /// The shortest pause between polls, however often a user asks for one.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -198,7 +199,7 @@ impl PrometheusTask {
         }
         let urls: Vec<&str> = state.targets.alertmanagers().collect();
         let rising =
-            Rising { lasting: self.fallback_after, recent: self.interval * ERROR_RETENTION };
+            Rising { lasting: self.fallback_after, recent: scaled(ERROR_RETENTION, self.interval) };
         state.has_accepted || proof.is_outage(&urls, &failures, rising, clock::now())
     }
 
