@@ -121,7 +121,8 @@ impl Link<'_> {
             ),
             None => Finding::failed(
                 format!("the entry at {} has discovered none", entry.position),
-                "See `tocsin queues`.",
+                "See tocsin's log. If this is Prometheus's own file, its relative paths and its \
+                 discovery may not work here. With --prometheus.url, tocsin needs no prometheus.yml.",
             ),
         }
     }
