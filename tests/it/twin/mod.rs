@@ -125,6 +125,18 @@ async fn long_a_lockout() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
+async fn long_the_backup_is_told_when_relabeling_ends_all_forwarding() {
+    let mut site = Site::start(Setup::USUAL, true).await;
+    let config = site.prometheus_yml(&site.alertmanager.address());
+    let mut config: serde_json::Value = serde_json::from_str(&config).expect("JSON");
+    config["alerting"]["alertmanagers"][0]["alert_relabel_configs"] =
+        json!([{ "action": "labeldrop", "regex": "replica" }]);
+    site.prometheus.set_config(&config.to_string()).await;
+    site.expect_at("/backup", "ProtectionLost", "+").await;
+}
+
+#[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_script_still_reaches_a_restarted_alertmanager_and_the_backup() {
     let push = async |site: &Site, name: &str| {
@@ -142,8 +154,5 @@ async fn a_script_still_reaches_a_restarted_alertmanager_and_the_backup() {
     site.prometheus.kill().await;
     site.alertmanager.kill().await;
     push(&site, "Outage").await;
-    let is_outage_page = |body: &serde_json::Value| {
-        body["receiver"] == "backup" && body["groupLabels"]["alertname"] == "Outage"
-    };
-    site.sink.wait_for_body(is_outage_page).await;
+    site.expect_at("/backup", "Outage", "+").await;
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::config::{Config, ConfigError, FileKind, PrometheusConfig};
-use crate::engine::{EntryDefinition, RULE_ENGINE_SILENT};
+use crate::engine::{EntryDefinition, PROTECTION_LOST, RULE_ENGINE_SILENT};
 use crate::model::{NameValidation, Regex, RelabelAction, RelabelConfig};
 
 /// What stands in for a missing `prometheus.yml`: one entry, whose targets the polling task
@@ -24,9 +24,10 @@ pub(crate) fn is_implied(config: &Config) -> bool {
 /// The entry as the fallback sees it until forwarding has worked once. It is meant to receive only
 /// the alerts that tocsin raises, so a wrong setup strands no others.
 pub(crate) fn unproven_entry(set: [u8; 16]) -> EntryDefinition {
+    let names = format!("{RULE_ENGINE_SILENT}|{PROTECTION_LOST}|ExpectedAlertMissing");
     let keep = RelabelConfig {
         source_labels: Some(vec!["alertname".into()]),
-        regex: Regex::relabel(&format!("{RULE_ENGINE_SILENT}|ExpectedAlertMissing")).ok(),
+        regex: Regex::relabel(&names).ok(),
         action: Some(RelabelAction::Keep),
         ..RelabelConfig::default()
     };

@@ -306,6 +306,7 @@ impl Engine {
             direct: &self.delivery.direct,
             coverage,
             followed,
+            ledger: &self.ledger,
             alerts: &self.alerts,
             grace,
             now,

@@ -12,11 +12,12 @@ use super::overdue::EntryHash;
 use super::policy::FallbackPolicy;
 use super::spared::Spared;
 use crate::engine::protection::pagers::mutes::{CopiedMute, CopiedMutes};
-use crate::engine::protection::pagers::paging::Paging;
+use crate::engine::protection::pagers::paging::{PROTECTION_LOST, Paging};
 use crate::engine::protection::pagers::timers::RouteTimers;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::engine::store::direct_path::DirectPath;
+use crate::engine::store::ledger::Ledger;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{LabelSet, Timestamp};
 
@@ -51,6 +52,7 @@ pub(super) struct Stranding<'a> {
     pub(super) coverage: &'a mut FallbackState,
     pub(super) followed: Option<&'a mut Followed>,
     pub(super) direct: &'a DirectPath,
+    pub(super) ledger: &'a Ledger,
     pub(super) alerts: &'a Alerts,
     pub(super) grace: RestartGrace,
     pub(super) now: Timestamp,
@@ -166,6 +168,14 @@ impl Stranding<'_> {
         let labels = &stored.alert.labels;
         followed.paging.of(labels).may_page()
             || (self.is_routed_otherwise(stored) && !followed.paging.is_exempt(labels))
+            || self.is_unreported_loss(stored)
+    }
+
+    /// `ProtectionLost` is meant for the Alertmanagers, but the broken link may be the one to them.
+    fn is_unreported_loss(&self, stored: &StoredAlert) -> bool {
+        self.policy.revision > 0
+            && stored.alert.name() == PROTECTION_LOST
+            && self.alerts.slot_of_id(stored.id).is_some_and(|slot| !self.ledger.is_accepted(slot))
     }
 
     fn has_ended(&self, stored: &StoredAlert) -> bool {

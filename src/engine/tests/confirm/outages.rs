@@ -108,6 +108,15 @@ fn a_dead_mans_switch_never_pages_even_if_it_is_routed_to_a_pager() {
 }
 
 #[test]
+fn protection_lost_pages_if_no_alertmanager_accepts_it() {
+    let mut world = protected(&usual());
+    kill_alertmanagers(&mut world);
+    world.fire("ProtectionLost");
+    world.run(5);
+    assert_eq!(world.pages(), ["3:00 ProtectionLost"]);
+}
+
+#[test]
 fn the_copied_inhibition_rules_apply_in_an_outage_and_after_a_restart() {
     for restarts in [false, true] {
         let mut world = protected(&usual());
