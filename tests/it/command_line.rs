@@ -109,7 +109,8 @@ async fn the_demo_exits_after_notifying_and_leaves_no_files() {
         "2. PROTECTED  If Alertmanager does not page, tocsin does.",
         "pager         failed    ShopDown",
         "4. OVERDUE",
-        "backup        firing    ShopDown",
+        "backup        [FIRING:1] ShopDown: The shop does not respond",
+        "│ Sent by tocsin because ",
         "5. tocsin paged backup instead.",
         " explain ShopDown --tocsin.url=",
     ] {

@@ -40,9 +40,11 @@ pub(super) fn write_sidecar(
 ) -> std::io::Result<()> {
     let targets = format!("- targets: ['{alertmanager}']\n");
     std::fs::write(directory.join("examples/alertmanagers.yml"), targets)?;
+    // Unlike a plain webhook, the preset sends the page as a person would read it.
     let fallback = format!(
         "route: {{receiver: backup, group_by: [alertname], group_wait: 1s, group_interval: 2s}}\n\
-         receivers: [{{name: backup, webhook_configs: [{{url: 'http://{stand_ins}/backup'}}]}}]\n"
+         receivers: [{{name: backup, \
+         webhook_configs: [{{preset: gotify, url: 'http://{stand_ins}/backup?token=demo'}}]}}]\n"
     );
     std::fs::write(directory.join("fallback.yml"), fallback)
 }

@@ -2,6 +2,7 @@
 
 mod alertmanager;
 mod files;
+mod prometheus;
 mod rule_engine;
 mod stand_ins;
 mod story;
@@ -100,8 +101,10 @@ async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     };
     let sidecar = async {
         let _stops_alertmanager = sidecar_stopped.drop_guard_ref();
-        files::write_sidecar(directory.path(), alertmanager_address.await?, address)?;
-        run_sidecar(options(directory.path())?, address, &stand_ins, &stop).await
+        let alertmanager = alertmanager_address.await?;
+        stand_ins.prometheus.add_target(alertmanager);
+        files::write_sidecar(directory.path(), alertmanager, address)?;
+        run_sidecar(options(directory.path(), address)?, address, &stand_ins, &stop).await
     };
     let (alertmanager, sidecar) = tokio::join!(alertmanager, sidecar);
     alertmanager.and(sidecar)
@@ -116,6 +119,7 @@ async fn run_sidecar(
 ) -> anyhow::Result<ExitCode> {
     start_logging(options.log_level, options.log_format)?;
     let (listeners, tocsin) = listen(&mut options, TOCSIN.port()).await?;
+    stand_ins.prometheus.add_target(tocsin);
     let files = Disk::in_storage(&options.storage_path);
     let serving = async {
         let _stops_all = stop.drop_guard_ref();
@@ -132,10 +136,11 @@ async fn run_sidecar(
     served.and(simulated)
 }
 
-fn options(directory: &Path) -> anyhow::Result<Options> {
+fn options(directory: &Path, prometheus: SocketAddr) -> anyhow::Result<Options> {
     Ok(Options {
         config_files: ["prometheus.yml", "fallback.yml"].map(|name| directory.join(name)).into(),
         storage_path: directory.join("data"),
+        prometheus_url: Some(format!("http://{prometheus}").parse()?),
         pagers: Some(PAGERS.parse().map_err(anyhow::Error::msg)?),
         confirm: true,
         confirm_interval: Duration::from_secs(1),
@@ -183,7 +188,7 @@ async fn simulate(
     };
     let deadline = if is_interactive { Duration::MAX } else { DEADLINE };
     tokio::select! {
-        never = rule_engine(tocsin) => never,
+        never = rule_engine(tocsin, stand_ins) => never,
         () = stop.cancelled() => Ok(if is_interactive { ExitCode::SUCCESS } else { ExitCode::FAILURE }),
         seen = tokio::time::timeout(deadline, seen) => {
             seen.context("timed out waiting for the notifications")??;
@@ -194,7 +199,7 @@ async fn simulate(
 }
 
 /// Evaluates the rules periodically. Returns only if the client cannot be built.
-async fn rule_engine(tocsin: SocketAddr) -> anyhow::Result<ExitCode> {
+async fn rule_engine(tocsin: SocketAddr, stand_ins: &StandIns) -> anyhow::Result<ExitCode> {
     let options = PushOptions { give_up_after: Duration::from_secs(5), ..PushOptions::default() };
     let client = Client::new(&Endpoint::parse(&format!("http://{tocsin}"))?, options)?;
     let mut rule_engine = RuleEngine::new(client);
@@ -202,7 +207,7 @@ async fn rule_engine(tocsin: SocketAddr) -> anyhow::Result<ExitCode> {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        if let Err(error) = rule_engine.evaluate(clock::now()).await {
+        if let Err(error) = rule_engine.evaluate(clock::now(), &stand_ins.prometheus).await {
             print_line(&format!("The rule engine cannot send its alerts: {error}"));
         }
     }

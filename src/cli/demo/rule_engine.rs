@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use super::prometheus::{EXTERNAL_URL, Prometheus};
 use crate::client::{Alert, AlertState, Client, PushError, generator_url};
 use crate::model::{LabelSet, Timestamp};
 
@@ -160,11 +161,16 @@ impl RuleEngine {
     }
 
     /// Evaluates all rules and sends the alerts that are due.
-    pub(super) async fn evaluate(&mut self, now: Timestamp) -> Result<(), PushError> {
+    pub(super) async fn evaluate(
+        &mut self,
+        now: Timestamp,
+        api: &Prometheus,
+    ) -> Result<(), PushError> {
         let hour = (self.evaluations % EVALUATIONS_PER_DAY) as f32 / 12.0;
         self.evaluations += 1;
         for (incident, alert) in INCIDENTS.iter().zip(&mut self.alerts) {
             let fires = incident.hours.contains(&hour);
+            api.evaluated(incident.labels(), fires);
             match alert {
                 Some(alert) if !fires && alert.state == AlertState::Firing => alert.resolve(now),
                 Some(alert) if !fires || alert.state == AlertState::Firing => {}
@@ -173,7 +179,7 @@ impl RuleEngine {
             }
         }
         for (incident, alert) in INCIDENTS.iter().zip(&mut self.alerts) {
-            let url = generator_url("http://prometheus.example.org", incident.expression);
+            let url = generator_url(EXTERNAL_URL, incident.expression);
             let alert = alert.as_mut_slice();
             self.client.send_alerts(now, INTERVAL, &url, alert).await?;
         }

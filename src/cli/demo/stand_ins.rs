@@ -1,7 +1,7 @@
-//! A mock Alertmanager and the mock receivers, all on one port. Each prints what it receives and
-//! can be told to fail.
+//! A mock Alertmanager and the mock receivers. Each prints what it receives and can be told to
+//! fail. They share one port with the rule engine's API.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -17,6 +17,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::print_line;
+use super::prometheus::Prometheus;
 use crate::daemon::clock;
 use crate::model::{Timestamp, printable};
 
@@ -26,6 +27,7 @@ const NAMES: [&str; 5] = [ALERTMANAGER, PAGER, "chat", "lead", "backup"];
 const MAX_BODY_BYTES: usize = 16 << 20;
 
 pub(super) struct StandIns {
+    pub(super) prometheus: Prometheus,
     started: Timestamp,
     state: Mutex<State>,
     /// Whether a receiver has been notified of an alert as firing and then as resolved.
@@ -40,6 +42,8 @@ struct State {
     known: HashMap<(&'static str, String), bool>,
     /// The failures that have been printed. Their retries would fill the screen.
     failed: HashSet<(&'static str, String)>,
+    /// The notifications that tocsin has rendered for a person, by title.
+    pages: BTreeMap<String, String>,
 }
 
 /// An alert in a received request.
@@ -52,6 +56,7 @@ struct ReceivedAlert {
 impl StandIns {
     pub(super) fn new() -> Arc<Self> {
         Arc::new(Self {
+            prometheus: Prometheus::default(),
             started: clock::now(),
             state: Mutex::default(),
             has_notified: watch::Sender::new(false),
@@ -68,6 +73,13 @@ impl StandIns {
     /// Waits until the pager fails, or works.
     pub(super) async fn until_pager(&self, fails: bool) {
         drop(self.pager_fails.subscribe().wait_for(|now| *now == fails).await);
+    }
+
+    /// The title and the text of a page that names this alert.
+    pub(super) fn page(&self, alertname: &str) -> Option<String> {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let (title, text) = state.pages.iter().find(|(title, _)| title.contains(alertname))?;
+        Some(printable(&format!("{title}\n{text}")).into_owned())
     }
 
     /// Serves requests. Never returns.
@@ -99,6 +111,9 @@ impl StandIns {
                 (StatusCode::OK, json!({ "uptime": self.started.to_string() }).to_string())
             }
             (&Method::GET, "/api/v2/silences") => (StatusCode::OK, "[]".to_owned()),
+            (&Method::GET, path) => {
+                self.prometheus.get(path).map_or_else(not_found, |body| (StatusCode::OK, body))
+            }
             (&Method::POST, "/api/v2/alerts") => {
                 self.receive(ALERTMANAGER, request.into_body()).await
             }
@@ -134,11 +149,19 @@ impl StandIns {
 
     async fn receive(&self, name: &'static str, body: Incoming) -> (StatusCode, String) {
         let body = Limited::new(body, MAX_BODY_BYTES).collect().await.map(|body| body.to_bytes());
-        let Some(alerts) = body.ok().and_then(|body| parse_alerts(&body, clock::now())) else {
-            return (StatusCode::BAD_REQUEST, "no alerts".to_owned());
-        };
+        let body: Value = serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let fails = state.failing.contains(name);
+        if let (Some(title), Some(message)) = (body["title"].as_str(), body["message"].as_str()) {
+            if !fails {
+                print_line(&printable(&(line_start(name) + title)));
+                state.pages.insert(title.to_owned(), message.to_owned());
+            }
+            return response(fails);
+        }
+        let Some(alerts) = parse_alerts(&body, clock::now()) else {
+            return (StatusCode::BAD_REQUEST, "no alerts".to_owned());
+        };
         for received in alerts {
             let key = (name, received.labels.to_string());
             let before = state.known.get(&key).copied();
@@ -155,12 +178,21 @@ impl StandIns {
                 }
             }
         }
-        if fails {
-            (StatusCode::SERVICE_UNAVAILABLE, "simulated outage".to_owned())
-        } else {
-            (StatusCode::OK, String::new())
-        }
+        response(fails)
     }
+}
+
+fn response(fails: bool) -> (StatusCode, String) {
+    if fails {
+        (StatusCode::SERVICE_UNAVAILABLE, "simulated outage".to_owned())
+    } else {
+        (StatusCode::OK, String::new())
+    }
+}
+
+/// The time, and the name of a mock.
+fn line_start(name: &str) -> String {
+    format!("{}  {name:<12}  ", &clock::now().to_rfc3339_millis()[11..19])
 }
 
 fn not_found() -> (StatusCode, String) {
@@ -178,8 +210,7 @@ fn name_and_action(path: &str) -> Option<(&'static str, &str)> {
 }
 
 /// Parses the alerts of an API v2 push or a webhook notification.
-fn parse_alerts(body: &[u8], now: Timestamp) -> Option<Vec<ReceivedAlert>> {
-    let body: Value = serde_json::from_slice(body).ok()?;
+fn parse_alerts(body: &Value, now: Timestamp) -> Option<Vec<ReceivedAlert>> {
     let alerts = body.as_array().or_else(|| body["alerts"].as_array())?;
     let received = |alert: &Value| ReceivedAlert {
         labels: alert["labels"].clone(),
@@ -198,15 +229,13 @@ fn parse_alerts(body: &[u8], now: Timestamp) -> Option<Vec<ReceivedAlert>> {
 impl ReceivedAlert {
     /// `12:00:01  pager         firing    PaymentsFailing  7% of payments are failing`
     fn line(&self, name: &str, has_failed: bool) -> String {
-        let time = clock::now().to_rfc3339_millis();
         let state = match (has_failed, self.fires) {
             (true, _) => "failed",
             (false, true) => "firing",
             (false, false) => "resolved",
         };
         let alert = self.labels["alertname"].as_str().unwrap_or("?");
-        let line =
-            format!("{}  {name:<12}  {state:<8}  {alert:<22}  {}", &time[11..19], self.summary);
+        let line = format!("{}{state:<8}  {alert:<22}  {}", line_start(name), self.summary);
         printable(&line).into_owned()
     }
 }

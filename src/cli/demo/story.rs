@@ -30,7 +30,8 @@ pub(super) async fn tell(
          Open http://{tocsin}/ and watch.\n\n1. A drill tests backup."
     ));
     request(tocsin, Method::POST, "/api/v1/check/drill").await?;
-    let check = until(tocsin, "/api/v1/check", |check| check["protected"] == true).await?;
+    let check =
+        until(tocsin, "/api/v1/check?refresh=true", |check| check["protected"] == true).await?;
     print_line(&format!("\n2. PROTECTED  {}", check["summary"].as_str().unwrap_or_default()));
 
     print_line("\n3. Alertmanager's pager breaks, and ShopDown fires.");
@@ -46,11 +47,15 @@ pub(super) async fn tell(
         until(tocsin, "/api/v1/groups?text=ShopDown", has_state).await?;
         print_line(&format!("\n{narration}"));
     }
+    if let Some(page) = stand_ins.page("ShopDown") {
+        print_line(&format!("\n   │ {}", page.replace('\n', "\n   │ ")));
+    }
     let program = program();
     print_line(&format!(
-        "\nIn another terminal, ask why, check each link, and repair the pager:\n\n  \
+        "\nIn another terminal, ask why, check each link, audit the rules, and repair the pager:\n\n  \
          {program} explain ShopDown --tocsin.url=http://{tocsin}\n  \
          {program} check --tocsin.url=http://{tocsin}\n  \
+         {program} audit --prometheus.url=http://{mocks} --delivery.pagers={PAGERS}\n  \
          curl -X POST http://{mocks}/pager/work\n"
     ));
     Ok(())
@@ -76,7 +81,9 @@ pub(super) async fn raise(tocsin: SocketAddr, stand_ins: &StandIns) -> anyhow::R
     let endpoint = Endpoint::parse(&format!("http://{tocsin}"))?;
     let client = Client::new(&endpoint, PushOptions::default())?;
     loop {
+        stand_ins.prometheus.evaluated(labels(), false);
         stand_ins.until_pager(true).await;
+        stand_ins.prometheus.evaluated(labels(), true);
         let starts_at = clock::now();
         client.push(&[alert(starts_at, starts_at + Duration::from_hours(24))]).await?;
         stand_ins.until_pager(false).await;
@@ -85,9 +92,13 @@ pub(super) async fn raise(tocsin: SocketAddr, stand_ins: &StandIns) -> anyhow::R
     }
 }
 
+fn labels() -> LabelSet {
+    LabelSet::from_iter([("alertname", "ShopDown"), ("severity", "critical")])
+}
+
 fn alert(starts_at: Timestamp, ends_at: Timestamp) -> Alert {
     Alert {
-        labels: LabelSet::from_iter([("alertname", "ShopDown"), ("severity", "critical")]),
+        labels: labels(),
         annotations: LabelSet::from_iter([("summary", "The shop does not respond")]),
         starts_at,
         ends_at,
