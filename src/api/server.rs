@@ -244,6 +244,7 @@ impl Api {
             }
             Route::Alertmanagers => operations::alertmanagers(daemon),
             Route::Check => v1::check::get(daemon, query).await,
+            Route::CheckRules => v1::check::rules(daemon, query, headers).await,
             Route::Drill => v1::check::drill(daemon, query).await,
             Route::Queues => operations::queues(daemon, intake.drops()).await,
             Route::RetryRejected => operations::retry_rejected(daemon, query, mode).await,

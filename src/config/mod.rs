@@ -56,6 +56,7 @@ pub use position::Position;
 pub use prometheus::PrometheusConfig;
 pub(crate) use relabel::RelabelConfigs;
 pub use secret::Secret;
+pub(crate) use suggest::nearest;
 pub use tocsin::{EscalationConfig, ExpectedAlertConfig, ReceiverTestConfig, TocsinFile};
 pub(crate) use url::{NUMERIC_HOST_SUFFIX, parse_url};
 pub use url::{SecretUrl, ServiceUrl, Url};

@@ -2,7 +2,7 @@
 
 /// Returns the candidate closest to `word`, ignoring case, if the edit distance is at most a third
 /// of the word's length (1 to 4 edits).
-pub(super) fn nearest<'a>(
+pub(crate) fn nearest<'a>(
     word: &str,
     candidates: impl IntoIterator<Item = &'a str>,
 ) -> Option<&'a str> {

@@ -24,11 +24,24 @@ pub(super) fn negative_is_zero<T: Default, E>(
     }
 }
 
-/// Parses `--prometheus.url`. The usual error would repeat a password in the value.
+/// Parses the URL of a server. The usual error would repeat a password in the value.
 #[derive(Clone)]
-pub(super) struct PrometheusUrl;
+pub(super) struct ServerUrl {
+    error: &'static str,
+}
 
-impl TypedValueParser for PrometheusUrl {
+impl ServerUrl {
+    pub(super) const PROMETHEUS: Self = Self {
+        error: "--prometheus.url must be like http://localhost:9090, with an optional path. \
+                Credentials go in --prometheus.http.config.file\n",
+    };
+    pub(super) const ALERTMANAGER: Self = Self {
+        error: "--alertmanager.url must be like http://localhost:9093, with an optional path. \
+                Credentials go in --http.config.file\n",
+    };
+}
+
+impl TypedValueParser for ServerUrl {
     type Value = Url;
 
     fn parse_ref(
@@ -42,9 +55,7 @@ impl TypedValueParser for PrometheusUrl {
                 && (url.username(), url.password()) == ("", None)
                 && (url.query(), url.fragment()) == (None, None)
         });
-        let message = "--prometheus.url must be like http://localhost:9090, with an optional path. \
-                       Credentials go in --prometheus.http.config.file\n";
-        url.ok_or_else(|| clap::Error::raw(ErrorKind::ValueValidation, message))
+        url.ok_or_else(|| clap::Error::raw(ErrorKind::ValueValidation, self.error))
     }
 }
 

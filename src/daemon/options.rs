@@ -13,9 +13,8 @@ use url::Url;
 use super::clock;
 use super::features::Features;
 use super::flag_parsers::{
-    HeartbeatUrl, HeartbeatUrlFile, PrometheusUrl, negative_is_zero, parse_alert_name,
-    parse_exception, parse_grace, parse_method, parse_mode, parse_one_selector,
-    parse_poll_interval, parse_trigger,
+    HeartbeatUrl, HeartbeatUrlFile, ServerUrl, negative_is_zero, parse_alert_name, parse_exception,
+    parse_grace, parse_method, parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
 };
 use super::host::{memory, open_files};
 use super::storage::fallback_name;
@@ -78,7 +77,7 @@ pub struct Options {
     /// URL of the Prometheus to protect. tocsin pages when it is down, and turns on
     /// --delivery.confirm. Without a prometheus.yml, tocsin forwards to its Alertmanagers.
     #[arg(long = "prometheus.url", help_heading = CONFIGURATION, value_name = "URL",
-        value_parser = PrometheusUrl)]
+        value_parser = ServerUrl::PROMETHEUS)]
     pub prometheus_url: Option<Url>,
 
     /// File with the CA and the credentials for --prometheus.url, in http_config format.

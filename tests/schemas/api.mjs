@@ -142,7 +142,7 @@ async function raiseAlerts() {
 async function callEverything(tocsin) {
   const [filter, state] = ['{job="db"}', 'firing,acknowledged,silenced,inhibited,muted'];
   const [since, tz] = [new Date(Date.now() - 3_600_000).toISOString(), 'Europe/Berlin'];
-  for (const path of ['/alertmanagers', '/check', '/queues', '/silenced', '/history/copy']) await call(tocsin, path);
+  for (const path of ['/alertmanagers', '/check', '/check/rules', '/queues', '/silenced', '/history/copy']) await call(tocsin, path);
   for (const path of ['/compare', '/report']) await call(tocsin, path, { since, tz });
   await call(tocsin, '/groups', { state, filter, text: 'down', limit: 20, expand: 'job' });
   await call(tocsin, '/groups', { state, group: 'job', open: '{"job":"db"}', offset: 1 });

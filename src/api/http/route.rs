@@ -22,6 +22,8 @@ pub enum Route {
     Alertmanagers,
     /// `GET /api/v1/check`
     Check,
+    /// `GET /api/v1/check/rules`
+    CheckRules,
     /// `POST /api/v1/check/drill`
     Drill,
     /// `GET /api/v1/queues`
@@ -110,6 +112,7 @@ impl Route {
             Self::Metrics => "/metrics",
             Self::Alertmanagers => "/api/v1/alertmanagers",
             Self::Check => "/api/v1/check",
+            Self::CheckRules => "/api/v1/check/rules",
             Self::Drill => "/api/v1/check/drill",
             Self::Queues => "/api/v1/queues",
             Self::RetryRejected => "/api/v1/rejected/retry",
@@ -161,6 +164,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/metrics" => read(Route::Metrics),
         "/api/v1/alertmanagers" => read(Route::Alertmanagers),
         "/api/v1/check" => read(Route::Check),
+        "/api/v1/check/rules" => read(Route::CheckRules),
         "/api/v1/check/drill" if *method == Method::POST => Ok(Route::Drill),
         "/api/v1/check/drill" => Err(NoRoute::Method("POST")),
         "/api/v1/queues" => read(Route::Queues),

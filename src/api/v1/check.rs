@@ -1,11 +1,28 @@
-//! `GET /api/v1/check` and `POST /api/v1/check/drill`.
+//! `GET /api/v1/check`, `GET /api/v1/check/rules` and `POST /api/v1/check/drill`.
 
-use http::StatusCode;
+use http::{HeaderMap, StatusCode};
+use serde::Serialize;
 use serde_json::json;
 
 use super::error::error_response;
+use super::params::number;
+use crate::api::http::etag::json_with_etag;
+use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
-use crate::daemon::{DrillError, Handle};
+use crate::daemon::{DrillError, Handle, RuleAnswer};
+
+const MAX_RULES: usize = 500;
+const MAX_WORDS: usize = 10;
+
+/// One page of the table of rules.
+#[derive(Serialize)]
+struct RulePage<'a> {
+    /// Why the rules are unknown.
+    unknown: Option<&'a String>,
+    total: usize,
+    matching: usize,
+    rules: Vec<&'a RuleAnswer>,
+}
 
 fn parameter(query: Option<&str>, wanted: &str) -> Option<String> {
     let mut pairs = url::form_urlencoded::parse(query?.as_bytes());
@@ -16,6 +33,33 @@ fn parameter(query: Option<&str>, wanted: &str) -> Option<String> {
 pub(crate) async fn get(daemon: &Handle, query: Option<&str>) -> Response {
     let verdict = daemon.check(parameter(query, "refresh").is_some_and(|it| it == "true")).await;
     response::json(StatusCode::OK, format!("{}\n", json!(*verdict)))
+}
+
+/// Lists the rules whose rows contain every word of `text`.
+pub(crate) async fn rules(daemon: &Handle, query: Option<&str>, headers: &HeaderMap) -> Response {
+    let (table, query) = (daemon.full_rule_table().await, Query::new(query));
+    let body = run_query(move || {
+        let offset = number(&query, "offset")?.unwrap_or(0);
+        let limit = number(&query, "limit")?.unwrap_or(MAX_RULES).min(MAX_RULES);
+        let text = query.last("text").unwrap_or_default().to_lowercase().replace('"', "");
+        let all = table.as_ref().map(|table| table.answers()).unwrap_or_default();
+        let mut matching = Vec::from_iter(all);
+        for word in text.split_whitespace().take(MAX_WORDS) {
+            matching.retain(|rule| rule.mentions(word));
+        }
+        let page = RulePage {
+            unknown: table.as_ref().err(),
+            total: all.len(),
+            matching: matching.len(),
+            rules: matching.into_iter().skip(offset).take(limit).collect(),
+        };
+        serde_json::to_string(&page)
+            .map_err(|error| error_response(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()))
+    });
+    match body.await {
+        Ok(body) => json_with_etag(headers, body),
+        Err(rejection) => *rejection,
+    }
 }
 
 pub(crate) async fn drill(daemon: &Handle, query: Option<&str>) -> Response {

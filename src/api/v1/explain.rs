@@ -96,7 +96,7 @@ async fn failure(
         && let Some(name) = RuleEvidence::name(matchers)
         && let Some(polled) = daemon.polled_rules(Some(name)).await
     {
-        rule = Some(run_blocking(|| RuleEvidence::new(&polled, matchers, clock::now())));
+        rule = Some(run_blocking(|| RuleEvidence::routed(daemon, &polled, matchers, clock::now())));
     }
     let body = render_absence(&absence, rule.as_ref(), zone);
     response::json(StatusCode::NOT_FOUND, format!("{body}\n"))

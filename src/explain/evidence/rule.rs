@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
-use crate::daemon::{PolledRules, Rule, RuleHealth, RuleState};
+use crate::daemon::{Handle, PolledRules, Rule, RuleAnswer, RuleHealth, RuleState};
 use crate::model::{MatchType, Matchers, Timestamp};
+
+/// How many rules of one name an explanation routes.
+const MAX_ROUTED: usize = 3;
 
 /// The rule that a question names, at the Prometheus of `--prometheus.url`.
 #[derive(Debug)]
@@ -13,6 +16,8 @@ pub(crate) struct RuleEvidence {
     pub(crate) age: Duration,
     /// True if Prometheus is known not to send alerts to tocsin.
     pub(crate) omits_tocsin: bool,
+    /// Whom the rules that fit the question would notify.
+    pub(crate) answers: Vec<RuleAnswer>,
 }
 
 /// Of several rules with one name, the one whose status comes first explains the most.
@@ -62,7 +67,21 @@ impl RuleEvidence {
             status,
             age: polled.read_at.map(|at| now.since(at)).unwrap_or_default(),
             omits_tocsin: polled.lists_tocsin == Some(false),
+            answers: Vec::new(),
         }
+    }
+
+    /// Like [`Self::new`], and takes the rules through the routes. This blocks.
+    pub(crate) fn routed(
+        daemon: &Handle,
+        polled: &PolledRules,
+        matchers: &Matchers,
+        now: Timestamp,
+    ) -> Self {
+        let rules = polled.rules.as_deref().unwrap_or_default().iter();
+        let selected = rules.filter(|rule| may_match(rule, matchers)).take(MAX_ROUTED);
+        let answers = daemon.rule_table(selected.cloned().collect()).answers().to_vec();
+        Self { answers, ..Self::new(polled, matchers, now) }
     }
 }
 

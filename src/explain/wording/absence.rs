@@ -165,6 +165,7 @@ fn rule_sentences(rule: &RuleEvidence, zone: &Zone) -> Vec<String> {
             "If the alert does not arrive within a minute, run tocsin check.".into()
         });
     }
+    parts.extend(rule.answers.iter().flat_map(|answer| answer.sentences()));
     if rule.age > MAX_RULE_AGE {
         parts.push(format!("tocsin last read the rules {} ago.", seconds(rule.age)));
     }

@@ -64,7 +64,7 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
         .await;
     let printed = wait_for_check(&tocsin, 0, &["✓ Coverage       1 of 2 rules page\n"]).await;
     let links: Vec<&str> = printed.lines().skip(2).collect();
-    assert!(links.len() == 6 && links.iter().all(|line| line.starts_with('✓')), "{printed}");
+    assert!(links.len() == 7 && links.iter().all(|line| line.starts_with('✓')), "{printed}");
     let verdict = tocsin.json("/api/v1/check").await;
     assert_eq!(verdict["lastPage"]["name"], "pager (webhook)");
     assert_eq!(verdict["lastPage"]["by"], "alertmanager");
@@ -210,8 +210,8 @@ async fn a_long_deadline_and_a_templated_severity_are_warnings() {
     prove(&tocsin).await;
     let lines = [
         "! Confirmation   the fallback would wait 1d8s for Alertmanager's route {severity=\"critical\"}",
-        "! Coverage       no rule is known to page; undetermined: DiskFull (its severity is a template)",
-        "0 of 2 rules page, 1 undetermined",
+        "! Coverage       no rule is known to page; these may page: DiskFull (its severity is a template)",
+        "0 of 2 rules page, 1 may page",
     ];
     let printed = wait_for_check(&tocsin, 0, &lines).await;
     assert!(!printed.contains("--delivery.must-page"), "{printed}");

@@ -34,6 +34,8 @@ pub(super) struct Audit {
     pub(super) dropped: BTreeSet<String>,
     /// They would have to page if their label values were in lower case.
     pub(super) miscased: BTreeSet<String>,
+    /// Alertmanager discards them, but without named pagers an outage pages for them.
+    pub(super) needless: BTreeSet<String>,
     /// The chat receivers of the rules that must page.
     pub(super) chats: BTreeSet<String>,
     /// The IDs of the Alertmanagers' routes that the rules that must page take.
@@ -69,15 +71,12 @@ pub(super) enum Selected {
 impl Audit {
     /// `relabels` tells whether tocsin applies the `config`'s `prometheus.yml` to pushed alerts.
     pub(super) fn new(judge: Judge<'_>, rules: &[Rule], config: &Config, relabels: bool) -> Self {
-        let rule_judge = RuleJudge::new(judge, entry_inputs(config));
+        let file = config.prometheus.as_deref();
+        let rule_judge = RuleJudge::new(judge.paging, file);
         let mut audit = Self { rules: rules.len(), ..Self::default() };
         audit.users.selected = vec![Selected::Never; judge.paging.flags().must_page.len()];
         for rule in rules {
-            let stored = match (rule.labels.clone(), &config.prometheus) {
-                (Some(sent), Some(file)) if relabels => sent.relabel(file),
-                (sent, _) => sent,
-            };
-            if let Some(labels) = stored {
+            if let Some(labels) = rule.stored_labels(file.filter(|_| relabels)) {
                 audit.add(judge, &rule_judge, rule, &labels);
             } else if rule.labels.is_none() && judge.paging.must_page(&rule.written) {
                 audit.dropped.insert(rule.name.clone());
@@ -88,9 +87,10 @@ impl Audit {
 
     fn add(&mut self, judge: Judge<'_>, rules: &RuleJudge<'_>, rule: &Rule, labels: &RuleLabels) {
         let (name, known) = (&rule.name, &labels.known);
+        let flags = judge.paging.flags();
         let fate = judge.fate(known);
         let spread = rules.spread(known);
-        let is_determined = rules.is_determined(known, fate, &spread);
+        let is_determined = judge.is_determined(known, fate, &spread);
         let pages = matches!(fate, Fate::Protected | Fate::Timed | Fate::Unprotected);
         if !is_determined {
             self.undetermined += 1;
@@ -111,8 +111,13 @@ impl Audit {
         }
         if must_page {
             self.add_must_page(judge, name, known, spread.may_reach_pager);
-        } else if judge.paging.must_page(&lower_case(known)) {
+        } else if flags.must_page.iter().any(|it| matches_in_lower_case(it, known)) {
             self.miscased.insert(name.clone());
+        } else if flags.pagers.flag().is_none()
+            && is_discarded(judge.paging, known)
+            && matches!(judge.in_fallback(known), Fate::Protected | Fate::Timed)
+        {
+            self.needless.insert(name.clone());
         }
         if name.starts_with(OWN_RULES) {
             return;
@@ -168,20 +173,23 @@ fn selects(paging: &Paging, selector: &Matchers, labels: &RuleLabels) -> Selecte
     }
 }
 
-fn lower_case(labels: &LabelSet) -> LabelSet {
-    labels.iter().map(|(name, value)| (name, value.to_lowercase())).collect()
+/// Lower case must not satisfy a matcher such as `alertname!="Alive"`, which excludes on purpose.
+fn matches_in_lower_case(selector: &Matchers, labels: &LabelSet) -> bool {
+    selector.iter().all(|matcher| {
+        let lower = labels.get(matcher.name()).unwrap_or_default().to_lowercase();
+        matcher.matches(labels) || (matcher.kind().is_positive() && matcher.matches_value(&lower))
+    })
 }
 
-/// The labels that the `alert_relabel_configs` of the entries read and do not write first.
-fn entry_inputs(config: &Config) -> BTreeSet<&str> {
-    let mut inputs = BTreeSet::new();
-    for entry in config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers) {
-        let mut written = BTreeSet::new();
-        for rule in entry.alert_relabel_configs.configured().0 {
-            let sources = rule.source_labels.iter().flatten().map(|name| name.as_str());
-            inputs.extend(sources.filter(|name| !written.contains(name)));
-            written.insert(rule.target_label.as_str());
+/// Returns true if the Alertmanagers receive the alert, and route it to no integration.
+fn is_discarded(paging: &Paging, labels: &LabelSet) -> bool {
+    let mut notifies = Vec::new();
+    for entry in paging.entries() {
+        let Some(received) = entry.receives(labels) else { continue };
+        for plan in entry.plans() {
+            let routes = plan.routes.matching(&received).into_iter();
+            notifies.extend(routes.map(|route| plan.integrations_of(route).next().is_some()));
         }
     }
-    inputs
+    !notifies.is_empty() && !notifies.contains(&true)
 }

@@ -11,6 +11,7 @@ use super::lost::Loss;
 use super::pagers::PagerRecords;
 use super::receivers::{Receivers, Versions};
 use super::verdict::{Finding, LastPage, Link, Sender, Verdict, integration_name};
+use super::watched::Watched;
 use super::{lapse, setup};
 use crate::daemon::Options;
 
@@ -43,6 +44,7 @@ impl Checker {
         }
         // Confirmation needs the audit.
         let coverage = self.coverage(facts);
+        let watched = Watched::new(&facts.paging, self.options.pagers.as_ref());
         let observed = &facts.observed;
         let engine =
             if matches!(facts.rules, Rules::NotPolled) { "Rule engine" } else { "Prometheus" };
@@ -51,6 +53,7 @@ impl Checker {
             ("configuration", "Configuration", observed.configuration.clone()),
             ("ruleEngine", engine, observed.rule_engine.clone()),
             ("alertmanagers", "Alertmanagers", observed.alertmanagers.clone()),
+            ("pagers", "Pagers", if is_watching(facts) { watched.findings() } else { Vec::new() }),
             ("confirmation", "Confirmation", self.confirmation(facts)),
             ("coverage", "Coverage", coverage),
             ("receivers", "Receivers", self.receivers(facts)),
@@ -67,15 +70,19 @@ impl Checker {
             None if facts.fallback().is_some() => "If Alertmanager does not page, tocsin does.",
             None => "tocsin receives alerts and can notify its receivers.",
         };
-        let verdict = Verdict::new(links.collect(), promise, facts.now);
+        let mut verdict = Verdict::new(links.collect(), promise, facts.now);
+        if let Some(stale) = watched.stale() {
+            verdict.summary =
+                format!("{}. Warning: {stale}.", verdict.summary.trim_end_matches('.'));
+            verdict.unmatched_pagers = watched.unmatched_items;
+        }
+
         let pagers = self.evidence.pagers.view(&facts.paging);
         Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict }
     }
 
     fn confirmation(&mut self, facts: &Facts) -> Vec<Finding> {
-        let summary = facts.confirmation.as_deref();
-        let only_confirms = summary.is_some() && !facts.notifies();
-        if facts.fallback().is_none() && !only_confirms {
+        if !is_watching(facts) {
             return Vec::new();
         }
         let none = HashSet::new();
@@ -120,4 +127,9 @@ impl Checker {
         receivers.update(&mut self.evidence.integrations);
         receivers.findings(Some(&self.evidence.integrations))
     }
+}
+
+/// Returns true for a fallback, and for a sidecar that only confirms.
+fn is_watching(facts: &Facts) -> bool {
+    facts.fallback().is_some() || (facts.confirmation.is_some() && !facts.notifies())
 }

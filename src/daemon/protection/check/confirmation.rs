@@ -10,7 +10,7 @@ use super::routes::describe;
 use super::verdict::{Finding, LinkStatus, list};
 use crate::daemon::Options;
 use crate::daemon::protection::alertmanagers::logs::Summary;
-use crate::engine::{Pagers, Paging, Plan, flush_within};
+use crate::engine::{Paging, Plan, flush_within};
 use crate::model::{
     self, ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, format_duration,
 };
@@ -61,8 +61,7 @@ impl Confirmation {
             return vec![Finding::failed(message, "Set --delivery.confirm.")];
         };
         let routes = WatchedRoutes { paging: &facts.paging, required: required_routes };
-        let mut findings = Vec::from_iter(unmatched_flag(&facts.paging));
-        findings.extend(routes.unconfirmable(summary));
+        let mut findings = Vec::from_iter(routes.unconfirmable(summary));
 
         let mut gaps = unread_logs(&facts.up, summary);
         let (up, read) = (facts.up.len(), facts.up.len() - gaps.len());
@@ -181,26 +180,6 @@ fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
         gaps.push(Gap { key: ALERTS.to_owned(), finding });
     }
     gaps
-}
-
-fn unmatched_flag(paging: &Paging) -> Option<Finding> {
-    if !paging.matches_nothing() {
-        return None;
-    }
-    let pagers = &paging.flags().pagers;
-    let mut pairs = BTreeSet::new();
-    for receiver in paging.plans().flat_map(|plan| &plan.definition().receivers) {
-        pairs.extend(
-            receiver.integrations.iter().map(|it| format!("{}/{}", receiver.name, it.kind)),
-        );
-    }
-    let fix = match pagers {
-        _ if pairs.is_empty() => "They have no integrations. Give a receiver a pager.".to_owned(),
-        Pagers::Followed(_) => format!("Name a type or a pair among these: {}.", list(pairs)),
-        _ => format!("It must match the whole of one of these: {}.", list(pairs)),
-    };
-    let message = format!("{} matches no integration of the Alertmanagers", pagers.flag()?);
-    Some(Finding::failed(message, &fix))
 }
 
 /// The Alertmanagers' routes that lead to a named pager, or that a must-page rule takes to one.

@@ -183,11 +183,12 @@ fn rule_findings(audit: &Audit, paging: &Paging) -> Vec<Finding> {
     if paging.flags().pagers.flag().is_none() {
         let fix = "Name your pagers with --delivery.pagers, such as pagerduty.";
         warn(&audit.chats, "chat counts as a pager:", fix);
+        warn(&audit.needless, "an outage would page for rules that Alertmanager discards:", fix);
     }
     let total = format!("{} of {} rules page", audit.paging, audit.rules);
     findings.push(Finding::ok(match audit.undetermined {
         0 => total,
-        undetermined => format!("{total}, {undetermined} undetermined"),
+        undetermined => format!("{total}, {undetermined} may page"),
     }));
     findings
 }
@@ -215,6 +216,7 @@ fn misrouted_finding(audit: &Audit, paging: &Paging) -> Option<Finding> {
         Some(flag) => format!("Route these rules to a pager, or add their receiver to {flag}."),
         None => "Route these rules to a pager.".to_owned(),
     };
+    let fix = fix + " If one feeds a dead man's switch, name it in --alerts.dead-mans-switch.";
     // A flag that matches nothing is the cause, and has its own finding.
     if audit.users.must_page > 0 && audit.users.routed == 0 && !paging.matches_nothing() {
         let cause = if audit.misrouted.is_empty() { "Alertmanager discards them" } else { &sends };
@@ -244,15 +246,19 @@ fn evidence_finding(audit: &Audit) -> Option<Finding> {
     if users.protected > 0 {
         return None;
     }
+    if audit.rules == 0 {
+        return Some(Finding::failed("Prometheus has no alerting rules", "Check its rule_files."));
+    }
     if !users.undetermined.is_empty() {
         let names = list(users.undetermined.clone());
         return Some(Finding::warning(
-            format!("no rule is known to page; undetermined: {names}"),
-            "",
+            format!("no rule is known to page; these may page: {names}"),
+            "See `tocsin check --rules`, and check that --delivery.pagers names every pager.",
         ));
     }
     Some(Finding::failed(
         "the fallback would page for none of your rules",
-        "Check that Alertmanager routes a rule to a pager, and that the fallback routes it too.",
+        "See `tocsin check --rules`. Check that --delivery.pagers names an integration that a rule \
+         reaches, and that the fallback routes that rule too.",
     ))
 }

@@ -170,6 +170,6 @@ impl Facts {
     }
 }
 
-fn fallback_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
+pub(super) fn fallback_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
     prepared.plan.as_ref().filter(|plan| plan.options().fallback_after.is_some())
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::routes::Class;
+use crate::config::PrometheusConfig;
 use crate::engine::{Pages, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers};
 
@@ -58,6 +59,22 @@ impl Judge<'_> {
         }
     }
 
+    /// Returns true if every alert of the rule has the `fate` of its `known` labels.
+    pub(super) fn is_determined(self, known: &LabelSet, fate: Fate, spread: &Spread) -> bool {
+        let Self { paging, fallback } = self;
+        if !paging.of(known).may_page() {
+            return !spread.may_page;
+        }
+        let reach = Class::of(known).reach(fallback, &|route| self.notifies(route));
+        let may_notify = reach.routes.iter().any(|route| self.notifies(*route));
+        match fate {
+            Fate::Unknown => false,
+            Fate::Protected | Fate::Timed => spread.always_pages && reach.miss.is_none(),
+            Fate::Unprotected => spread.always_pages && !may_notify,
+            Fate::Quiet => reach.routes.iter().all(|route| fallback.discards(*route)),
+        }
+    }
+
     /// Returns true if this route of the fallback leads to an integration.
     pub(super) fn notifies(self, route: usize) -> bool {
         self.fallback.integrations_of(route).next().is_some()
@@ -76,13 +93,15 @@ pub(super) fn is_timed(plan: &Plan, route: usize) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct Spread {
     pub(super) may_reach_pager: bool,
-    may_page: bool,
-    always_pages: bool,
+    pub(super) may_page: bool,
+    pub(super) always_pages: bool,
+    /// An entry's `alert_relabel_configs` read an unknown label, so any route is possible.
+    pub(super) depends_on_relabeling: bool,
 }
 
-/// Examines the rules of one audit.
+/// Examines many rules under one configuration.
 pub(super) struct RuleJudge<'a> {
-    judge: Judge<'a>,
+    paging: &'a Paging,
     /// The labels that the entries' `alert_relabel_configs` read.
     entry_inputs: BTreeSet<&'a str>,
     /// Whether each route has a pager, by entry and plan. Finding out runs a regex.
@@ -90,26 +109,31 @@ pub(super) struct RuleJudge<'a> {
 }
 
 impl<'a> RuleJudge<'a> {
-    pub(super) fn new(judge: Judge<'a>, entry_inputs: BTreeSet<&'a str>) -> Self {
+    pub(super) fn new(paging: &'a Paging, file: Option<&'a PrometheusConfig>) -> Self {
         let of_plan = |plan: &Plan| -> Vec<bool> {
-            (0..plan.routes.iter().len()).map(|route| judge.paging.has_pager(plan, route)).collect()
+            (0..plan.routes.iter().len()).map(|route| paging.has_pager(plan, route)).collect()
         };
         let mut pagers = Vec::new();
-        for entry in judge.paging.entries() {
+        for entry in paging.entries() {
             pagers.push(entry.plans().iter().map(|plan| of_plan(plan)).collect());
         }
-        Self { judge, entry_inputs, pagers }
+        Self { paging, entry_inputs: entry_inputs(file), pagers }
     }
 
     pub(super) fn spread(&self, known: &LabelSet) -> Spread {
-        if self.judge.paging.is_exempt(known) {
+        if self.paging.is_exempt(known) {
             return Spread::default();
         }
         if self.entry_inputs.iter().any(|name| known.get(name).is_none()) {
-            return Spread { may_reach_pager: true, may_page: true, always_pages: false };
+            return Spread {
+                may_reach_pager: true,
+                may_page: true,
+                always_pages: false,
+                depends_on_relabeling: true,
+            };
         }
         let mut spread = Spread::default();
-        let paging = self.judge.paging;
+        let paging = self.paging;
         let triggers = if paging.flags().pagers.are_followed() {
             &paging.flags().fallback_on[..]
         } else {
@@ -139,22 +163,6 @@ impl<'a> RuleJudge<'a> {
         }
         spread
     }
-
-    /// Returns true if every alert of the rule has the `fate` of its `known` labels.
-    pub(super) fn is_determined(&self, known: &LabelSet, fate: Fate, spread: &Spread) -> bool {
-        let Judge { paging, fallback } = self.judge;
-        if !paging.of(known).may_page() {
-            return !spread.may_page;
-        }
-        let reach = Class::of(known).reach(fallback, &|route| self.judge.notifies(route));
-        let may_notify = reach.routes.iter().any(|route| self.judge.notifies(*route));
-        match fate {
-            Fate::Unknown => false,
-            Fate::Protected | Fate::Timed => spread.always_pages && reach.miss.is_none(),
-            Fate::Unprotected => spread.always_pages && !may_notify,
-            Fate::Quiet => reach.routes.iter().all(|route| fallback.discards(*route)),
-        }
-    }
 }
 
 /// `None` if it depends on an unknown label.
@@ -168,4 +176,18 @@ fn matches_any(selectors: &[Matchers], known: &LabelSet) -> Option<bool> {
         }
     }
     result
+}
+
+/// The labels that the `alert_relabel_configs` of the entries read and do not write first.
+fn entry_inputs(file: Option<&PrometheusConfig>) -> BTreeSet<&str> {
+    let mut inputs = BTreeSet::new();
+    for entry in file.into_iter().flat_map(|file| &file.alerting.alertmanagers) {
+        let mut written = BTreeSet::new();
+        for rule in entry.alert_relabel_configs.configured().0 {
+            let sources = rule.source_labels.iter().flatten().map(|name| name.as_str());
+            inputs.extend(sources.filter(|name| !written.contains(name)));
+            written.insert(rule.target_label.as_str());
+        }
+    }
+    inputs
 }

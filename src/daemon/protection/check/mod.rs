@@ -4,6 +4,7 @@
 //! readiness, the gauge and the heartbeat all show it. `facts` reads the server's state, and
 //! `checker` decides without I/O.
 
+mod answers;
 mod audit;
 mod checker;
 mod confirmation;
@@ -27,7 +28,11 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod verdict;
+mod watched;
 
+pub(crate) use self::answers::{Level, Outcome, Receiver, Router, RuleAnswer};
 pub use self::drill::{DrillError, DrillResult};
 pub(crate) use self::task::{CheckHandle, CheckTask};
 pub use self::verdict::{LinkStatus, Verdict};
+pub(crate) use self::verdict::{count, list_up_to};
+pub(crate) use self::watched::{ON_CALL_SERVICES, Watched};

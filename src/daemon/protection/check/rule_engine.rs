@@ -4,9 +4,7 @@ use std::net::SocketAddr;
 
 use super::verdict::{Finding, ago};
 use crate::daemon::Handle;
-use crate::daemon::protection::prometheus::{
-    List, Observation, OwnTarget, ReadError, ReadErrorKind, error_of_all,
-};
+use crate::daemon::protection::prometheus::{List, Observation, OwnTarget, error_of_all};
 use crate::model::Timestamp;
 
 const TEMPORARY_RULE: &str = "Route `alertname=\"TocsinProbe\"` to an empty receiver in \
@@ -64,11 +62,11 @@ pub(super) fn findings(
 fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -> Finding {
     if let Err(error) = &observed.ready {
         let message = format!("{} is not ready: {}", observed.url, error.message);
-        return Finding::failed(message, read_fix(observed, error));
+        return Finding::failed(message, error.prometheus_fix(observed.has_http_config));
     }
     if let Some(error) = observed.read_error() {
         let message = format!("cannot read {}", error.message);
-        return Finding::unknown(message, read_fix(observed, error));
+        return Finding::unknown(message, error.prometheus_fix(observed.has_http_config));
     }
     if let Some(error) = error_of_all(observed.rules.as_deref().unwrap_or_default()) {
         let fix = "Check the database that it queries, such as vmalert's -datasource.url.";
@@ -110,25 +108,6 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
             "ready, but has had no alert to push",
             &format!("{NO_LIST} {TEMPORARY_RULE}"),
         ),
-    }
-}
-
-fn read_fix(observed: &Observation, error: &ReadError) -> &'static str {
-    match error.kind {
-        ReadErrorKind::Denied if observed.has_http_config => {
-            "Correct the credentials or the CA in --prometheus.http.config.file."
-        }
-        ReadErrorKind::Denied => {
-            "Pass its credentials or its CA with --prometheus.http.config.file."
-        }
-        ReadErrorKind::WebPage => {
-            "Point --prometheus.url at Prometheus's own port, not at a proxy that asks for a login."
-        }
-        ReadErrorKind::NotFound => {
-            "Check the port and the path in --prometheus.url. Behind a proxy, check that Prometheus runs."
-        }
-        ReadErrorKind::TooLarge => "tocsin cannot read a response of this size.",
-        ReadErrorKind::Other => "Start Prometheus, or correct --prometheus.url.",
     }
 }
 

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
+use super::answers::TableCache;
 use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
 use super::flags;
@@ -30,6 +31,7 @@ pub(crate) struct CheckHandle {
     requests: mpsc::Sender<oneshot::Sender<Arc<Verdict>>>,
     gauge: IntGauge,
     untested: IntGauge,
+    pub(super) rule_table: TableCache,
     /// Held by the drill that is running.
     pub(super) drill: Arc<Semaphore>,
     /// Notified when the engine has a result of a drill, so that it is stored.
@@ -92,6 +94,7 @@ impl CheckTask {
                 "tocsin_backup_untested",
                 "1 for up to a day while `tocsin check` fails only because a changed backup is untested.",
             )?,
+            rule_table: TableCache::default(),
             drill: Arc::new(Semaphore::new(1)),
             drilled: Arc::default(),
             poll_interval: options.prometheus_interval,
@@ -112,6 +115,7 @@ impl CheckTask {
         let interval = interval.clamp(MIN_INTERVAL, MAX_INTERVAL);
         let mut waiting = Vec::new();
         let mut was_protected = false;
+        let mut unmatched = Vec::new();
         let mut checked_at = Instant::now();
         loop {
             let Some((verdict, returned)) = self.compute(&daemon, checker).await else {
@@ -119,6 +123,7 @@ impl CheckTask {
             };
             checker = returned;
             daemon.check.gauge.set(verdict.protected.into());
+            log_unmatched(&mut unmatched, &verdict);
             log_change(was_protected, &verdict);
             was_protected = verdict.protected;
             match &mut self.heartbeat {
@@ -179,4 +184,16 @@ fn log_change(was_protected: bool, verdict: &Verdict) {
     } else if was_protected && !verdict.protected {
         tracing::warn!(component = "check", reason = verdict.summary, "Not protected");
     }
+}
+
+/// Logs an item once each time that it stops matching.
+fn log_unmatched(logged: &mut Vec<String>, verdict: &Verdict) {
+    for item in verdict.unmatched_pagers.iter().filter(|item| !logged.contains(item)) {
+        tracing::warn!(
+            component = "check",
+            item,
+            "An item of --delivery.pagers matches no routed integration; run `tocsin check`"
+        );
+    }
+    logged.clone_from(&verdict.unmatched_pagers);
 }

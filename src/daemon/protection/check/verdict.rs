@@ -99,6 +99,9 @@ pub struct Verdict {
     pub pagers: Vec<Pager>,
     #[serde(default)]
     pub last_page: Option<LastPage>,
+    /// The items of `--delivery.pagers` that match nothing, while others match.
+    #[serde(default)]
+    pub unmatched_pagers: Vec<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -145,6 +148,7 @@ impl Verdict {
             lapse: None,
             pagers: Vec::new(),
             last_page: None,
+            unmatched_pagers: Vec::new(),
         }
     }
 
@@ -177,7 +181,7 @@ pub(super) fn ago(now: Timestamp, at: Timestamp) -> String {
 }
 
 /// Such as `1 rule` or `2 rules`.
-pub(super) fn count(number: usize, noun: &str) -> String {
+pub(crate) fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
@@ -188,8 +192,12 @@ pub(super) fn integration_name(id: &IntegrationId) -> String {
 
 /// Joins the first few items, and counts the rest.
 pub(super) fn list(items: impl IntoIterator<Item = String>) -> String {
+    list_up_to(MAX_NAMED, items)
+}
+
+pub(crate) fn list_up_to(limit: usize, items: impl IntoIterator<Item = String>) -> String {
     let mut items = items.into_iter();
-    let named = items.by_ref().take(MAX_NAMED).collect::<Vec<_>>().join(", ");
+    let named = items.by_ref().take(limit).collect::<Vec<_>>().join(", ");
     match items.count() {
         0 => named,
         more => format!("{named} and {more} more"),

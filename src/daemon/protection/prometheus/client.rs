@@ -1,6 +1,6 @@
 //! Requests to Prometheus and to the Alertmanagers that it lists.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use super::settings::Settings;
 use super::targets::{Identity, Reply, with_api_v2};
 use crate::config::HttpClientConfig;
 use crate::forward::PeerInfo;
-use crate::model::truncate_for_display;
+use crate::model::{LabelSet, printable_line, truncate_for_display};
 use crate::net::{ClientOptions, HttpClient, Request, Response, SendError};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -56,6 +56,31 @@ impl ReadError {
         Self::new(ReadErrorKind::Other, message)
     }
 
+    /// The message with the whole URL. `base` is that of the client.
+    pub(crate) fn at(&self, base: &str) -> String {
+        printable_line(&format!("{base}{}", self.message))
+    }
+
+    /// What to change if this is an error of Prometheus.
+    pub(crate) fn prometheus_fix(&self, has_http_config: bool) -> &'static str {
+        match self.kind {
+            ReadErrorKind::Denied if has_http_config => {
+                "Correct the credentials or the CA in --prometheus.http.config.file."
+            }
+            ReadErrorKind::Denied => {
+                "Pass its credentials or its CA with --prometheus.http.config.file."
+            }
+            ReadErrorKind::WebPage => {
+                "Point --prometheus.url at Prometheus's own port, not at a proxy that asks for a login."
+            }
+            ReadErrorKind::NotFound => {
+                "Check the port and the path in --prometheus.url. Behind a proxy, check that Prometheus runs."
+            }
+            ReadErrorKind::TooLarge => "tocsin cannot read a response of this size.",
+            ReadErrorKind::Other => "Start Prometheus, or correct --prometheus.url.",
+        }
+    }
+
     fn unsent(error: SendError) -> Self {
         match error {
             SendError::Tls(_) | SendError::AuthFile { .. } | SendError::Token(_) => {
@@ -86,31 +111,43 @@ impl ReadError {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Client {
+pub(crate) struct Client {
     /// Without a trailing slash.
-    pub(super) base: String,
-    prometheus: HttpClient,
+    pub(crate) base: String,
+    configured: HttpClient,
     /// Prometheus's credentials must not reach the Alertmanagers.
     plain: HttpClient,
 }
 
 impl Client {
-    pub(super) fn new(url: &Url, http_config: Option<&Path>) -> anyhow::Result<Self> {
+    pub(crate) fn new(url: &Url, http_config: Option<&Path>) -> anyhow::Result<Self> {
         let config = http_config.map(HttpClientConfig::load).transpose()?.unwrap_or_default();
         Ok(Self {
             base: url.as_str().trim_end_matches('/').to_owned(),
-            prometheus: HttpClient::new(&config, ClientOptions::default())?,
+            configured: HttpClient::new(&config, ClientOptions::default())?,
             plain: HttpClient::new(&HttpClientConfig::default(), ClientOptions::default())?,
         })
     }
 
+    /// A client for another server, with the same credentials.
+    pub(crate) fn at(&self, base: &str) -> Self {
+        Self { base: base.to_owned(), ..self.clone() }
+    }
+
+    /// A tocsin reveals that even without credentials.
+    pub(crate) async fn is_tocsin(&self) -> bool {
+        let response =
+            get(&self.plain, &format!("{}/api/v2/status", self.base), STATUS_TIMEOUT).await;
+        response.is_ok_and(|response| PeerInfo::of(&response.headers).is_some())
+    }
+
     pub(super) async fn ready(&self) -> Result<(), ReadError> {
-        let response = get(&self.prometheus, &format!("{}/-/ready", self.base), TIMEOUT).await?;
+        let response = get(&self.configured, &format!("{}/-/ready", self.base), TIMEOUT).await?;
         ReadError::check(&response)
     }
 
     /// The push URLs of Prometheus's Alertmanagers.
-    pub(super) async fn alertmanagers(&self) -> Result<Vec<String>, ReadError> {
+    pub(crate) async fn alertmanagers(&self) -> Result<Vec<String>, ReadError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct List {
@@ -130,7 +167,7 @@ impl Client {
     }
 
     /// This is expensive for Prometheus, which serializes all its scrape jobs for each request.
-    pub(super) async fn settings(&self) -> Result<Settings, ReadError> {
+    pub(crate) async fn settings(&self) -> Result<Settings, ReadError> {
         self.data("status/config", Settings::from_status).await
     }
 
@@ -142,7 +179,7 @@ impl Client {
     }
 
     /// All alerting rules, without their alerts. `previous` are those of the previous read.
-    pub(super) async fn rules(
+    pub(crate) async fn rules(
         &self,
         settings: Arc<Settings>,
         previous: Arc<[Rule]>,
@@ -163,6 +200,30 @@ impl Client {
             .extend_pairs(names.into_iter().map(|name| ("rule_name[]", name)))
             .finish();
         self.query_rules(&query, settings, previous).await
+    }
+
+    /// The labels with which Prometheus sends the alerts that are firing.
+    pub(crate) async fn firing_alerts(
+        &self,
+        settings: Arc<Settings>,
+    ) -> Result<Vec<LabelSet>, ReadError> {
+        #[derive(Deserialize)]
+        struct List {
+            alerts: Option<Vec<Alert>>,
+        }
+        #[derive(Deserialize)]
+        struct Alert {
+            state: String,
+            labels: BTreeMap<String, String>,
+        }
+        let convert = move |list: List| {
+            let rules = settings.intake_rules();
+            let firing = list.alerts.iter().flatten().filter(|alert| alert.state == "firing");
+            let mut all = Vec::from_iter(firing.map(|alert| LabelSet::from_iter(&alert.labels)));
+            all.retain_mut(|labels| rules.relabel(labels).is_none());
+            Ok(all)
+        };
+        self.data("alerts", convert).await
     }
 
     /// Asks a listed target what it is, without credentials. `None` if the response does not say.
@@ -214,13 +275,13 @@ impl Client {
     }
 
     /// Passes the body to `decode`, off the worker. An error names the path.
-    async fn read<T: Send + 'static>(
+    pub(crate) async fn read<T: Send + 'static>(
         &self,
         path: &str,
         decode: impl FnOnce(&[u8]) -> Result<T, String> + Send + 'static,
     ) -> Result<T, ReadError> {
         let read = async {
-            let response = get(&self.prometheus, &format!("{}{path}", self.base), TIMEOUT).await?;
+            let response = get(&self.configured, &format!("{}{path}", self.base), TIMEOUT).await?;
             ReadError::check(&response)?;
             let decoded = spawn_blocking(move || decode(&response.body)).await;
             decoded.map_err(ReadError::other)?.map_err(ReadError::other)

@@ -26,7 +26,7 @@ mod targets;
 mod task;
 mod timeouts;
 
-pub(crate) use self::client::{ReadError, ReadErrorKind};
+pub(crate) use self::client::{Client, ReadError, ReadErrorKind};
 pub(crate) use self::fault::error_of_all;
 pub(crate) use self::implied::{implied_config, is_implied, unproven_entry};
 pub(crate) use self::observation::{List, Observation};
@@ -36,5 +36,6 @@ pub(crate) use self::pushes::Pushes;
 pub(crate) use self::queries::{PolledRules, own_labels};
 pub(crate) use self::rule_labels::RuleLabels;
 pub(crate) use self::rules::{Rule, RuleHealth, RuleState};
-pub(crate) use self::targets::OwnTarget;
+pub(crate) use self::settings::Settings;
+pub(crate) use self::targets::{Identity, OwnTarget};
 pub(crate) use self::task::{PrometheusHandle, PrometheusTask};

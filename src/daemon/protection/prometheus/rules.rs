@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use super::rule_labels::RuleLabels;
 use super::settings::Settings;
+use crate::config::PrometheusConfig;
 use crate::model::{LabelSet, Timestamp, truncate_for_display};
 
 /// An alerting rule.
@@ -53,6 +54,17 @@ impl Rule {
         match &self.health {
             RuleHealth::Failing { error, is_repeated: true } => Some(error),
             _ => None,
+        }
+    }
+
+    /// As tocsin stores them, after its own `relabeling`. `None` if the alerts are dropped.
+    pub(crate) fn stored_labels(
+        &self,
+        relabeling: Option<&PrometheusConfig>,
+    ) -> Option<RuleLabels> {
+        match (self.labels.clone(), relabeling) {
+            (Some(sent), Some(file)) => sent.relabel(file),
+            (sent, _) => sent,
         }
     }
 

@@ -9,6 +9,7 @@ use super::rule_labels::RuleLabels;
 use crate::config::PrometheusConfig;
 use crate::config::yaml::reinterpret;
 use crate::daemon::IntakeRules;
+use crate::engine::EntryDefinition;
 
 /// The keys of an entry that choose its targets and alerts, and not how to connect.
 const NOT_CLIENT_KEYS: [&str; 6] = [
@@ -25,9 +26,11 @@ pub(crate) struct Settings {
     /// The external labels and all alert relabeling, as the text of a `prometheus.yml`.
     pub(super) text: String,
     /// Its `alertmanagers` are only the entries that have `alert_relabel_configs`.
-    pub(super) config: PrometheusConfig,
+    pub(crate) config: PrometheusConfig,
     /// A hash of each entry's HTTP client settings. Empty for settings that were restored.
     pub(super) clients: BTreeSet<String>,
+    /// Whether an entry has no `alert_relabel_configs`. False for settings that were restored.
+    has_plain_entry: bool,
 }
 
 impl Settings {
@@ -48,11 +51,14 @@ impl Settings {
         }
         let alerting = &file["alerting"];
         let mut relabeling_entries = Vec::new();
+        let mut has_plain_entry = false;
         let mut clients = BTreeSet::new();
         for entry in alerting["alertmanagers"].as_array().into_iter().flatten() {
             clients.insert(client_hash(entry));
             let rules = relabel_rules(entry);
-            if !rules.is_empty() {
+            if rules.is_empty() {
+                has_plain_entry = true;
+            } else {
                 relabeling_entries.push(json!({ "alert_relabel_configs": rules }));
             }
         }
@@ -63,17 +69,29 @@ impl Settings {
                 "alertmanagers": relabeling_entries,
             },
         });
-        Ok(Self { clients, ..Self::parse(text.to_string())? })
+        Ok(Self { clients, has_plain_entry, ..Self::parse(text.to_string())? })
     }
 
     pub(super) fn parse(text: String) -> Result<Self, String> {
         let config = PrometheusConfig::parse(Path::new("prometheus.yml"), text.as_str(), &|_| None);
         let config = config.map_err(|error| error.to_string())?;
-        Ok(Self { text, config, clients: BTreeSet::new() })
+        Ok(Self { text, config, ..Self::default() })
     }
 
-    pub(super) fn relabels_per_entry(&self) -> bool {
+    pub(crate) fn relabels_per_entry(&self) -> bool {
         !self.config.alerting.alertmanagers.is_empty()
+    }
+
+    /// One entry for each distinct way in which the entries relabel alerts. Never empty.
+    pub(crate) fn entries(&self) -> Vec<EntryDefinition> {
+        let relabeling = self.config.alerting.alertmanagers.iter();
+        let mut entries = Vec::from_iter(relabeling.map(EntryDefinition::from));
+        if self.has_plain_entry || entries.is_empty() {
+            entries.push(EntryDefinition::new([0; 16], &[], self.config.name_validation));
+        }
+        let mut seen = BTreeSet::new();
+        entries.retain(|entry| seen.insert(entry.key()));
+        entries
     }
 
     /// Returns true if every entry gets all alerts of a rule. `labels` are globally relabeled.

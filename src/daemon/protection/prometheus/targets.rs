@@ -35,7 +35,7 @@ pub(super) fn with_api_v2(push_url: &str) -> String {
 /// What a target has said about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Identity {
+pub(crate) enum Identity {
     Itself,
     /// A tocsin that does not itself notify of all alerts, such as the other one of a pair.
     Sidecar,
@@ -45,7 +45,7 @@ pub(super) enum Identity {
 
 impl Identity {
     /// Reads a response to `/api/v2/status`.
-    pub(super) fn of(status: &Value) -> Self {
+    pub(crate) fn of(status: &Value) -> Self {
         if status["tocsin"]["notifies"].as_str().is_some_and(|notifies| notifies != "always") {
             return Self::Sidecar;
         }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::copies::{ConfigCopy, Copies};
 use super::flags::PagingFlags;
-use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
+use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::rule_engines::RULE_ENGINE_SILENT;
-use crate::model::{IntegrationId, LabelSet, MatchType, Matcher, Matchers};
+use crate::model::{IntegrationId, LabelSet, MatchType, Matcher, Matchers, RelabelError};
 
 /// tocsin's warning about a failing check.
 pub const PROTECTION_LOST: &str = "ProtectionLost";
@@ -108,6 +108,20 @@ impl Paging {
         paging
     }
 
+    /// What pages if each of the `entries` sends to Alertmanagers with all these `plans`.
+    pub(crate) fn with_plans(
+        flags: PagingFlags,
+        entries: &[EntryDefinition],
+        plans: &[Arc<Plan>],
+    ) -> Result<Self, RelabelError> {
+        let entries: Vec<_> =
+            entries.iter().map(EntryDefinition::compile).collect::<Result<_, _>>()?;
+        let copy = ConfigCopy { plans: plans.to_vec(), is_current: !plans.is_empty() };
+        let mut copies = Copies::default();
+        copies.entries.extend(entries.iter().map(|entry| (entry.set, (entry.key, copy.clone()))));
+        Ok(Self::new(flags, &entries, &copies))
+    }
+
     /// What to store, so that [`Self::new`] gives the same answers later.
     pub(in crate::engine) fn copies(&self) -> Copies {
         let mut copies = Copies::default();
@@ -132,6 +146,11 @@ impl Paging {
     #[must_use]
     pub fn entries(&self) -> &[PagingEntry] {
         &self.entries
+    }
+
+    /// Returns true if there are entries, and the configuration of each is known.
+    pub(crate) fn is_understood(&self) -> bool {
+        !self.entries.is_empty() && self.entries.iter().all(PagingEntry::is_understood)
     }
 
     /// The configurations of all entries.

@@ -14,7 +14,9 @@ mod task;
 
 use std::sync::Arc;
 
+pub(crate) use self::counters::parse as parse_counters;
 pub use self::status::DeliveryStatus;
+pub(crate) use self::status::compile as compile_config;
 pub(crate) use self::summary::Summary;
 pub(crate) use self::task::ConfirmTask;
 use crate::config::{Config, Coordinator};

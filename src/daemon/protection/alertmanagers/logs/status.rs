@@ -174,7 +174,7 @@ impl PlanCache {
     }
 }
 
-fn compile(text: &str, tocsin: Option<&DeliveryStatus>) -> Result<Arc<Plan>, String> {
+pub(crate) fn compile(text: &str, tocsin: Option<&DeliveryStatus>) -> Result<Arc<Plan>, String> {
     let mut outline = Outline::parse(text).map_err(|error| error.to_string())?;
     if let Some(tocsin) = tocsin {
         outline.integrations.clone_from(&tocsin.integrations);

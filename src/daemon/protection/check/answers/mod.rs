@@ -1,0 +1,13 @@
+//! Whom each alerting rule would notify. `tocsin audit`, `tocsin check --rules`, `tocsin explain`
+//! and the web UI all show these answers.
+
+mod answer;
+mod routed;
+mod router;
+mod table;
+mod tree;
+mod typos;
+
+pub(crate) use self::answer::{Level, Outcome, Receiver, RuleAnswer};
+pub(crate) use self::router::Router;
+pub(super) use self::table::TableCache;

@@ -1,0 +1,224 @@
+//! Computes the answers. Pure.
+
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
+
+use super::answer::{Level, OtherReceiver, Outcome, Receiver, RoutingProblem, RuleAnswer};
+use super::routed::Routed;
+use super::tree::Tree;
+use crate::config::PrometheusConfig;
+use crate::daemon::protection::check::fate::{RuleJudge, Spread};
+use crate::daemon::protection::check::routes::describe;
+use crate::daemon::protection::check::verdict::list;
+use crate::daemon::protection::prometheus::{Rule, RuleHealth, RuleLabels};
+use crate::engine::{Pages, Paging, Plan};
+use crate::model::LabelSet;
+
+/// By convention, no one expects a notification of these.
+const QUIET_SEVERITIES: [&str; 3] = ["info", "none", "debug"];
+const QUIET_NAME: &str = "InfoInhibitor";
+
+type Judgment = (Outcome, Option<RoutingProblem>);
+/// Thousands of rules may have the same hundreds of other receivers, so they share them.
+type Shared = HashSet<Arc<OtherReceiver>>;
+
+pub(crate) struct Router<'a> {
+    paging: &'a Paging,
+    fallback: Option<&'a Plan>,
+    judge: RuleJudge<'a>,
+    /// By entry of `alertmanagers`.
+    trees: Vec<Vec<Tree<'a>>>,
+}
+
+impl<'a> Router<'a> {
+    /// `file` has the entries of `alertmanagers` that `paging` was made from.
+    pub(crate) fn new(
+        paging: &'a Paging,
+        file: Option<&'a PrometheusConfig>,
+        fallback: Option<&'a Plan>,
+    ) -> Self {
+        let mut trees = Vec::new();
+        for entry in paging.entries() {
+            trees.push(entry.plans().iter().map(|plan| Tree::new(plan)).collect());
+        }
+        Self { paging, fallback, judge: RuleJudge::new(paging, file), trees }
+    }
+
+    /// Problems come first. `relabeling` is what tocsin applies after Prometheus's own.
+    pub(crate) fn answers(
+        &self,
+        rules: &[Rule],
+        relabeling: Option<&PrometheusConfig>,
+    ) -> Vec<RuleAnswer> {
+        let mut shared = Shared::new();
+        let mut answers = Vec::new();
+        for rule in rules {
+            answers.push(self.answer(rule, rule.stored_labels(relabeling), &mut shared));
+        }
+        answers.sort_by_cached_key(|answer| {
+            let is_fine = answer.problem.is_none() && answer.evaluation_error.is_none();
+            (is_fine, answer.outcome, answer.name.clone())
+        });
+        answers
+    }
+
+    /// Judges an alert, all of whose labels are known.
+    pub(crate) fn judge_alert(&self, labels: &LabelSet) -> Judgment {
+        self.judge(labels, &self.route(labels), &Spread::default())
+    }
+
+    /// Each as in `route {team="db"} to dba (pagerduty)`.
+    pub(crate) fn shadowed_routes(&self) -> BTreeSet<String> {
+        let mut routes = BTreeSet::new();
+        for tree in self.trees.iter().flatten() {
+            for route in tree.shadowed_routes() {
+                routes.insert(format!(
+                    "{} to {}",
+                    describe(tree.plan, route),
+                    tree.receivers[route]
+                ));
+            }
+        }
+        routes
+    }
+
+    /// `labels` is `None` if relabeling drops the rule's alerts.
+    fn answer(&self, rule: &Rule, labels: Option<RuleLabels>, shared: &mut Shared) -> RuleAnswer {
+        let known = labels.as_ref().map_or(&rule.written, |labels| &labels.known);
+        let mut routed = Vec::new();
+        let mut spread = Spread::default();
+        if labels.is_some() {
+            routed = self.route(known);
+            spread = self.judge.spread(known);
+        }
+        for one in &mut routed {
+            one.possible = one.tree.possible_routes(&one.labels).collect();
+        }
+        let (outcome, problem) = self.judge(known, &routed, &spread);
+        let receivers = receivers(&routed);
+        RuleAnswer {
+            name: rule.name.clone(),
+            labels: known.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            outcome,
+            other_receivers: other_receivers(&routed, &receivers, shared),
+            receivers,
+            backups: self.fallback.filter(|_| spread.may_page).map(|plan| backups(plan, known)),
+            problem,
+            evaluation_error: match &rule.health {
+                RuleHealth::Failing { error, .. } => Some(error.clone()),
+                RuleHealth::Ok | RuleHealth::Unknown => None,
+            },
+            templated_labels: labels.map(|labels| labels.templated).unwrap_or_default(),
+        }
+    }
+
+    fn route(&self, labels: &LabelSet) -> Vec<Routed<'_>> {
+        let mut routed = Vec::new();
+        for (entry, trees) in self.paging.entries().iter().zip(&self.trees) {
+            let Some(labels) = entry.receives(labels) else { continue };
+            for tree in trees {
+                let taken = tree.plan.routes.matching(&labels);
+                routed.push(Routed { tree, labels: labels.clone(), taken, possible: Vec::new() });
+            }
+        }
+        routed
+    }
+
+    fn judge(&self, known: &LabelSet, routed: &[Routed<'_>], spread: &Spread) -> Judgment {
+        let paging = self.paging;
+        if !paging.is_understood() {
+            return (Outcome::Unknown, None);
+        }
+        let must_page = paging.must_page(known) && !paging.is_exempt(known);
+        if must_page && !spread.may_reach_pager {
+            if routed.is_empty() {
+                return error(
+                    Outcome::NoPager,
+                    "alert_relabel_configs drop the alerts.".to_owned(),
+                );
+            }
+            if paging.of(known) == Pages::Misrouted {
+                let receivers = list(paging.receivers(known));
+                return error(Outcome::NoPager, format!("The routes lead only to {receivers}."));
+            }
+        }
+        let may_page = spread.may_page && paging.flags().pagers.flag().is_some();
+        if routed.iter().any(Routed::notifies) {
+            let outcome = match (may_page, spread.always_pages) {
+                (true, true) => Outcome::Pages,
+                (true, false) => Outcome::MayPage,
+                (false, _) => Outcome::Notifies,
+            };
+            return warning(outcome, routed.iter().find_map(Routed::misspelled_severity));
+        }
+        if paging.is_exempt(known) || (is_quiet(known) && !must_page) {
+            return (Outcome::NotNotified, None);
+        }
+        let uncertain = if may_page { Outcome::MayPage } else { Outcome::MayNotify };
+        if spread.depends_on_relabeling {
+            return (uncertain, None);
+        }
+        let Some(lost) = routed.iter().find(|one| !one.is_discarded()) else {
+            return warning(
+                Outcome::NotNotified,
+                routed.iter().find_map(Routed::discarded_severity),
+            );
+        };
+        match routed.iter().find(|one| one.may_notify()) {
+            Some(open) => warning(uncertain, Some(open.dead_end())),
+            None => error(Outcome::NoOne, lost.dead_end()),
+        }
+    }
+}
+
+fn error(outcome: Outcome, cause: String) -> Judgment {
+    (outcome, Some(RoutingProblem { level: Level::Error, cause }))
+}
+
+fn warning(outcome: Outcome, cause: Option<String>) -> Judgment {
+    (outcome, cause.map(|cause| RoutingProblem { level: Level::Warning, cause }))
+}
+
+fn is_quiet(labels: &LabelSet) -> bool {
+    let severity = labels.get("severity").unwrap_or_default();
+    labels.get("alertname") == Some(QUIET_NAME)
+        || QUIET_SEVERITIES.iter().any(|quiet| quiet.eq_ignore_ascii_case(severity))
+}
+
+fn receivers(routed: &[Routed<'_>]) -> Vec<Arc<Receiver>> {
+    let mut seen = HashSet::new();
+    let all = routed.iter().flat_map(|one| one.taken.iter().map(|it| &one.tree.receivers[*it]));
+    all.filter(|receiver| seen.insert(*receiver)).cloned().collect()
+}
+
+fn other_receivers(
+    routed: &[Routed<'_>],
+    known: &[Arc<Receiver>],
+    shared: &mut Shared,
+) -> Vec<Arc<OtherReceiver>> {
+    let mut others = Vec::new();
+    let mut seen = HashSet::new();
+    for Routed { tree, labels, taken, possible } in routed {
+        for &route in possible.iter().filter(|route| !known.contains(&tree.receivers[**route])) {
+            let mut other = Arc::new(OtherReceiver {
+                receiver: Arc::clone(&tree.receivers[route]),
+                condition: tree.condition(route, taken, labels),
+            });
+            if let Some(same) = shared.get(&other) {
+                other = Arc::clone(same);
+            } else {
+                shared.insert(Arc::clone(&other));
+            }
+            if seen.insert(Arc::as_ptr(&other)) {
+                others.push(other);
+            }
+        }
+    }
+    others
+}
+
+fn backups(fallback: &Plan, labels: &LabelSet) -> Vec<Arc<str>> {
+    let routes = fallback.routes.matching(labels).into_iter();
+    let integrations = routes.flat_map(|route| fallback.integrations_of(route));
+    Vec::from_iter(BTreeSet::from_iter(integrations.map(|id| Arc::clone(&id.receiver))))
+}

@@ -1,0 +1,115 @@
+//! The Pagers link: which of the Alertmanagers' integrations tocsin watches, and whether the flag
+//! that names them has gone stale.
+
+use std::collections::BTreeSet;
+
+use super::verdict::{Finding, list};
+use crate::config::PagerList;
+use crate::engine::{Pagers, Paging};
+
+/// The types of integration that exist to wake a person.
+pub(crate) const ON_CALL_SERVICES: [&str; 4] = ["pagerduty", "opsgenie", "victorops", "incidentio"];
+
+/// A receiver's name and a type of integration.
+type Pair<'a> = (&'a str, &'a str);
+
+/// The integrations that the Alertmanagers' routes name.
+pub(crate) struct Watched<'a> {
+    paging: &'a Paging,
+    watched: Vec<Pair<'a>>,
+    unwatched: Vec<Pair<'a>>,
+    /// The items of `--delivery.pagers` that match none of them, unless the whole flag fails.
+    pub(super) unmatched_items: Vec<String>,
+}
+
+impl<'a> Watched<'a> {
+    pub(crate) fn new(paging: &'a Paging, flag: Option<&PagerList>) -> Self {
+        let mut routed = BTreeSet::new();
+        for plan in paging.plans() {
+            let ids = (0..plan.routes.iter().len()).flat_map(|route| plan.integrations_of(route));
+            routed.extend(ids.map(|id| (&*id.receiver, &*id.kind)));
+        }
+        let is_watched =
+            |(receiver, kind): &Pair<'_>| paging.flags().pagers.contains(receiver, kind);
+        let (watched, unwatched): (Vec<_>, Vec<_>) = routed.into_iter().partition(is_watched);
+        let unmatched_items = match flag {
+            Some(flag) if paging.is_understood() && !paging.matches_nothing() => {
+                flag.unmatched(&watched)
+            }
+            _ => Vec::new(),
+        };
+        Self { paging, watched, unwatched, unmatched_items }
+    }
+
+    /// Returns true if no route has an integration.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.watched.is_empty() && self.unwatched.is_empty()
+    }
+
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if let Some(flag) = self.paging.flags().pagers.flag() {
+            if self.paging.matches_nothing() {
+                let message = format!("{flag} matches no integration of the Alertmanagers");
+                return vec![Finding::failed(message, &self.choices())];
+            }
+            findings.extend(self.stale().map(|message| Finding::warning(message, &self.choices())));
+            findings.extend(self.unmentioned_services(flag));
+        }
+        let mut parts = Vec::new();
+        for (verb, pairs) in [("watching", &self.watched), ("not watching", &self.unwatched)] {
+            if !pairs.is_empty() {
+                parts.push(format!("{verb} {}", names(pairs)));
+            }
+        }
+        if !parts.is_empty() {
+            findings.push(Finding::ok(parts.join("; ")));
+        }
+        findings
+    }
+
+    /// Names the items that match nothing.
+    pub(super) fn stale(&self) -> Option<String> {
+        let verb = match self.unmatched_items.len() {
+            0 => return None,
+            1 => "matches",
+            _ => "match",
+        };
+        let items = list(self.unmatched_items.clone());
+        Some(format!("{items} in --delivery.pagers {verb} no routed integration"))
+    }
+
+    /// What the flag could name.
+    fn choices(&self) -> String {
+        let pairs = self.unwatched.iter().chain(&self.watched);
+        if self.is_empty() {
+            "No route has an integration. Give a receiver a pager.".to_owned()
+        } else if let Pagers::Followed(_) = self.paging.flags().pagers {
+            let items = pairs.map(|(receiver, kind)| PagerList::item_for(receiver, kind));
+            format!("Name a type or a pair among these: {}.", list(items))
+        } else {
+            let pairs = pairs.map(|(receiver, kind)| format!("{receiver}/{kind}"));
+            format!("It must match the whole of one of these: {}.", list(pairs))
+        }
+    }
+
+    /// A flag that names only some receivers of a type leaves the others out on purpose.
+    fn unmentioned_services(&self, flag: &str) -> Option<Finding> {
+        let mut services = self.unwatched.clone();
+        services.retain(|(_, kind)| {
+            ON_CALL_SERVICES.contains(kind) && self.watched.iter().all(|(_, other)| other != kind)
+        });
+        if services.is_empty() {
+            return None;
+        }
+        let kinds = BTreeSet::from_iter(services.iter().map(|(_, kind)| (*kind).to_owned()));
+        Some(Finding::warning(
+            format!("a missed page to {} would go unnoticed", names(&services)),
+            &format!("Add {} to {flag}.", list(kinds)),
+        ))
+    }
+}
+
+fn names(pairs: &[Pair<'_>]) -> String {
+    list(pairs.iter().map(|(receiver, kind)| format!("{receiver} ({kind})")))
+}
