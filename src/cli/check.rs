@@ -1,5 +1,6 @@
 //! `tocsin check`: asks the running server whether a page would arrive.
 
+use std::collections::HashSet;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::connection::Connection;
-use crate::daemon::{DrillResult, LinkStatus, Verdict};
+use super::rule_table;
+use crate::daemon::{DrillResult, LinkStatus, RuleAnswer, Verdict};
 use crate::model::{parse_flag_duration, printable, printable_line};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -33,6 +35,9 @@ pub(super) struct Check {
     /// Repeat the check for this long, until it passes.
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_flag_duration)]
     wait: Duration,
+    /// Also list each rule with its receivers and its backup.
+    #[arg(long)]
+    rules: bool,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -43,10 +48,16 @@ pub(super) struct Check {
 impl Check {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let began = Instant::now();
+        let mut progress = Progress::default();
         let mut results = Vec::new();
         if self.drill {
             // The server may still be starting.
-            self.repeat(began, |_| true)?;
+            let mut verdict = self.repeat(began, &mut progress, |_| true)?;
+            if !self.wait.is_zero() {
+                // The drill is about to prove this link.
+                verdict.links.retain(|link| link.id != "receivers");
+                progress.report(&verdict);
+            }
             eprintln!("Sending a test page. This opens a real incident, and then resolves it.");
             results = self.run_drill()?;
         }
@@ -54,15 +65,22 @@ impl Check {
         if self.drill && !self.json {
             println!("{}", results.iter().map(render_result).collect::<String>());
         }
-        let verdict = self.repeat(began, |verdict| verdict.protected || !is_delivered)?;
+        let verdict =
+            self.repeat(began, &mut progress, |verdict| verdict.protected || !is_delivered)?;
         if self.json {
             let mut output = json!(verdict);
             if self.drill {
                 output["drill"] = json!(results);
             }
+            if self.rules {
+                output["rules"] = json!(self.read_rules()?);
+            }
             println!("{}", printable(&output.to_string()));
         } else {
             print!("{}", printable(&render(&verdict)));
+            if self.rules {
+                rule_table::print(&self.read_rules()?);
+            }
         }
         Ok(if verdict.protected && is_delivered { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
@@ -71,9 +89,9 @@ impl Check {
     fn repeat(
         &self,
         began: Instant,
+        progress: &mut Progress,
         is_final: impl Fn(&Verdict) -> bool,
     ) -> anyhow::Result<Verdict> {
-        let mut reported = String::new();
         loop {
             let response = self.connection.get("/api/v1/check", &[("refresh", "true".to_owned())]);
             let verdict = response.and_then(|response| self.decode(response, ""));
@@ -81,12 +99,29 @@ impl Check {
             if left.is_zero() || verdict.as_ref().is_ok_and(&is_final) {
                 return verdict;
             }
-            let reason = verdict.map_or_else(|error| error.to_string(), |it| it.summary);
-            if reason != reported {
-                eprintln!("Waiting. {}", printable_line(&reason));
-                reported = reason;
+            match verdict {
+                Ok(verdict) => progress.report(&verdict),
+                Err(error) => progress.print_once(format!("Waiting. {error}")),
             }
             std::thread::sleep(RETRY_INTERVAL.min(left));
+        }
+    }
+
+    fn read_rules(&self) -> anyhow::Result<Vec<RuleAnswer>> {
+        let mut rules = Vec::new();
+        loop {
+            let query = [("offset", rules.len().to_string())];
+            let (status, body) = self.connection.get("/api/v1/check/rules", &query)?;
+            if let Some(reason) = body["unknown"].as_str() {
+                bail!("the rules are unknown: {reason}");
+            }
+            let total = body["total"].as_u64().unwrap_or_default();
+            let page: Vec<RuleAnswer> = self.decode((status, body), "/rules")?;
+            let is_last = page.is_empty() || (rules.len() + page.len()) as u64 >= total;
+            rules.extend(page);
+            if is_last {
+                return Ok(rules);
+            }
         }
     }
 
@@ -109,6 +144,29 @@ impl Check {
         }
         let part = body.pointer(pointer).unwrap_or(&Value::Null);
         T::deserialize(part).with_context(|| format!("{url} is not a tocsin of this version"))
+    }
+}
+
+/// What `--wait` has said that it is waiting for.
+#[derive(Default)]
+struct Progress(HashSet<String>);
+
+impl Progress {
+    fn report(&mut self, verdict: &Verdict) {
+        for link in verdict.links.iter().filter(|link| link.status > LinkStatus::Warning) {
+            let Some(worst) = link.findings.first() else { continue };
+            self.print_once(format!("Waiting. {}: {}", link.name, worst.message));
+            if !worst.fix.is_empty() {
+                self.print_once(format!("         {}", worst.fix));
+            }
+        }
+    }
+
+    fn print_once(&mut self, line: String) {
+        if !self.0.contains(&line) {
+            eprintln!("{}", printable_line(&line));
+            self.0.insert(line);
+        }
     }
 }
 

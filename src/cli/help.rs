@@ -1,6 +1,9 @@
 //! `tocsin -h` and `tocsin help`: one screen. clap's own help, `--help`, has every flag and command.
 
 use std::ffi::OsString;
+use std::path::Path;
+
+use crate::daemon::Options;
 
 pub(super) const SHORT: &str = "\
 tocsin runs next to Prometheus, and pages you when Alertmanager does not.
@@ -8,10 +11,12 @@ tocsin runs next to Prometheus, and pages you when Alertmanager does not.
 Protect a Prometheus. fallback.yml names a backup, in Alertmanager's format:
   tocsin --prometheus.url=http://localhost:9090 --config.file=fallback.yml \\
     --delivery.pagers=pagerduty
-  tocsin check --drill
+Add 127.0.0.1:9095 to Prometheus's alerting.alertmanagers, reload it, and run:
+  tocsin check --drill --wait=2m
 
 Commands:
   demo          Watch a pager break and tocsin page instead
+  audit         Show whom each rule would notify; only reads, and needs no setup
   check         Check that a page would arrive, and show what to change
   explain       Find out why an alert did or did not page
   ack           Stop the repeat notifications of firing alerts
@@ -23,6 +28,15 @@ Commands:
 The web UI is at http://localhost:9095/.
 `tocsin help COMMAND` describes a command. `tocsin --help` lists everything.
 ";
+
+pub(super) const NO_CONFIGURATION: &str =
+    "prometheus.yml: No such file or directory. Pass --config.file, or try `tocsin audit`.";
+
+/// Returns true if the server would fail for lack of the file that it reads by default.
+pub(super) fn lacks_default_file(options: &Options) -> bool {
+    let default = Path::new("prometheus.yml");
+    options.config_files == [default] && matches!(default.try_exists(), Ok(false))
+}
 
 /// Returns true if the arguments, which start with the program's name, ask for [`SHORT`].
 pub(super) fn is_short(arguments: &[OsString]) -> bool {

@@ -24,7 +24,14 @@ pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     };
     let mut listeners = Vec::with_capacity(addresses.len());
     for address in &addresses {
-        listeners.push(Listener::bind(address, &socket, &limit).await?);
+        match Listener::bind(address, &socket, &limit).await {
+            Ok(listener) => listeners.push(listener),
+            // Loki and Mimir use the default port too.
+            Err(error) if options.listen_addresses.is_empty() => {
+                anyhow::bail!("{error}; choose another address with --web.listen-address")
+            }
+            Err(error) => return Err(error.into()),
+        }
     }
     Ok(listeners)
 }

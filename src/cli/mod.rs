@@ -13,6 +13,7 @@ macro_rules! println {
 mod ack;
 mod alert;
 mod amtool;
+mod audit;
 mod check;
 mod check_config;
 mod cluster;
@@ -31,6 +32,7 @@ mod queues;
 mod rejected;
 mod replay;
 mod report;
+mod rule_table;
 mod selector;
 mod serve;
 mod silence;
@@ -45,7 +47,7 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
@@ -58,14 +60,15 @@ use crate::model::printable;
 const EXAMPLES: &str = "\
 Examples:
   tocsin demo                                    Try tocsin with simulated alerts
+  tocsin audit                                   Show whom each of Prometheus's rules would notify
   tocsin --prometheus.url=URL --config.file=FILE Page this file's receivers if Alertmanager does not
-  tocsin check --drill                           Prove that a page would arrive
+  tocsin check --drill --wait=2m                 Prove that a page would arrive
   tocsin --config.file=prometheus.yml            Forward alerts to this file's Alertmanagers
   tocsin --config.file=alertmanager.yml          Notify receivers, in place of Alertmanager
   tocsin explain alertname=DiskFull --at 03:12   Find out why an alert did or did not page";
 
-/// A Prometheus-side notifier sidecar: accepts alerts from rule engines, stores them on disk, and
-/// forwards them to every Alertmanager. It can also notify receivers itself.
+/// A Prometheus-side notifier sidecar that pages a backup when Alertmanager does not. It can also
+/// forward alerts durably to every Alertmanager, or notify receivers in Alertmanager's place.
 #[derive(Debug, Parser)]
 #[command(
     name = "tocsin",
@@ -90,6 +93,7 @@ enum Command {
     /// until Ctrl-C, and the demo deletes its files afterwards. If standard input is not a
     /// terminal, it exits 0 once the fallback has paged, or 1 after two minutes.
     Demo(demo::Demo),
+    Audit(audit::Audit),
     Check(check::Check),
     /// Validate configuration files exactly as startup and reload do.
     CheckConfig(check_config::CheckConfig),
@@ -134,7 +138,7 @@ pub fn command() -> clap::Command {
 /// Runs the program and returns its exit code. The first of `arguments` is the program name.
 ///
 /// As in Prometheus, a usage error exits with 2 and any other failure with 1. The amtool-compatible
-/// commands use 1 for both, and `explain` and `compare` use 2 for both.
+/// commands use 1 for both, and `explain` and `compare` use 2 for both. `audit` fails with 3.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments: Vec<OsString> = expand_negations(arguments).collect();
     if help::is_short(&arguments) {
@@ -148,6 +152,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    let is_bare = arguments.len() == 1;
     let usage_exit_code = if amtool::is_command(&arguments) { 1 } else { 2 };
     let command_line = match parse(arguments) {
         Ok(command_line) => command_line,
@@ -158,12 +163,30 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
     };
     // These reserve 1 for a verdict.
-    let has_verdict =
-        matches!(command_line.command, Some(Command::Explain(_) | Command::Compare(_)));
-    let failure = if has_verdict { 2 } else { 1 };
-    let result = match command_line.command {
+    let failure = match command_line.command {
+        Some(Command::Explain(_) | Command::Compare(_)) => 2,
+        Some(Command::Audit(_)) => 3,
+        _ => 1,
+    };
+    match dispatch(command_line, is_bare) {
+        Ok(code) => code,
+        Err(error) => {
+            eprintln!("tocsin: {}", printable(&with_causes(&error)));
+            ExitCode::from(failure)
+        }
+    }
+}
+
+/// `is_bare` means that there were no arguments.
+fn dispatch(command_line: CommandLine, is_bare: bool) -> anyhow::Result<ExitCode> {
+    match command_line.command {
+        None if is_bare && help::lacks_default_file(&command_line.options) => {
+            eprintln!("{}", help::SHORT);
+            Err(anyhow::anyhow!(help::NO_CONFIGURATION))
+        }
         None => serve::run(command_line.options),
         Some(Command::Demo(command)) => command.run(),
+        Some(Command::Audit(command)) => command.run(),
         Some(Command::Check(command)) => command.run(),
         Some(Command::CheckConfig(command)) => command.run(),
         Some(Command::Alert(command)) => command.run(),
@@ -183,13 +206,6 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Replay(command)) => command.run(),
         Some(Command::Template(command)) => command.run(),
         Some(Command::Completion(command)) => command.run(CommandLine::command()),
-    };
-    match result {
-        Ok(code) => code,
-        Err(error) => {
-            eprintln!("tocsin: {}", printable(&with_causes(&error)));
-            ExitCode::from(failure)
-        }
     }
 }
 
@@ -197,9 +213,13 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 const SIGPIPE_EXIT_CODE: i32 = 141;
 
 /// Writes to standard output.
-#[expect(clippy::exit, reason = "a command cannot continue without its output")]
 fn print(text: fmt::Arguments<'_>) {
-    match std::io::stdout().write_fmt(text) {
+    exit_unless_written(std::io::stdout().write_fmt(text));
+}
+
+#[expect(clippy::exit, reason = "a command cannot continue without its output")]
+fn exit_unless_written(result: std::io::Result<()>) {
+    match result {
         Ok(()) => {}
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => {
             std::process::exit(SIGPIPE_EXIT_CODE)
@@ -214,9 +234,23 @@ fn print(text: fmt::Arguments<'_>) {
 fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
     let program = arguments.first().and_then(|path| Path::new(path).file_name()?.to_str());
     let mut command = command_named(program.unwrap_or_default());
-    let mut matches = command.try_get_matches_from_mut(arguments)?;
+    let parsed = command.try_get_matches_from_mut(arguments);
+    let mut matches = parsed.map_err(|error| name_stray_word(&mut command, error))?;
     reject_ignored_flags(&mut command, &matches)?;
     CommandLine::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+}
+
+/// After a flag, clap calls any word a subcommand, such as the `#` of a comment inside `ARGS`.
+fn name_stray_word(command: &mut clap::Command, error: clap::Error) -> clap::Error {
+    match error.get(ContextKind::InvalidSubcommand).map(ToString::to_string) {
+        Some(word)
+            if error.kind() == ErrorKind::ArgumentConflict
+                && command.find_subcommand(&word).is_none() =>
+        {
+            command.error(ErrorKind::UnknownArgument, format!("unexpected argument '{word}' found"))
+        }
+        _ => error,
+    }
 }
 
 /// The command definition for a program name. Under Alertmanager's names, tocsin has their

@@ -13,6 +13,7 @@ mod alertmanager_metrics;
 mod amtool;
 mod api_v2;
 mod attacks;
+mod audit;
 mod cluster_flags;
 mod cluster_tls;
 mod command_line;

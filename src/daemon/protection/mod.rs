@@ -1,9 +1,10 @@
 //! The main mode's I/O. `src/engine/protection` makes its decisions.
 //!
 //! `prometheus` and `alertmanagers` read those servers. `check` reports whether a page would
-//! arrive, and sends the heartbeat.
+//! arrive, and sends the heartbeat. `audit` reads the same servers once, for `tocsin audit`.
 
 pub(super) mod alertmanagers;
+pub(super) mod audit;
 pub(super) mod check;
 pub(super) mod prometheus;
 mod timers;

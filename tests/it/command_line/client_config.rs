@@ -6,6 +6,7 @@ use std::process::Output;
 use tokio::process::Command;
 
 use crate::harness::{Authority, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually};
+use crate::protection::mock_prometheus;
 
 /// A server, with `client.yml` in its directory, which is also the commands' home.
 struct Server {
@@ -92,6 +93,12 @@ impl Server {
         ] {
             check(command, arguments, code).await;
         }
+        // The audit reads this server as an Alertmanager, and takes its settings only from flags.
+        let rules = r#"{"data": {"groups": []}}"#.to_owned();
+        let prometheus = mock_prometheus(self.tocsin.address(), rules).await;
+        let (from, to) = (prometheus.address(), &self.url);
+        let urls = format!("--prometheus.url=http://{from} --alertmanager.url={to}");
+        check("audit", &format!("{urls} --http.config.file=client.yml"), 0).await;
         // No rule engine has pushed.
         assert!(check("check", "", 1).await.starts_with("NOT PROTECTED"));
         let id = check("silence update", &format!("-q -d 2h {}", id.trim()), 0).await;

@@ -100,12 +100,15 @@ async fn a_drill_is_no_evidence_for_another_key() {
 }
 
 #[tokio::test]
-async fn waiting_says_what_for() {
+async fn waiting_says_what_for_and_what_to_do_before_the_drill() {
     let sink = Sink::start().await;
-    let tocsin = TocsinBuilder::new(&paging(&sink, "/pager")).start().await;
-    eventually("the reason", || async {
-        let stderr = tocsin.command(&["check", "--wait=1s"]).await.stderr;
-        (stderr == b"Waiting. Rule engine: no rule engine has ever pushed\n").then_some(())
-    })
-    .await;
+    let config = paging(&sink, "/pager").replace("{url:", "{send_resolved: false, url:");
+    let tocsin = TocsinBuilder::new(&config).flag("--prometheus.poll-interval=200ms").start().await;
+    let reason = "Waiting. Rule engine: no rule engine has ever pushed\n         Add tocsin to";
+    for arguments in [&["check", "--wait=1s"][..], &["check", "--drill", "--wait=1s"]] {
+        eventually("the reason", || async {
+            tocsin.command(arguments).await.stderr.starts_with(reason.as_bytes()).then_some(())
+        })
+        .await;
+    }
 }

@@ -1,0 +1,57 @@
+//! The table of `tocsin audit --rules` and `tocsin check --rules`.
+
+use crate::daemon::{Level, RuleAnswer};
+use crate::model::printable_line;
+
+/// A longer cell shifts only its own row.
+const MAX_COLUMN_WIDTH: usize = 56;
+
+pub(super) fn print(rules: &[RuleAnswer]) {
+    let title = |rule: &RuleAnswer| printable_line(&rule.title());
+    let titles = width("Rule", rules.iter().map(title));
+    let results = width("Result", rules.iter().map(|rule| rule.outcome.as_str().to_owned()));
+    let backups = width("Backup", rules.iter().map(backup));
+    let has_backups = rules.iter().any(|rule| rule.backups.is_some());
+    let columns = |title: &str, result: &str, backup: &str| {
+        if has_backups {
+            format!("{title:titles$}  {result:results$}  {backup:backups$}  ")
+        } else {
+            format!("{title:titles$}  {result:results$}  ")
+        }
+    };
+    println!("\n{}Receivers", columns("Rule", "Result", "Backup"));
+    let next_line = format!("\n{}", columns("", "", ""));
+    for rule in rules {
+        let first = columns(&title(rule), rule.outcome.as_str(), &backup(rule));
+        println!("{first}{}", details(rule).join(&next_line));
+    }
+}
+
+pub(super) fn width(heading: &str, cells: impl Iterator<Item = String>) -> usize {
+    cells.map(|cell| cell.chars().count()).fold(heading.len(), usize::max).min(MAX_COLUMN_WIDTH)
+}
+
+pub(super) const fn mark(level: Level) -> char {
+    match level {
+        Level::Error => '✗',
+        Level::Warning => '!',
+    }
+}
+
+fn backup(rule: &RuleAnswer) -> String {
+    match rule.backups.as_deref() {
+        None => "-".to_owned(),
+        Some([]) => "none".to_owned(),
+        Some(names) => printable_line(&names.join(", ")),
+    }
+}
+
+/// The lines of the last column.
+fn details(rule: &RuleAnswer) -> Vec<String> {
+    let known = Vec::from_iter(rule.receivers.iter().map(ToString::to_string));
+    let mut lines = vec![if known.is_empty() { "-".to_owned() } else { known.join(", ") }];
+    lines.extend(rule.other_receivers.iter().map(ToString::to_string));
+    lines.extend(rule.problem.iter().map(|it| format!("{} {}", mark(it.level), it.cause)));
+    lines.extend(rule.evaluation_error.iter().map(|it| format!("Its evaluation fails: {it}")));
+    lines.iter().map(|line| printable_line(line)).collect()
+}

@@ -1,0 +1,93 @@
+//! Which servers the audit reads, and what it says when it cannot.
+
+use serde_json::json;
+
+use super::{Setup, audit, rule};
+use crate::harness::{MockServer, TocsinBuilder, free_addr, ok};
+
+fn setup() -> Setup {
+    Setup::new("oncall", &[], &["DiskFull"])
+}
+
+#[tokio::test]
+async fn a_prometheus_that_cannot_be_read_exits_with_3_and_the_cause() {
+    audit(&free_addr().to_string(), &[]).await.assert(3, &["refused", "--prometheus.url"]);
+    let html = vec![("content-type", "text/html".to_owned())];
+    for (response, parts) in [
+        ((401, Vec::new(), String::new()), ["401", "--prometheus.http.config.file"]),
+        ((404, Vec::new(), String::new()), ["404", "Check the port and the path"]),
+        ((200, html, "<html>Sign in</html>".to_owned()), ["login page", "own port"]),
+        (ok("{}"), ["not from Prometheus's API", "--prometheus.url"]),
+        (ok(" ".repeat(33 << 20)), ["/api/v1/status/config", "larger than 32 MiB"]),
+    ] {
+        let server = MockServer::start(move |_request| response.clone()).await;
+        audit(&server.address(), &[]).await.assert(3, &parts);
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_never_responds_times_out() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = listener.local_addr().expect("an address").to_string();
+    audit(&address, &[]).await.assert(3, &["no response within 10s"]);
+}
+
+#[tokio::test]
+async fn the_list_of_alertmanagers_skips_sidecars_and_can_be_replaced() {
+    let alertmanager = setup().alertmanager().await;
+    let sidecar = TocsinBuilder::forwarding_to(&[]).start().await;
+    let (up, down) = (alertmanager.address(), free_addr().to_string());
+    for (targets, code, part) in [
+        (vec![], 1, "✗ Prometheus has no Alertmanagers"),
+        (vec![down.clone()], 3, "--alertmanager.url="),
+        (vec![sidecar.address()], 3, "only tocsin sidecars"),
+        (vec![sidecar.address(), up.clone()], 0, "sends to 1 Alertmanager. ✓"),
+        (vec![down, up.clone()], 0, "! Cannot read an Alertmanager"),
+    ] {
+        let prometheus = setup().prometheus(&targets).await;
+        audit(&prometheus.address(), &[]).await.assert(code, &[part]);
+        let flag = format!("--alertmanager.url=http://{up}/");
+        audit(&prometheus.address(), &[&flag]).await.assert(0, &["✓ No problems"]);
+    }
+}
+
+#[tokio::test]
+async fn a_rule_engine_without_a_list_needs_the_flag() {
+    let data = json!({ "data": { "groups": [{ "rules": [rule("A")] }], "alerts": [] } });
+    let vmalert = MockServer::start(move |request| match request.uri.path() {
+        "/api/v1/rules" | "/api/v1/alerts" => ok(data.to_string()),
+        _ => (400, Vec::new(), "unsupported path requested".to_owned()),
+    })
+    .await;
+    audit(&vmalert.address(), &[]).await.assert(3, &["does not list", "--alertmanager.url="]);
+    let alertmanager = setup().alertmanager().await;
+    let flag = format!("--alertmanager.url=http://{}", alertmanager.address());
+    audit(&vmalert.address(), &[&flag])
+        .await
+        .assert(0, &["oncall (pagerduty) 1 A", "alerting.yml"]);
+}
+
+#[tokio::test]
+async fn each_server_gets_only_get_requests_with_its_own_credentials() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let flags = ["prometheus.http", "http"].map(|name| {
+        let path = directory.path().join(name);
+        std::fs::write(&path, format!("authorization: {{credentials: hunter2-{name}}}"))
+            .expect("a file");
+        format!("--{name}.config.file={}", path.display())
+    });
+    let alertmanager = setup().alertmanager().await;
+    let prometheus = setup().prometheus(&[alertmanager.address()]).await;
+    let printed = audit(&prometheus.address(), &[&flags[0], &flags[1]]).await;
+    printed.assert(0, &[&flags[0]]);
+    for (server, name) in [(&prometheus, "prometheus.http"), (&alertmanager, "http")] {
+        for request in server.requests() {
+            assert_eq!(request.method, "GET");
+            assert_eq!(request.header("authorization"), format!("Bearer hunter2-{name}"));
+        }
+    }
+    let in_url =
+        audit(&prometheus.address(), &["--alertmanager.url=http://a:hunter2@127.0.0.1:1"]).await;
+    in_url.assert(2, &["Credentials go in --http.config.file"]);
+    assert!(!printed.text.contains("hunter2") && !in_url.text.contains("hunter2"));
+}

@@ -1,0 +1,131 @@
+//! The running sidecar beside a real Alertmanager: its table of rules, and a stale
+//! `--delivery.pagers`.
+
+use serde_json::json;
+
+use super::{CRITICAL, Printed, Setup, audit, config, run};
+use crate::harness::{
+    Alertmanager, Api, MockServer, Release, Sink, Tocsin, TocsinBuilder, free_addr,
+};
+use crate::protection::{prove, wait_for_check};
+
+const RULES: [&str; 2] = ["DiskFull severity=critical team=web", "ReplicaLag team=db"];
+
+struct Site {
+    tocsin: Tocsin,
+    alertmanager: Alertmanager,
+    prometheus: MockServer,
+    _backup: Sink,
+}
+
+impl Site {
+    async fn start(routes: &[&str], rules: &[&str], flags: &[&str]) -> Self {
+        let setup = Setup::new("nobody", routes, rules);
+        let cluster = format!("--cluster.listen-address={}", free_addr());
+        let cluster = [cluster, "--cluster.settle-timeout=0s".to_owned()];
+        let alertmanager = Alertmanager::start_with(Release::Newest, &setup.config, &cluster).await;
+        let address = free_addr().to_string();
+        let prometheus = setup.prometheus(&[alertmanager.address(), address.clone()]).await;
+        let backup = Sink::start().await;
+        let webhook =
+            json!({ "url": format!("http://{}/", backup.address()), "send_resolved": false });
+        let fallback = format!(
+            "route: {{receiver: backup}}\nreceivers: [{{name: backup, webhook_configs: [{webhook}]}}]"
+        );
+        let builder = TocsinBuilder::new(&fallback)
+            .flag(format!("--prometheus.url=http://{}", prometheus.address()))
+            .flag(format!("--web.listen-address={address}"))
+            .flag("--prometheus.poll-interval=1s")
+            .flag("--delivery.confirm-interval=500ms");
+        let tocsin = flags.iter().copied().fold(builder, TocsinBuilder::flag).start().await;
+        Self { tocsin, alertmanager, prometheus, _backup: backup }
+    }
+
+    async fn run(&self, arguments: &[&str]) -> Printed {
+        let url = format!("--tocsin.url={}", self.tocsin.url(""));
+        run(&[arguments, &[url.as_str()]].concat()).await
+    }
+
+    async fn reload_routes(&self, routes: &[&str]) {
+        self.alertmanager.set_config(&config("nobody", routes));
+        let api = Api::new(self.alertmanager.port());
+        assert_eq!(api.reload().await.0, 200);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_sidecar_gives_the_audits_answers_and_names_the_backup() {
+    let many = Vec::from_iter((0..600).map(|n| format!("Note{n} severity=info team=web")));
+    let mut rules = vec!["DiskFull severity=critical", "Typo severity=Critical team=web"];
+    rules.extend(many.iter().map(String::as_str));
+    let flag = "--delivery.pagers=pagerduty";
+    let site =
+        Site::start(&["{matchers: [team=db], receiver: chat}", CRITICAL], &rules, &[flag]).await;
+    prove(&site.tocsin).await;
+    let lines = [
+        "✓ Pagers watching oncall (pagerduty); not watching chat (slack)",
+        "0 of 602 rules page, 1 may page",
+        "DiskFull (critical) may page backup oncall (pagerduty) chat (slack) if team=\"db\"",
+    ];
+    site.run(&["check", "--rules"]).await.assert(0, &lines);
+    let explained = "Alertmanager would route DiskFull (critical) to oncall (pagerduty). Other labels \
+                     lead to chat (slack) if team=\"db\". If a page is missed, tocsin pages backup.";
+    site.run(&["explain", "DiskFull"]).await.assert(3, &[explained]);
+
+    let mut checked = site.run(&["check", "--rules", "--json"]).await.json();
+    assert_eq!(checked["rules"][1]["backups"].take(), json!(["backup"]));
+    let audited = audit(&site.prometheus.address(), &[flag, "--json"]).await.json();
+    assert_eq!(checked["rules"], audited["rules"]);
+
+    site.reload_routes(&[CRITICAL]).await;
+    wait_for_check(&site.tocsin, 0, &["1 of 602 rules page\n"]).await;
+    let found = site.tocsin.json("/api/v1/check/rules?text=ONCALL+disk").await;
+    assert_eq!((&found["matching"], &found["rules"][0]["outcome"]), (&json!(1), &json!("pages")));
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn an_item_that_matches_nothing_is_in_the_first_line_and_the_log() {
+    for (receiver, item, choice) in
+        [("db-sms", "db_sms/webhook", "db-sms/webhook"), ("teams", "msteams", "teams/msteamsv2")]
+    {
+        let route = format!("{{matchers: [team=db], receiver: {receiver}}}");
+        let flag = format!("--delivery.pagers=pagerduty,{item}");
+        let site = Site::start(&[&route, CRITICAL], &RULES, &[&flag]).await;
+        prove(&site.tocsin).await;
+        let first = format!("tocsin does. Warning: {item} in --delivery.pagers matches no routed");
+        let choices = format!("among these: {choice}, oncall/pagerduty.");
+        wait_for_check(&site.tocsin, 0, &[&first, "! Pagers", &choices]).await;
+        site.tocsin.wait_for_log(&["level=WARN", "matches no routed integration", item]).await;
+        assert_eq!(site.tocsin.log().matches("An item of --delivery.pagers").count(), 1);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_suggested_pair_works_and_a_new_on_call_service_is_noticed() {
+    let phones = "{matchers: [severity=critical], receiver: Phones (EU)}";
+    let wrong = Site::start(&[phones], &RULES, &["--delivery.pagers=victorops"]).await;
+    wait_for_check(&wrong.tocsin, 1, &["✗ Pagers", "among these: Phones (EU)/webhook."]).await;
+
+    let site = Site::start(&[phones], &RULES, &["--delivery.pagers=Phones (EU)/webhook"]).await;
+    prove(&site.tocsin).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Pagers         watching Phones (EU) (webhook)\n"]).await;
+    site.reload_routes(&["{matchers: [team=db], receiver: dba}", phones]).await;
+    wait_for_check(&site.tocsin, 0, &["! Pagers", "Add opsgenie to --delivery.pagers."]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn coverage_warns_of_needless_pages_and_of_case_but_not_of_an_excluded_name() {
+    let rules = [RULES[0], "PipelineAlive severity=critical", "Typo severity=Critical", "Watchdog"];
+    let flag = "--delivery.must-page={severity=critical,alertname!=PipelineAlive}";
+    let site = Site::start(&[CRITICAL], &rules, &[flag]).await;
+    let lines = [
+        "case keeps these from paging: Typo\n",
+        "an outage would page for rules that Alertmanager discards: Watchdog\n",
+        "Name your pagers with --delivery.pagers",
+    ];
+    wait_for_check(&site.tocsin, 1, &lines).await;
+}
