@@ -1,6 +1,6 @@
 // Tests the web page in a real browser against the real program, and says what passed.
 //
-//   cargo build && npm ci && node run.mjs [html] [stories] [features] [paging] [pictures] [--save FOLDER]
+//   cargo build && npm ci && node run.mjs [html] [stories] [features] [paging] [rules] [pictures] [--save FOLDER]
 //
 // TOCSIN names the program (target/debug/tocsin), CHROMIUM the browser (/usr/bin/chromium), TOCSIN_PAGE a folder with the
 // page, which is tested without a build then.
@@ -13,6 +13,7 @@ import { testHtml } from './html.mjs';
 import { alertmanagerYml, alerts, silences } from './night.mjs';
 import { testPaging } from './paging.mjs';
 import { ALL, takePictures } from './pictures.mjs';
+import { testRules } from './rules.mjs';
 import { tellStories } from './stories.mjs';
 import { startReceivers, startTocsin } from './tocsin.mjs';
 
@@ -75,6 +76,7 @@ if (isWanted('html') || isWanted('pictures')) {
 if (isWanted('stories')) await tellStories(browser, startNight, receivers, flags.save, report);
 if (isWanted('features')) await testFeatures(browser, flags.save, report);
 if (isWanted('paging')) await testPaging(browser, receivers, flags.save, report);
+if (isWanted('rules')) await testRules(browser, receivers, flags.save, report);
 for (const tocsin of running) await tocsin.remove();
 await browser.close();
 receivers.stop();

@@ -4,6 +4,7 @@ import { html } from './html.js';
 import { CHECK_URL, checkList } from './check.js';
 import { icon } from './icons.js';
 import { distance, number, plural, waitingFor } from './parts.js';
+import { ruleSection, rulesUrl } from './rules.js';
 import { hasHistory } from './settings.js';
 import { clock } from './time.js';
 
@@ -21,12 +22,13 @@ const COMPLETE =
 
 export const delivery = {
   title: () => 'Delivery',
-  requests: () => ({ queues: 'api/v1/queues', check: CHECK_URL }),
+  requests: ({ params }) => ({ queues: 'api/v1/queues', check: CHECK_URL, rules: rulesUrl(params) }),
 
-  show: feed => {
+  show: (feed, { params }) => {
     const answer = feed.get('queues');
     if (!answer.data) return waitingFor(answer);
     const check = feed.get('check');
+    const rules = feed.get('rules').data;
     const { pagers = [] } = check.data ?? {};
     const { alertmanagers, undiscovered, relabelDrops, receivers } = answer.data.data;
     return html`
@@ -37,6 +39,7 @@ export const delivery = {
       ${rejectedList(alertmanagers)}
       ${dropList(relabelDrops)}
       ${receivers.length > 0 && receiverTable(receivers, answer.data.data.started, pagers.length > 0)}
+      ${rules && ruleSection(rules, params)}
       <h2 class="section">This server</h2>
       ${serverFacts(answer.data.data)}
     `;
