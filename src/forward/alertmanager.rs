@@ -10,7 +10,7 @@ use tracing::{error, info};
 use super::bisect::Bisector;
 use super::chain::PeerInfo;
 use super::observed::Observed;
-use super::post::{ForwardError, PostVerdict};
+use super::post::{Api, ForwardError, PostVerdict, StatusResponse};
 use super::queue::Queue;
 use crate::backoff::Backoff;
 use crate::model::{AlertId, Destination, FailureReason, PendingAlerts, Sequence, Timestamp};
@@ -309,9 +309,16 @@ impl Alertmanager {
         }
     }
 
-    /// Records a start time seen outside the manager. A later one triggers a handshake.
-    pub(super) fn note_startup(&mut self, started_at: Timestamp) {
-        self.has_new_process = self.started_at.is_none_or(|known| started_at > known);
+    /// Records a status that was read outside the manager. That used another connection, so a
+    /// handshake verifies any change.
+    pub(super) fn note_status(&mut self, status: StatusResponse) {
+        match status.api {
+            Api::V2 { started_at } if Some(started_at) == self.started_at => {
+                self.observed.record(&self.destination.url, status);
+            }
+            Api::V2 { started_at } => self.has_new_process |= Some(started_at) > self.started_at,
+            Api::Other | Api::Missing | Api::Unknown => self.observed.expire(),
+        }
     }
 
     /// Records the start time of a process that has kept running while tocsin restarted.

@@ -118,12 +118,7 @@ impl Post for HttpPost {
             let mut request = Request::new(Method::GET, status, timeout.min(STATUS_TIMEOUT));
             request.max_response_bytes = MAX_STATUS_BYTES;
             match client.send(request).await {
-                Ok(response) => Ok(StatusResponse {
-                    api: api_of(&response),
-                    clock_offset: response
-                        .date()
-                        .map(|date| date.unix_seconds() - clock().unix_seconds()),
-                }),
+                Ok(response) => Ok(StatusResponse::of(&response, clock())),
                 Err(error) if error.is_unreachable() => Err(error.into()),
                 Err(_no_response) => {
                     skip_status.set(url, Instant::now() + STATUS_SKIP_PERIOD);
@@ -159,6 +154,14 @@ const MAX_ALERTS_BYTES: usize = 64 << 20;
 #[derive(Deserialize)]
 struct Status {
     uptime: String,
+}
+
+impl StatusResponse {
+    /// Reads a response to `GET /api/v2/status` that arrived at `now`.
+    pub(crate) fn of(response: &Response, now: Timestamp) -> Self {
+        let clock_offset = response.date().map(|date| date.unix_seconds() - now.unix_seconds());
+        Self { api: api_of(response), clock_offset }
+    }
 }
 
 fn api_of(response: &Response) -> Api {

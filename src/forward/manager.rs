@@ -22,7 +22,9 @@ use self::state::{Recipient, SendResult, State, TaskResult};
 use super::alertmanager::{Batch, InFlight, Step};
 use super::json::JsonCache;
 use super::metrics::Metrics;
-use super::post::{ForwardError, PostError, PostRequest, PostResponse, PostVerdict};
+use super::post::{
+    ForwardError, PostError, PostRequest, PostResponse, PostVerdict, StatusResponse,
+};
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::discovery::TargetSets;
@@ -35,8 +37,6 @@ use crate::model::{
 const MAX_INBOX_ALERTS: usize = 65_536;
 /// Timeout of the empty request that diagnoses a failure.
 const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
-/// How old a target's status may be when alerts are sent. With probes, their interval applies.
-const STATUS_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The handle of the notifier manager, cheap to clone; [`Manager::run`] is its task.
 #[derive(Clone)]
@@ -64,8 +64,8 @@ struct Inbox {
     overflowed: bool,
     config: Option<Prepared>,
     views: Vec<oneshot::Sender<Vec<QueueView>>>,
-    /// See [`Manager::note_startup`].
-    startups: Vec<(Destination, Timestamp)>,
+    /// See [`Manager::note_status`].
+    statuses: Vec<(Destination, StatusResponse)>,
 }
 
 impl Manager {
@@ -158,10 +158,10 @@ impl Manager {
         }
     }
 
-    /// Reports the start time of an Alertmanager's process. If that reveals a restart, the firing
-    /// alerts are resent.
-    pub fn note_startup(&self, destination: Destination, started_at: Timestamp) {
-        self.inbox().startups.push((destination, started_at));
+    /// Reports a status that another task has read, which saves forwarding its own request. If it
+    /// reveals a restart, the firing alerts are resent.
+    pub fn note_status(&self, destination: Destination, status: StatusResponse) {
+        self.inbox().statuses.push((destination, status));
         self.set_more();
     }
 
@@ -231,9 +231,9 @@ impl Manager {
                 alertmanager.queue.set_behind(true);
             }
         }
-        for (destination, started_at) in inbox.startups {
+        for (destination, status) in inbox.statuses {
             if let Some(alertmanager) = state.find(&destination) {
-                alertmanager.note_startup(started_at);
+                alertmanager.note_status(status);
             }
         }
         if !inbox.views.is_empty() {
@@ -322,6 +322,7 @@ impl Manager {
         let path = through
             .map_or_else(|| Arc::clone(own), |through| Arc::from(format!("{through},{own}")));
         let body = self.body(&to, &states);
+        self.require_recent_status(&to, &states);
         let timeout = to.entry.config.timeout;
         let sent = self.post(&to, body, Arc::clone(&path), timeout, first_timeout(&states)).await;
         let sent = self.diagnose_failure(&to, sent, path).await;
@@ -404,8 +405,7 @@ impl Manager {
             path,
             may_connect: false,
         };
-        let interval = self.probe_interval().unwrap_or(STATUS_INTERVAL);
-        let mut response = if to.is_failing || to.observed.is_due(interval) {
+        let mut response = if to.is_failing || to.observed.is_due(self.max_status_age()) {
             Err(PostError::NoConnection)
         } else {
             client.post(request.clone()).await

@@ -32,9 +32,9 @@ pub use http::HttpPost;
 pub use known_targets::KnownTargets;
 pub use manager::Manager;
 pub use metrics::Metrics;
+pub use post::{Api, BoxFuture, Post, StatusResponse};
 #[cfg(test)]
-pub use post::{Api, ForwardError, PostError, PostRequest, PostResponse, StatusResponse};
-pub use post::{BoxFuture, Post};
+pub use post::{ForwardError, PostError, PostRequest, PostResponse};
 pub use store::{Options, Prepared, Store};
 pub use target::{alertmanagers_from_group, is_own};
 pub use view::QueueView;

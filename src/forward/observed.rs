@@ -96,6 +96,11 @@ impl Observed {
         state.is_replaced || state.requested_at.is_none_or(|at| at.elapsed() >= interval)
     }
 
+    /// Makes the next request wait for a new status.
+    pub(super) fn expire(&self) {
+        self.state().requested_at = None;
+    }
+
     pub(super) fn trust(&self) -> Trust {
         let state = self.state();
         if state.is_replaced {

@@ -8,7 +8,10 @@ use bytes::Bytes;
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::post::PostVerdict;
-use crate::model::{Destination, Timestamp};
+use crate::model::{Accepted, Destination, Timestamp};
+
+/// How old a target's status may be when a request is sent, without probes.
+const MAX_STATUS_AGE: Duration = Duration::from_mins(1);
 
 impl Manager {
     /// Sends an empty list to each Alertmanager that has accepted nothing for `interval`, and
@@ -21,6 +24,23 @@ impl Manager {
 
     pub(super) fn probe_interval(&self) -> Option<Duration> {
         *self.0.probe_interval.borrow()
+    }
+
+    /// With a fallback, [`Self::note_status`] is called once a minute. This is 70s by default, so
+    /// that forwarding does not repeat that request, and shrinks with `--delivery.fallback-after`.
+    pub(super) fn max_status_age(&self) -> Duration {
+        self.probe_interval().map_or(MAX_STATUS_AGE, |interval| interval * 7)
+    }
+
+    /// A resolve can close a whole incident at an Alertmanager that has restarted behind a proxy. So
+    /// it needs a status no older than one probe interval.
+    pub(super) fn require_recent_status(&self, to: &Recipient, states: &[Accepted]) {
+        let now = (self.0.options.clock)();
+        if self.probe_interval().is_some_and(|interval| to.observed.is_due(interval))
+            && states.iter().any(|state| state.alert.is_resolved_at(now))
+        {
+            to.observed.expire();
+        }
     }
 
     pub(super) async fn probe(self, to: Recipient) -> TaskResult {

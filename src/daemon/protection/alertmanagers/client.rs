@@ -16,8 +16,8 @@ use crate::config::{Config, Coordinator, parse_url};
 use crate::engine::{EntryDefinition, EntryKey};
 use crate::forward::{PeerInfo, TOCSIN_PATH};
 use crate::model::{
-    AlertStatus, ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType,
-    PostableSilence, SilenceMatcher, Timestamp,
+    AlertStatus, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
+    SilenceMatcher,
 };
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 
@@ -34,6 +34,7 @@ impl Clients {
         let (http, timeout, entry) = self.0.get(&destination.set)?.clone();
         Some(Client {
             url: Arc::clone(&destination.url),
+            set: destination.set,
             entry,
             http,
             timeout,
@@ -73,6 +74,7 @@ pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
 pub(crate) struct Client {
     /// The push URL.
     pub(crate) url: Arc<str>,
+    set: [u8; 16],
     pub(super) entry: EntryKey,
     http: HttpClient,
     timeout: Duration,
@@ -104,6 +106,10 @@ pub(super) enum CreateError {
 }
 
 impl Client {
+    pub(super) fn destination(&self) -> Destination {
+        Destination { set: self.set, url: Arc::clone(&self.url) }
+    }
+
     pub(super) async fn silences(&self) -> Result<Listing, String> {
         let (silences, tocsin) = self.get(self.endpoint(&["silences"])?).await?;
         Ok(Listing {
@@ -112,13 +118,9 @@ impl Client {
         })
     }
 
-    /// When the Alertmanager's process started, by its own clock.
-    pub(super) async fn started_at(&self) -> Result<Timestamp, String> {
-        #[derive(Deserialize)]
-        struct Status {
-            uptime: ApiTime,
-        }
-        Ok(self.get::<Status>(self.endpoint(&["status"])?).await?.0.uptime.at)
+    /// Only for the [`StatusReader`](super::StatusReader).
+    pub(super) async fn status(&self) -> Result<Response, String> {
+        self.send_get(self.endpoint(&["status"])?).await
     }
 
     /// The alert with exactly these labels.

@@ -1,5 +1,6 @@
-//! Everything that tocsin requests from Alertmanagers besides forwarding alerts: copying their
-//! silences, handing over silences edited during a fallback, and asking what mutes an alert.
+//! Everything that tocsin requests from Alertmanagers besides forwarding alerts: reading their
+//! status and logs, copying their silences, handing over silences edited during a fallback, and
+//! asking what mutes an alert.
 
 mod alert_status;
 mod client;
@@ -10,6 +11,7 @@ mod plan;
 mod poll;
 mod rounds;
 mod silenced;
+mod status_reader;
 mod targets;
 
 use std::collections::BTreeMap;
@@ -25,6 +27,7 @@ pub(crate) use self::plan::{is_handover_id, new_silence_id, superseded};
 use self::rounds::RoundRequests;
 use self::silenced::SilencedCache;
 pub use self::silenced::UpstreamSilences;
+pub(crate) use self::status_reader::StatusReader;
 use crate::config::Coordinator;
 use crate::daemon::Options;
 use crate::daemon::actor::mailbox::EngineHandle;
@@ -46,6 +49,7 @@ pub(crate) struct Upstream {
     /// What the last handover to an Alertmanager left undone, by push URL.
     handover_errors: Mutex<BTreeMap<Arc<str>, Vec<String>>>,
     silenced: SilencedCache,
+    pub(crate) status: StatusReader,
     pub(crate) rounds: RoundRequests,
 }
 
@@ -67,6 +71,7 @@ impl Upstream {
             poll_errors: Mutex::default(),
             handover_errors: Mutex::default(),
             silenced: SilencedCache::default(),
+            status: StatusReader::new(),
             rounds: RoundRequests::default(),
         }
     }

@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::Upstream;
 use super::targets::is_copy;
+use super::{Client, Upstream};
 use crate::daemon::clock;
 use crate::engine::{DeliveryEvent, Event};
 use crate::forward::Manager;
@@ -25,11 +25,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(10);
 type Lost = HashSet<SmolStr>;
 
 impl Upstream {
-    /// Polls every active Alertmanager. Never returns.
+    /// Polls every active Alertmanager, and passes each status on to `manager`. Never returns.
     pub(crate) async fn run(self: Arc<Self>, manager: Manager, retention: Duration) {
         let (report, mut reports) = mpsc::channel::<(Destination, Lost)>(1);
         let mut pollers = BTreeMap::<Destination, (AbortOnDropHandle<()>, Lost)>::new();
         let mut discovered = self.engine.active();
+        let mut statuses = self.status.subscribe();
         loop {
             let active = discovered.borrow_and_update().clone();
             pollers.retain(|destination, _| active.contains(destination));
@@ -40,7 +41,6 @@ impl Upstream {
                 pollers.entry(destination.clone()).or_insert_with(|| {
                     let poller = Poller {
                         upstream: Arc::clone(&self),
-                        manager: manager.clone(),
                         destination: destination.clone(),
                         retention,
                         versions: HashMap::new(),
@@ -54,6 +54,10 @@ impl Upstream {
             }
             let (destination, lost) = tokio::select! {
                 Ok(()) = discovered.changed() => continue,
+                Ok((destination, status)) = statuses.recv() => {
+                    manager.note_status(destination, status);
+                    continue;
+                }
                 Some(report) = reports.recv() => report,
             };
             if let Some((_, last)) = pollers.get_mut(&destination) {
@@ -107,7 +111,6 @@ impl Upstream {
 /// Polls one Alertmanager.
 struct Poller {
     upstream: Arc<Upstream>,
-    manager: Manager,
     destination: Destination,
     retention: Duration,
     /// The `updatedAt` of each silence in the last listing.
@@ -120,39 +123,43 @@ impl Poller {
     async fn run(mut self, report: mpsc::Sender<(Destination, Lost)>) {
         let mut ticks = tokio::time::interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut has_failed = false;
         loop {
             ticks.tick().await;
-            let polled = self.poll().await;
+            // Without an `alertmanager.yml` there is nothing to silence.
+            let has_plan = self.upstream.engine.delivery().await.is_some();
+            let client = self.upstream.client(&self.destination).filter(|_| has_plan);
+            let polled = self.poll(client.as_ref()).await;
+            let has_changed = has_failed != polled.is_err();
+            has_failed = polled.is_err();
             self.upstream.set_poll_error(&self.destination.url, polled.as_ref().err());
             if report.send((self.destination.clone(), polled.unwrap_or_default())).await.is_err() {
                 return;
             }
+            // A connection to a proxy survives a restart, so a failed poll may be the only sign.
+            if let Some(client) = client
+                && (has_changed || self.upstream.status.is_due(&self.destination))
+            {
+                drop(self.upstream.status.refresh(&client).await);
+            }
         }
     }
 
-    async fn poll(&mut self) -> Result<Lost, String> {
+    async fn poll(&mut self, client: Option<&Client>) -> Result<Lost, String> {
         let was_missing = std::mem::take(&mut self.missing);
-        // Without an `alertmanager.yml` there is nothing to silence.
-        let has_plan = self.upstream.engine.delivery().await.is_some();
-        let Some(client) = self.upstream.client(&self.destination).filter(|_| has_plan) else {
-            return Ok(Lost::default());
-        };
+        let Some(client) = client else { return Ok(Lost::default()) };
         let listing = match client.silences().await {
             Ok(listing) => listing,
             Err(error) => {
-                self.upstream.note_unreachable(&client, &error).await;
+                self.upstream.note_unreachable(client, &error).await;
                 return Err(error);
             }
         };
-        self.upstream.hand_over(&client, &listing).await;
+        self.upstream.hand_over(client, &listing).await;
         let listed: Vec<Silence> = listing.silences.into_iter().map(Silence::from).collect();
         self.upstream.add_owner(client.entry, &listed).await;
         self.copy_changed(listed).await;
         self.missing = self.find_missing().await;
-        // Behind a proxy the connection survives a restart, so the forwarder would not notice one.
-        if let Ok(started_at) = client.started_at().await {
-            self.manager.note_startup(self.destination.clone(), started_at);
-        }
         Ok(&self.missing & &was_missing)
     }
 

@@ -42,7 +42,17 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
 /// The problems of the Alertmanagers that make no request fail.
 pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Vec<Finding> {
     let mut findings = Vec::new();
+    let stale = daemon.upstream.status.stale();
     for queue in queues {
+        let url = queue.alertmanager.as_str();
+        if let Some(error) = stale.get(url).filter(|_| !queue.failing) {
+            findings.push(Finding::warning(
+                format!(
+                    "{url}: GET /api/v2/status fails ({error}), so its last known routes apply"
+                ),
+                "Check the Alertmanager's load, and any proxy in between.",
+            ));
+        }
         for warning in &queue.warnings {
             findings.push(Finding::warning(format!("{}: {warning}", queue.alertmanager), ""));
         }

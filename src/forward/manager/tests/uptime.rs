@@ -59,3 +59,33 @@ async fn resolves_wait_no_longer_than_the_restored_alerts_fire() {
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(rig.network.names("am").split_off(2), ["b"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn probes_do_not_repeat_a_status_that_another_task_reads() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.manager.set_probe_interval(Some(Duration::from_secs(10)));
+    rig.settle().await;
+    let requests = || rig.network.status_requests.lock().unwrap().len();
+    let before = requests();
+    let to = Destination { set: [1; 16], url: "http://am:9093/api/v2/alerts".into() };
+    let api = Api::V2 { started_at: Timestamp::from_unix(0, 0) };
+    for _ in 0..5 {
+        tokio::time::sleep(Duration::from_mins(1)).await;
+        rig.manager.note_status(to.clone(), StatusResponse { api, clock_offset: None });
+    }
+    assert_eq!(requests(), before);
+    tokio::time::sleep(Duration::from_secs(90)).await;
+    assert_eq!(requests(), before + 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resolve_finds_a_restart_behind_a_proxy_after_one_probe_interval() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.manager.set_probe_interval(Some(Duration::from_secs(10)));
+    rig.push(rig.firing(["a", "b"].map(String::from)));
+    tokio::time::sleep(Duration::from_secs(15)).await;
+    rig.network.started.lock().unwrap().insert("am".to_owned(), 1);
+    rig.push(rig.resolved(["b".to_owned()]));
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(rig.network.names("am").split_off(2), ["a", "b"]);
+}
