@@ -17,7 +17,7 @@ const WINDOW: Duration = Duration::from_secs(30);
 const SETTLE: Duration = Duration::from_secs(10);
 
 /// In seconds. Linux counts in hundredths.
-fn cpu_time(process: u32) -> f64 {
+pub(super) fn cpu_time(process: u32) -> f64 {
     let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).expect("a process");
     let fields = stat.rsplit(") ").next().expect("a state").split(' ');
     fields.skip(11).take(2).map(|ticks| ticks.parse::<f64>().expect("ticks")).sum::<f64>() / 100.0

@@ -9,9 +9,9 @@ use crate::harness::{
     Alertmanager, Prometheus, Release, TocsinBuilder, eventually_within, free_addr,
 };
 
-/// The short one: `group_wait` plus `--delivery.fallback-after`.
-const DEADLINE: Duration = Duration::from_secs(150);
-const INTERVAL: Duration = Duration::from_secs(60);
+/// At a failing pager: `group_wait` plus 45s.
+const DEADLINE: Duration = Duration::from_secs(75);
+const INTERVAL: Duration = Duration::from_secs(15);
 const STEP_LIMIT: Duration = Duration::from_mins(12);
 
 fn rules(expression: &str) -> String {

@@ -3,12 +3,18 @@
 //!
 //! To show that an alert pages no one, a test waits for a read that began after its deadline.
 
+mod counters;
+mod failing_pagers;
 mod long_cost;
 mod long_default_timers;
+mod long_failing_pagers;
+mod long_pauses;
+mod long_polling_cost;
 mod lost_pages;
 mod ports;
 mod reading;
-mod short_deadline;
+mod site;
+mod status;
 mod unknown;
 mod verdicts;
 mod views;

@@ -1,0 +1,78 @@
+//! How soon the backup is paged for each kind of failure, with every timer at its default.
+
+use std::time::Duration;
+
+use reqwest::Method;
+use tokio::time::{Instant, sleep};
+
+use super::site::{Clustering, Service, Site, config, send};
+use super::{Receivers, silence};
+use crate::harness::{Release, Reply, eventually_within, free_addr};
+
+const PAGER: Service = Service { name: "oncall", kind: "pagerduty" };
+/// The limit once the pager is known to fail.
+const FAILING: Duration = Duration::from_secs(90);
+/// For the requests themselves, on a busy machine.
+const SLACK: Duration = Duration::from_secs(5);
+
+async fn time_to_page(site: &Site, name: &str, since: Instant) -> Duration {
+    let what = format!("{}: a page for {name}", site.name);
+    let paged_at = eventually_within(Duration::from_mins(12), &what, || async {
+        sleep(Duration::from_secs(1)).await;
+        site.paged_at(name)
+    });
+    paged_at.await - since
+}
+
+/// Without a `reply`, the pager refuses connections. Returns true if every page was on time.
+async fn run(reply: Option<Reply>, limit: Duration, clustering: Clustering) -> bool {
+    let receivers = Receivers::start().await;
+    let mut config = config(&receivers, &[(PAGER, "5m")]);
+    config["route"]["group_wait"] = "30s".into();
+    if reply.is_none() {
+        config["receivers"][1] = PAGER.receiver(free_addr());
+    }
+    let site = Site::start(receivers, &config, Release::Newest, clustering, "15s").await;
+    site.set_reply(PAGER, reply.clone().unwrap_or(Reply::Ok));
+    let api = site.apis().remove(0);
+    let silence = silence(&api, "Unsilenced", false).await;
+    let tocsin = site.sidecar("group_interval: 1m", &["--delivery.pagers=pagerduty"]).await;
+
+    // An alert may fire at any time between two reads.
+    sleep(Duration::from_secs(fastrand::u64(0..60))).await;
+    send(&tocsin, PAGER.alert("First")).await;
+    send(&tocsin, PAGER.alert("Unsilenced")).await;
+    let first = time_to_page(&site, "First", Instant::now()).await;
+
+    sleep(Duration::from_secs(fastrand::u64(0..60))).await;
+    let since = Instant::now();
+    send(&tocsin, PAGER.alert("Joins")).await;
+    assert_eq!(site.paged_at("Unsilenced"), None);
+    let expiry = api.request(Method::DELETE, &format!("/api/v2/silence/{silence}"));
+    assert_eq!(expiry.send().await.expect("a response").status(), 200);
+    let joins = time_to_page(&site, "Joins", since).await;
+    let unsilenced = time_to_page(&site, "Unsilenced", since).await;
+    println!(
+        "{reply:?}, {}: first {first:.0?}, joining {joins:.0?}, unsilenced {unsilenced:.0?}",
+        site.name
+    );
+    first <= limit + SLACK && joins.max(unsilenced) <= FAILING + SLACK
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn the_backup_is_paged_within_the_documented_times() {
+    let both = |reply: Option<Reply>, limit| {
+        Box::pin(async move {
+            let clustered = run(reply.clone(), limit, Clustering::On);
+            tokio::join!(clustered, run(reply, limit, Clustering::Off)) == (true, true)
+        })
+    };
+    let on_time = tokio::join!(
+        both(Some(Reply::Status(400)), FAILING),
+        both(Some(Reply::Status(500)), Duration::from_secs(210)),
+        both(None, Duration::from_secs(210)),
+        both(Some(Reply::Never), Duration::from_secs(390)),
+    );
+    assert_eq!(on_time, (true, true, true, true));
+}
