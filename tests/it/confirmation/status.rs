@@ -125,7 +125,11 @@ async fn the_last_good_status_applies_while_the_counters_can_be_read() {
     setup.change(|backend| backend.failing.push("/metrics")).await;
     wait_for_readiness(&setup.tocsin, &["unknown at", "GET /api/v2/status failed (503"]).await;
     setup.change(|backend| backend.failing = vec!["/metrics"]).await;
-    wait_for_readiness(&setup.tocsin, &["unknown at", "clustering is off", "/metrics"]).await;
+    wait_for_readiness(
+        &setup.tocsin,
+        &["unknown at", "clustering is off", "/metrics", "--cluster.listen-address=127.0.0.1:9094"],
+    )
+    .await;
     assert_eq!(setup.pager().await, "v1");
 }
 

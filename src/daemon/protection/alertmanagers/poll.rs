@@ -137,10 +137,10 @@ impl Poller {
                 return;
             }
             // A connection to a proxy survives a restart, so a failed poll may be the only sign.
-            if let Some(client) = client
-                && (has_changed || self.upstream.status.is_due(&self.destination))
-            {
-                drop(self.upstream.status.refresh(&client).await);
+            match client {
+                Some(client) if has_changed => drop(self.upstream.status.refresh(&client).await),
+                Some(client) => drop(self.upstream.status.refresh_if_due(&client).await),
+                None => {}
             }
         }
     }

@@ -49,8 +49,13 @@ impl StatusReader {
         self.responses.subscribe()
     }
 
-    pub(super) fn is_due(&self, of: &Destination) -> bool {
-        self.known().get(of).is_none_or(|known| known.requested_at.elapsed() >= INTERVAL)
+    /// Requests the status, unless a task has done so in the last minute.
+    pub(super) async fn refresh_if_due(&self, client: &Client) -> Result<(), String> {
+        let requested_at = self.known().get(&client.destination()).map(|known| known.requested_at);
+        if requested_at.is_some_and(|at| at.elapsed() < INTERVAL) {
+            return Ok(());
+        }
+        self.refresh(client).await
     }
 
     /// Requests the status. After an error, the last good one stays in use.

@@ -1,19 +1,25 @@
 //! Finds an Alertmanager's cluster port, and pulls its state from there.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
+use tokio_util::task::AbortOnDropHandle;
 use url::{Host, Url};
 
-use super::status::Status;
+use super::internal_error;
+use super::status::Member;
 use crate::config::{NUMERIC_HOST_SUFFIX, parse_url};
-use crate::engine::UnknownReason;
+use crate::engine::{NoLog, UnknownReason};
 use crate::gossip::{PulledState, StateReader};
 use crate::model::truncate_for_display;
 
 /// The port of Alertmanager's default `--cluster.listen-address`.
 const DEFAULT_PORT: u16 = 9094;
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a round waits for a port that failed last time. A firewall that drops packets would
+/// otherwise delay every page by a timeout for each address.
+const RETRY_WAIT: Duration = Duration::from_secs(2);
 /// Further addresses of the Alertmanager's host name are not tried.
 const MAX_HOST_ADDRESSES: usize = 3;
 
@@ -50,42 +56,107 @@ struct FailedPull {
     fix: &'static str,
 }
 
+/// The state and the address that it came from.
+type Pulled = Result<(PulledState, SocketAddr), UnknownReason>;
+
 #[derive(Debug, Default)]
 pub(super) struct ClusterPort {
     /// The address that last responded. It is tried first.
     known: Option<SocketAddr>,
+    /// Why the last pull failed.
+    failure: Option<UnknownReason>,
+    /// A pull that has outlasted its round. It only shows whether the port works again.
+    retry: Option<AbortOnDropHandle<Pulled>>,
 }
 
 impl ClusterPort {
     pub(super) async fn pull(
         &mut self,
         push_url: &str,
-        reader: &StateReader,
-        status: &Status,
-    ) -> Result<PulledState, UnknownReason> {
+        reader: &Arc<StateReader>,
+        member: Option<&Member>,
+    ) -> Result<PulledState, NoLog> {
         let url = parse_url(push_url).ok();
-        let on_host = match &url {
-            Some(url) => host_addresses(url, status.address.port()).await,
-            None => Vec::new(),
+        let member = member.ok_or_else(|| clustering_off(url.as_ref()))?;
+        let Some(advertised) = member.address else {
+            return Err(NoLog::Unreadable(UnknownReason::new(
+                "/api/v2/status does not list the Alertmanager's own cluster address",
+                "check its --cluster.advertise-address",
+            )));
         };
-        let mut candidates = candidates(&on_host, status.address);
-        candidates.sort_by_key(|(_, address)| Some(*address) != self.known);
-        let mut failures = Vec::new();
-        for (origin, address) in candidates {
-            let (error, fix) = match reader.pull(address).await {
-                // A mapped port can lead to another Alertmanager with a valid, empty log.
-                Ok(state) if state.nodes.contains(&status.name) => {
-                    self.known = Some(address);
-                    return Ok(state);
-                }
-                Ok(_) => ("it belongs to another Alertmanager".to_owned(), WRONG_ADDRESS_FIX),
-                Err(error) => (error.to_string(), error.fix()),
-            };
-            failures.push(FailedPull { origin, address, error, fix });
+        if let Some(retry) = self.retry.take_if(|retry| retry.is_finished())
+            && let Ok(pulled) = retry.await
+        {
+            drop(self.record(pulled));
         }
-        let web_port = url.and_then(|url| url.port_or_known_default());
-        Err(reason(failures, web_port == Some(status.address.port())))
+        let pull = pull_any(url, Arc::clone(reader), member.name.clone(), advertised, self.known);
+        let Some(failure) = self.failure.clone() else {
+            let pulled = pull.await;
+            return self.record(pulled);
+        };
+        if self.retry.is_none() {
+            let mut retry = AbortOnDropHandle::new(tokio::spawn(pull));
+            if let Ok(joined) = tokio::time::timeout(RETRY_WAIT, &mut retry).await {
+                return self.record(joined.unwrap_or_else(|error| Err(internal_error(error))));
+            }
+            self.retry = Some(retry);
+        }
+        Err(NoLog::Unreadable(failure))
     }
+
+    fn record(&mut self, pulled: Pulled) -> Result<PulledState, NoLog> {
+        self.failure = pulled.as_ref().err().cloned();
+        let (state, address) = pulled.map_err(NoLog::Unreadable)?;
+        self.known = Some(address);
+        Ok(state)
+    }
+}
+
+/// The default, `0.0.0.0:9094`, is bad advice: Alertmanager then exits on a host without a private
+/// address.
+fn clustering_off(url: Option<&Url>) -> NoLog {
+    let is_local = match url.and_then(Url::host) {
+        Some(Host::Domain(name)) => name == "localhost",
+        Some(Host::Ipv4(ip)) => ip.is_loopback(),
+        Some(Host::Ipv6(ip)) => ip.is_loopback(),
+        None => false,
+    };
+    let fix = if is_local {
+        "restart the Alertmanager with --cluster.listen-address=127.0.0.1:9094"
+    } else {
+        "restart the Alertmanager with --cluster.listen-address=PRIVATE_IP:9094, or with \
+         forceEnableClusterMode under the operator; that port has no authentication"
+    };
+    let cause = "clustering is off, so there is no port to read the notification log from";
+    NoLog::ClusteringOff(UnknownReason::new(cause, fix))
+}
+
+/// Tries each address at which the peer `name` may listen, beginning with the `known` one.
+async fn pull_any(
+    url: Option<Url>,
+    reader: Arc<StateReader>,
+    name: String,
+    advertised: SocketAddr,
+    known: Option<SocketAddr>,
+) -> Pulled {
+    let on_host = match &url {
+        Some(url) => host_addresses(url, advertised.port()).await,
+        None => Vec::new(),
+    };
+    let mut candidates = candidates(&on_host, advertised);
+    candidates.sort_by_key(|(_, address)| Some(*address) != known);
+    let mut failures = Vec::new();
+    for (origin, address) in candidates {
+        let (error, fix) = match reader.pull(address).await {
+            // A mapped port can lead to another Alertmanager with a valid, empty log.
+            Ok(state) if state.nodes.contains(&name) => return Ok((state, address)),
+            Ok(_) => ("it belongs to another Alertmanager".to_owned(), WRONG_ADDRESS_FIX),
+            Err(error) => (error.to_string(), error.fix()),
+        };
+        failures.push(FailedPull { origin, address, error, fix });
+    }
+    let web_port = url.and_then(|url| url.port_or_known_default());
+    Err(reason(failures, web_port == Some(advertised.port())))
 }
 
 /// `on_host` has the addresses of the push URL's host, with the advertised port.

@@ -8,11 +8,11 @@ use bytes::Bytes;
 use super::port::ClusterPort;
 use super::status::{PlanCache, Status};
 use super::{blocking, counters};
-use crate::daemon::protection::alertmanagers::Client;
-use crate::engine::{ClusterState, Counters, ReadConfig, Reading, UnknownReason};
+use crate::daemon::protection::alertmanagers::{Client, StatusReader};
+use crate::engine::{ClusterState, Counters, NoLog, ReadConfig, Reading, UnknownReason};
 use crate::gossip::{PulledState, StateKey, StateReader};
 use crate::model::statepb::{self, StateError};
-use crate::model::{NotifiedBy, Silence};
+use crate::model::{NotifiedBy, Silence, Timestamp};
 
 /// What is remembered about an Alertmanager between reads, to make the next one cheap.
 #[derive(Debug, Default)]
@@ -21,6 +21,10 @@ pub(super) struct Source {
     port: ClusterPort,
     /// The silences of the last read by their encoding, so that each is compiled once.
     silences: HashMap<Bytes, Arc<Silence>>,
+    /// The reload gauge for which the status is current. A restart changes it too.
+    reloaded_at: Option<u64>,
+    started_at: Option<Timestamp>,
+    pub(super) cluster_name: Option<String>,
 }
 
 impl Source {
@@ -29,36 +33,92 @@ impl Source {
         self.plans.latest.take()
     }
 
-    /// The error says why the log cannot be read, and what to change.
+    /// Fails unless the log or the counters can be read. The error says what to change.
     pub(super) async fn read(
         &mut self,
         client: &Client,
-        reader: &StateReader,
+        statuses: &StatusReader,
+        reader: &Arc<StateReader>,
     ) -> Result<Reading, UnknownReason> {
-        let (body, counters) = tokio::join!(client.body(&["status"], &[]), counters::read(client));
-        let body = body.map_err(|error| {
-            let cause = format!("GET /api/v2/status failed ({error})");
-            UnknownReason::new(cause, "check that it reaches the Alertmanager")
-        })?;
+        let (mut counters, refreshed) = self.read_counters_and_status(client, statuses).await;
+        let Some(body) = statuses.last_good(&client.destination()) else {
+            self.reloaded_at = None;
+            return Err(status_failed(refreshed.err().as_deref().unwrap_or("no response yet")));
+        };
         let mut plans = std::mem::take(&mut self.plans);
         let (status, plans) = blocking(move || (Status::parse(&body, &mut plans), plans)).await?;
         self.plans = plans;
         let status = status?;
-        let state = self.port.pull(&client.url, reader, &status).await?;
+        self.cluster_name = status.member.as_ref().map(|member| member.name.clone());
+        // The previous process's counters would pass for new failures.
+        if self.started_at.replace(status.started_at).is_some_and(|at| at != status.started_at) {
+            counters = counters::read(client).await;
+        }
+        let state = self.read_state(client, reader, &status).await;
+        if let Err(NoLog::ClusteringOff(reason) | NoLog::Unreadable(reason)) = &state
+            && counters.is_none()
+        {
+            if let Err(error) = refreshed {
+                // Nothing has responded, so nothing shows that the configuration still applies.
+                self.plans.latest = None;
+                return Err(status_failed(&error));
+            }
+            let cause = format!("{}, and GET /metrics returns no failure counters", reason.cause());
+            return Err(UnknownReason::new(cause, reason.fix()));
+        }
+        let Status { started_at, plan, reports_time_mutes, .. } = status;
+        Ok(Reading { started_at, plan, reports_time_mutes, state, counters })
+    }
+
+    /// Skips the status while it is recent, and the reload gauge shows that it still applies.
+    async fn read_counters_and_status(
+        &mut self,
+        client: &Client,
+        statuses: &StatusReader,
+    ) -> (Option<Counters>, Result<(), String>) {
+        let gauge = |counters: &Option<Counters>| {
+            counters.as_ref().map(|read| read.reloaded_at).filter(|at| *at != 0)
+        };
+        let (counters, refreshed) = if self.reloaded_at.is_none() {
+            tokio::join!(counters::read(client), statuses.refresh(client))
+        } else {
+            let counters = counters::read(client).await;
+            if gauge(&counters) == self.reloaded_at {
+                let refreshed = statuses.refresh_if_due(client).await;
+                return (counters, refreshed);
+            }
+            (counters, statuses.refresh(client).await)
+        };
+        self.reloaded_at = if refreshed.is_ok() { gauge(&counters) } else { None };
+        (counters, refreshed)
+    }
+
+    async fn read_state(
+        &mut self,
+        client: &Client,
+        reader: &Arc<StateReader>,
+        status: &Status,
+    ) -> Result<ClusterState, NoLog> {
+        let state = self.port.pull(&client.url, reader, status.member.as_ref()).await?;
         if status.is_tocsin
             && let Err(error) = state.check_complete()
         {
-            return Err(UnknownReason::new(error.to_string(), error.fix()));
+            return Err(NoLog::Unreadable(UnknownReason::new(error.to_string(), error.fix())));
         }
         let known = std::mem::take(&mut self.silences);
-        let (reading, silences) = blocking(move || {
+        let decoded = blocking(move || {
             let silences = decode_silences(&state, &known);
-            (decode(status, &state, &silences, counters), silences.into_iter().collect())
-        })
-        .await?;
+            (decode(&state, &silences), silences.into_iter().collect::<HashMap<_, _>>())
+        });
+        let (state, silences) = decoded.await.map_err(NoLog::Unreadable)?;
         self.silences = silences;
-        reading
+        state.map_err(NoLog::Unreadable)
     }
+}
+
+fn status_failed(error: &str) -> UnknownReason {
+    let cause = format!("GET /api/v2/status failed ({error})");
+    UnknownReason::new(cause, "check that it reaches the Alertmanager")
 }
 
 /// Skips invalid silences: the Alertmanager's list of alerts still shows what they mute.
@@ -82,25 +142,17 @@ fn decode_silences(
 
 /// An invalid log entry fails the read, because it might be the one that confirms an alert.
 fn decode(
-    status: Status,
     state: &PulledState,
     silences: &[(Bytes, Arc<Silence>)],
-    counters: Option<Counters>,
-) -> Result<Reading, UnknownReason> {
+) -> Result<ClusterState, UnknownReason> {
     let invalid = |error: StateError| {
         UnknownReason::new(format!("invalid notification log ({error})"), "upgrade tocsin")
     };
     let log = state.part(StateKey::Log).ok_or_else(|| invalid(StateError::Missing("log")))?;
     let log =
         statepb::entries(log).map(|bytes| statepb::decode_log_entry(&bytes?, NotifiedBy::Peer));
-    Ok(Reading {
-        started_at: status.started_at,
-        plan: status.plan,
-        reports_time_mutes: status.reports_time_mutes,
-        state: Ok(ClusterState {
-            log: log.collect::<Result<_, _>>().map_err(invalid)?,
-            silences: silences.iter().map(|(_, silence)| Arc::clone(silence)).collect(),
-        }),
-        counters,
+    Ok(ClusterState {
+        log: log.collect::<Result<_, _>>().map_err(invalid)?,
+        silences: silences.iter().map(|(_, silence)| Arc::clone(silence)).collect(),
     })
 }

@@ -60,16 +60,22 @@ struct VersionInfo {
     version: String,
 }
 
-/// An Alertmanager whose notification log can confirm alerts.
+/// An Alertmanager whose notification log or counters can confirm alerts.
 #[derive(Debug)]
 pub(super) struct Status {
     pub(super) started_at: Timestamp,
-    /// Its name in the cluster, and the address that it advertises there.
-    pub(super) name: String,
-    pub(super) address: SocketAddr,
+    /// `None` if clustering is off.
+    pub(super) member: Option<Member>,
     pub(super) plan: Arc<Plan>,
     pub(super) reports_time_mutes: bool,
     pub(super) is_tocsin: bool,
+}
+
+/// An Alertmanager's name in its cluster, and the address that it advertises there.
+#[derive(Debug)]
+pub(super) struct Member {
+    pub(super) name: String,
+    pub(super) address: Option<SocketAddr>,
 }
 
 /// Compiles an Alertmanager's configuration only when it changes.
@@ -82,7 +88,7 @@ pub(super) struct PlanCache {
 }
 
 impl Status {
-    /// The error says why the log cannot be used, and what to change.
+    /// The error says why the target gives no evidence, and what to change.
     pub(super) fn parse(body: &[u8], plans: &mut PlanCache) -> Result<Self, UnknownReason> {
         let response: Response = serde_json::from_slice(body).map_err(|error| {
             let error = error.to_string();
@@ -95,11 +101,9 @@ impl Status {
             check_tocsin(response.tocsin.as_ref())?;
         }
         let plan = plans.get((response.config.original, response.tocsin));
-        let (name, address) = response.cluster.own_address()?;
         Ok(Self {
             started_at: response.uptime.at,
-            name,
-            address,
+            member: response.cluster.member(),
             plan: plan?,
             reports_time_mutes: has_muted_by(&response.version_info.version),
             is_tocsin,
@@ -132,23 +136,10 @@ fn has_muted_by(version: &str) -> bool {
 }
 
 impl Cluster {
-    fn own_address(self) -> Result<(String, SocketAddr), UnknownReason> {
-        let name = self.name.unwrap_or_default();
-        if name.is_empty() {
-            return Err(UnknownReason::new(
-                "clustering is off, so there is no port to read the notification log from",
-                "set the Alertmanager's --cluster.listen-address, or forceEnableClusterMode under \
-                 the operator",
-            ));
-        }
+    fn member(self) -> Option<Member> {
+        let name = self.name.filter(|name| !name.is_empty())?;
         let own = self.peers.into_iter().flatten().find(|peer| peer.name == name);
-        let Some(address) = own.and_then(|peer| peer.address.parse().ok()) else {
-            return Err(UnknownReason::new(
-                "/api/v2/status does not list the Alertmanager's own cluster address",
-                "check its --cluster.advertise-address",
-            ));
-        };
-        Ok((name, address))
+        Some(Member { name, address: own.and_then(|peer| peer.address.parse().ok()) })
     }
 }
 
@@ -239,7 +230,7 @@ time_intervals:
     #[test]
     fn a_newer_configuration_gives_each_alerts_integrations() {
         let status = parse(&response(), &mut PlanCache::default()).unwrap();
-        assert_eq!(status.address.to_string(), "[fd00::2]:9095");
+        assert_eq!(status.member.unwrap().address.unwrap().to_string(), "[fd00::2]:9095");
         assert_eq!(notified(&status.plan, &[("zone", "a")]), "unowned/pigeon/0");
         assert_eq!(notified(&status.plan, &[("zone", "a"), ("team", "web")]), "");
         assert_eq!(notified(&status.plan, &[("team", "db")]), "db/webhook/0 db/webhook/1");
@@ -273,7 +264,7 @@ inhibit_rules:
     fn the_configuration_is_known_with_clustering_off() {
         let (mut response, mut plans) = (response(), PlanCache::default());
         response["cluster"] = json!({ "status": "disabled" });
-        parse(&response, &mut plans).unwrap_err();
+        assert!(parse(&response, &mut plans).unwrap().member.is_none());
         assert!(matches!(plans.latest, Some(ReadConfig::Understood(_))));
     }
 
@@ -301,13 +292,6 @@ inhibit_rules:
     fn each_unusable_status_says_what_to_change() {
         let tocsin = |notifies, relabels| json!({ "notifies": notifies, "relabels": relabels, "integrations": {} });
         for (is_tocsin, key, value, advice) in [
-            (
-                false,
-                "cluster",
-                json!({ "status": "disabled", "peers": null }),
-                "forceEnableClusterMode",
-            ),
-            (false, "cluster", json!({ "name": "b", "peers": [] }), "--cluster.advertise-address"),
             (false, "config", json!({ "original": "" }), "no route provided"),
             (false, "config", json!({ "original": "route: {receiver: x}" }), "undefined receiver"),
             (false, "uptime", Value::Null, "check the target"),

@@ -175,9 +175,10 @@ impl ConfirmTask {
             let mut source = known.remove(&from).unwrap_or_default();
             self.sources.insert(from.clone(), Source::default());
             let (client, reader) = (self.upstream.client(&from), Arc::clone(&self.reader));
+            let upstream = Arc::clone(&self.upstream);
             reads.spawn(async move {
                 let reading = match client {
-                    Some(client) => source.read(&client, &reader).await,
+                    Some(client) => source.read(&client, &upstream.status, &reader).await,
                     None => Err(NO_CLIENT.into()),
                 };
                 (from, source, reading)

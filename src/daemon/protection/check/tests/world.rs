@@ -19,9 +19,9 @@ use crate::daemon::protection::check::verdict::Verdict;
 use crate::daemon::protection::prometheus::Rule;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{
-    Cluster, ConfirmSettings, Confirmer, DeliveryEvent, Engine, EntryDefinition, Event,
-    ListedAlert, Plan, PlanDefinition, Question, ReadConfig, Reading, Scheduled, StoreLimits,
-    UnknownReason, VirtualRun, alert_hash,
+    Cluster, ClusterState, ConfirmSettings, Confirmer, DeliveryEvent, Engine, EntryDefinition,
+    Event, ListedAlert, Plan, PlanDefinition, Question, ReadConfig, Reading, Scheduled,
+    StoreLimits, UnknownReason, VirtualRun, alert_hash,
 };
 use crate::model::{
     Alert, DeliveryOutcome, Destination, FailureReason, ForwardOutcome, IntegrationId, LabelSet,
@@ -247,8 +247,9 @@ impl World {
                 started_at: *started_at,
                 plan: Arc::clone(plan),
                 reports_time_mutes: !self.setup.is_old,
-                state: Ok(Default::default()),
-                counters: None,
+                log: Vec::new(),
+                silences: Vec::new(),
+                failed_requests: None,
             };
             self.confirmer.read(&from, Ok(reading));
         } else {
