@@ -141,6 +141,9 @@ fn log_line(confirmation: &Value, url: &Value) -> Option<String> {
     let log = confirmation["logs"].as_array()?.iter().find(|log| log["alertmanager"] == *url)?;
     Some(match log["error"].as_str() {
         None => format!("  confirm    log read at {}", text(&confirmation["readAt"])),
+        Some(_) if log["byCounters"] == true => {
+            format!("  confirm    failure counters read at {}", text(&confirmation["readAt"]))
+        }
         Some(reason) => format!("  confirm    unknown: {reason}"),
     })
 }

@@ -98,7 +98,7 @@ export async function testPaging(browser, { address }, folder, report) {
 
     await tocsin.push([{ ...down, endsAt: new Date() }]);
     await page.goto(`${tocsin.url}#/alerts?receiver=db`);
-    await page.locator('.problems', { hasText: /missed a page to oncall/ }).waitFor();
+    await page.locator('.problems', { hasText: /is failing to page oncall/ }).waitFor();
     await row('ReplicationLag').waitFor();
     await look('resolved');
     assert.deepEqual(errors, []);

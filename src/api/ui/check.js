@@ -64,7 +64,7 @@ function banner(sentence, isRed) {
  */
 function warningSentence({ pagers, links }) {
   const missed = pagers.filter(pager => pager.missedAt).map(pager => pager.name);
-  if (missed.length) return html`Alertmanager missed a page to <b>${nameList(missed, NAMES_SHOWN)}</b>, and has delivered none since.`;
+  if (missed.length) return html`Alertmanager is failing to page <b>${nameList(missed, NAMES_SHOWN)}</b>.`;
   return links.find(link => ['configuration', 'pagers'].includes(link.id) && link.status !== 'ok')?.findings[0]?.message;
 }
 

@@ -125,7 +125,7 @@ function pagerTable(pagers) {
 
 function pagerRow({ name, receiver, lastPageAt, missedAt }) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}`;
-  const missed = missedAt && html`Missed a page ${distance(missedAt, 1)} ago`;
+  const missed = missedAt && html`Failing for ${distance(missedAt, 1)}`;
   const fine = lastPageAt ? html`Delivered its last page` : 'No page seen yet';
   return html`
     <tr>

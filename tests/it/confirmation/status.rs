@@ -150,3 +150,22 @@ async fn a_blocked_cluster_port_is_a_warning_and_delays_no_round() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_pager_that_missed_a_page_under_0_5_0_is_still_failing() {
+    let Setup { mut tocsin, proxy: _proxy, .. } = Setup::start(Backend::default()).await;
+    tocsin.stop().await;
+    let results =
+        json!({ "v0/webhook[0]": { "deliveredAt": null, "missedAt": 1_767_225_700_000_i64 } });
+    tocsin.set_file("data/check.json", &json!({ "pagers": { "results": results } }).to_string());
+    for _ in 0..2 {
+        tocsin.start().await;
+        wait_for_readiness(&tocsin, &["v0 (webhook) is failing"]).await;
+        eventually("the record is removed", || async {
+            let stored = std::fs::read_to_string(tocsin.directory().join("data/check.json"));
+            stored.ok().filter(|text| !text.contains("missedAt"))
+        })
+        .await;
+        tocsin.stop().await;
+    }
+}

@@ -6,9 +6,11 @@ mod model;
 
 use std::time::Duration;
 
-use self::model::{Backup, Route, Setup};
+use self::model::{Backup, Program, Route, Setup};
 use super::{Site, pages};
-use crate::harness::{Api, Release, Reply, Sink, Tocsin, eventually, eventually_within};
+use crate::harness::{
+    Alertmanager, Api, Release, Reply, Sink, Tocsin, eventually, eventually_within,
+};
 
 fn config(routes: &Route, sink: &Sink) -> String {
     routes.yaml(&format!("http://{}", sink.address()), "group_wait: 0s, group_interval: 1s,")
@@ -34,7 +36,10 @@ async fn drift(setup: &Setup) -> (Site, Tocsin) {
     let sink = Sink::start().await;
     let [alertmanager, fallback] = setup.earlier.each_ref().map(|routes| config(routes, &sink));
     let release = if setup.is_old { Release::Oldest } else { Release::Newest };
-    let site = Site::start_with(sink, release, &alertmanager, &rules(setup, false)).await;
+    let mut site = Site::start_with(sink, release, &alertmanager, &rules(setup, false)).await;
+    if !setup.is_clustered {
+        site.alertmanager = Alertmanager::start(release, &alertmanager).await;
+    }
     let flags = setup.flags();
     let mut tocsin =
         site.listed_with(&fallback, &Vec::from_iter(flags.iter().map(String::as_str))).await;
@@ -73,28 +78,39 @@ async fn settled_check(tocsin: &Tocsin) -> String {
     }
     eventually("the links that need no drill", || async {
         let printed = tocsin.printed(&["check"]).await;
-        let parts = ["✓ Prometheus", "1 of 1 accept alerts", "logs are readable"];
-        parts.iter().all(|part| printed.contains(part)).then_some(printed)
+        let parts = ["✓ Prometheus", "1 of 1 accept alerts"];
+        let evidence = ["logs are readable", "failure counters", "clustering is off"];
+        let is_read = evidence.iter().any(|part| printed.contains(part));
+        (is_read && parts.iter().all(|part| printed.contains(part))).then_some(printed)
     })
     .await
 }
 
 /// Returns true if the setup is PROTECTED. Panics if it then loses a page.
 async fn is_protected(seed: u64, setup: &Setup) -> bool {
-    let (mut site, tocsin) = drift(setup).await;
+    let (mut site, mut tocsin) = drift(setup).await;
     let printed = settled_check(&tocsin).await;
     println!("seed {seed}: {}", printed.lines().next().unwrap_or_default());
-    if !printed.starts_with("PROTECTED") {
+    // A stale item of the flag passes, with a warning in the first line.
+    if !printed.starts_with("PROTECTED") || printed.contains("oncall/pagerduty") {
         return false;
     }
     let promised = setup.promised(|name| model::doubts(&printed, name));
-    for pager in ["/oncall", "/dba", "/chat"] {
-        site.sink.set_reply_at(pager, Reply::Status(403));
+    for pager in ["oncall", "dba", "chat"].into_iter().filter(|it| setup.is_broken(it)) {
+        site.sink.set_reply_at(&format!("/{pager}"), Reply::Status(403));
     }
     if setup.has_outage {
         site.alertmanager.kill().await;
     }
     site.prometheus.set_rules(&rules(setup, true)).await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    if setup.crashes == Some(Program::Tocsin) {
+        tocsin.kill().await;
+        tocsin.start().await;
+    } else if setup.crashes == Some(Program::Alertmanager) && !setup.has_outage {
+        site.alertmanager.kill().await;
+        site.alertmanager.start_again().await;
+    }
     let what = format!("seed {seed}: pages for {promised:?}, after\n{printed}");
     eventually_within(Duration::from_mins(2), &what, || async {
         let paged = pages(&site.sink, "/backup");

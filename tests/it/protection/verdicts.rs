@@ -75,7 +75,7 @@ async fn the_readme_setup_has_no_warning_and_remembers_a_missed_page() {
     wait_for_check(&tocsin, 0, &["not notified pager (webhook); tocsin paged backup instead."])
         .await;
     site.prometheus.set_rules(&rules(&[("Missed", "critical", false)])).await;
-    let missed = "! Confirmation   pager (webhook) missed a page";
+    let missed = "! Confirmation   pager (webhook) is failing";
     let lines = ["PROTECTED  If Alertmanager does not page", missed];
     wait_for_check(&tocsin, 0, &lines).await;
     tocsin.stop().await;

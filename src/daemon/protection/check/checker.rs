@@ -77,7 +77,7 @@ impl Checker {
             verdict.unmatched_pagers = watched.unmatched_items;
         }
 
-        let pagers = self.evidence.pagers.view(&facts.paging);
+        let pagers = self.evidence.pagers.view(facts);
         Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict }
     }
 
@@ -88,7 +88,7 @@ impl Checker {
         let none = HashSet::new();
         let required = self.coverage.as_ref().map_or(&none, |it| &it.audit.required_routes);
         let mut findings = self.confirmation.findings(facts, &self.options, required);
-        findings.extend(self.evidence.pagers.findings(&facts.paging, facts.now));
+        findings.extend(self.evidence.pagers.long_mutes(facts.now));
         findings
     }
 

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::facts::Facts;
+use super::failing;
 use super::fate::is_timed;
 use super::routes::describe;
-use super::verdict::{Finding, LinkStatus, list};
+use super::verdict::{Finding, list};
 use crate::daemon::Options;
 use crate::daemon::protection::alertmanagers::logs::Summary;
-use crate::engine::{Paging, Plan, flush_within};
+use crate::engine::{NoLog, Paging, Plan, flush_within};
 use crate::model::{
     self, ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, format_duration,
 };
@@ -41,12 +42,6 @@ struct Gap {
     finding: Finding,
 }
 
-impl Gap {
-    fn fails(&self) -> bool {
-        self.finding.status > LinkStatus::Warning
-    }
-}
-
 impl Confirmation {
     /// `required_routes` has the IDs of the routes that must-page rules take.
     pub(super) fn findings(
@@ -63,9 +58,12 @@ impl Confirmation {
         let routes = WatchedRoutes { paging: &facts.paging, required: required_routes };
         let mut findings = Vec::from_iter(routes.unconfirmable(summary));
 
-        let mut gaps = unread_logs(&facts.up, summary);
-        let (up, read) = (facts.up.len(), facts.up.len() - gaps.len());
-        self.has_passed |= up > 0 && read == up;
+        let Sources { logs, counters, mut gaps } = Sources::of(&facts.up, summary);
+        let up = facts.up.len();
+        self.has_passed |= up > 0 && logs + counters == up;
+        self.gap_since.retain(|key, _| {
+            key == ALERTS || summary.logs.contains_key(key.as_str()) || facts.up.contains(key)
+        });
         gaps.extend(unknown_alerts(summary, &facts.paging));
         findings.extend(self.after_grace(
             gaps,
@@ -77,12 +75,16 @@ impl Confirmation {
             let message = format!("Alertmanager has not paged for {overdue} of the firing alerts");
             findings.push(Finding::warning(message, "See `tocsin history --failed`."));
         }
+        findings.extend(failing::findings(&summary.health, facts));
         findings.extend(routes.slow(options.fallback_after));
         findings.extend(self.restarting(summary, facts.now));
         if up == 0 {
             findings.push(Finding::unknown("no Alertmanager is up", ""));
-        } else if read > 0 {
-            findings.push(Finding::ok(format!("{read} of {up} notification logs are readable")));
+        } else if logs > 0 {
+            findings.push(Finding::ok(format!("{logs} of {up} notification logs are readable")));
+        }
+        if counters > 0 {
+            findings.push(Finding::ok("by Alertmanager's failure counters"));
         }
         findings
     }
@@ -91,12 +93,12 @@ impl Confirmation {
     /// restarted or has reloaded gets time for the next reads.
     fn after_grace(&mut self, gaps: Vec<Gap>, grace: Duration, now: Timestamp) -> Vec<Finding> {
         // Otherwise two gaps that alternate would renew each other's grace.
-        if !gaps.iter().any(Gap::fails) {
+        if gaps.iter().all(|gap| gap.finding.status.passes()) {
             self.gap_since.clear();
         }
         let mut findings = Vec::new();
         for mut gap in gaps {
-            if gap.fails() {
+            if !gap.finding.status.passes() {
                 let since = self.gap_since.entry(gap.key).or_insert(now);
                 *since = now.min(*since);
                 if self.has_passed && now.since(*since) < grace {
@@ -108,7 +110,7 @@ impl Confirmation {
         findings
     }
 
-    /// Each startup begins the deadlines again, unless a replica keeps running.
+    /// Startups postpone the deadlines, unless a replica keeps running.
     fn restarting(&mut self, summary: &Summary, now: Timestamp) -> Vec<Finding> {
         let all = &summary.alertmanagers;
         for one in all {
@@ -126,34 +128,53 @@ impl Confirmation {
         let findings = restarting.map(|(url, startups)| {
             Finding::warning(
                 format!("{url} has started {} times within an hour", startups.len()),
-                "Each restart delays the fallback. Find the cause in its log, or add a replica.",
+                "Restarts delay the fallback. Find the cause in its log, or add a replica.",
             )
         });
         findings.collect()
     }
 }
 
-/// The Alertmanagers that are `up` and whose log was not read.
-fn unread_logs(up: &[String], summary: &Summary) -> Vec<Gap> {
-    let mut gaps = Vec::new();
-    for url in up {
-        let finding = match summary.logs.get(url.as_str()) {
-            Some(None) => continue,
-            Some(Some(reason)) => {
-                Finding::failed(format!("{url}: {}", reason.cause()), reason.fix())
-            }
-            None => Finding::unknown(
-                format!("{url}: its log has not been read yet"),
-                "Wait for --delivery.confirm-interval.",
-            ),
-        };
-        gaps.push(Gap { key: url.clone(), finding });
+/// The Alertmanagers that are up, by the evidence that they give.
+#[derive(Default)]
+struct Sources {
+    logs: usize,
+    counters: usize,
+    gaps: Vec<Gap>,
+}
+
+impl Sources {
+    fn of(up: &[String], summary: &Summary) -> Self {
+        let mut sources = Self::default();
+        for url in up {
+            let by_counters = summary.health.by_counters.get(url.as_str());
+            sources.counters += usize::from(by_counters.is_some());
+            let finding = match (by_counters, summary.logs.get(url.as_str())) {
+                (Some(NoLog::ClusteringOff(_)), _) => continue,
+                (Some(NoLog::Unreadable(reason)), _) => Finding::warning(
+                    format!("{url}: its notification log is unreadable: {}", reason.cause()),
+                    reason.fix(),
+                ),
+                (None, Some(None)) => {
+                    sources.logs += 1;
+                    continue;
+                }
+                (None, Some(Some(reason))) => {
+                    Finding::failed(format!("{url}: {}", reason.cause()), reason.fix())
+                }
+                (None, None) => Finding::unknown(
+                    format!("{url}: it has not been read yet"),
+                    "Wait for --delivery.confirm-interval.",
+                ),
+            };
+            sources.gaps.push(Gap { key: url.clone(), finding });
+        }
+        sources
     }
-    gaps
 }
 
 /// Why firing alerts are unknown although a log is readable. That fails the check if they are known
-/// to page.
+/// to page, unless only the listing is missing: the copied rules then decide once the pager fails.
 fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
     let is_promised = |labels: &LabelSet| {
         (paging.flags().pagers.flag().is_some() || paging.must_page(labels))
@@ -172,7 +193,7 @@ fn unknown_alerts(summary: &Summary, paging: &Paging) -> Vec<Gap> {
         let affects_a_page =
             alerts.any(|(labels, states)| states.iter().any(is_affected) && is_promised(labels));
         let message = format!("firing alerts cannot be confirmed: {reason}");
-        let finding = if affects_a_page {
+        let finding = if affects_a_page && !summary.health.unlisted.contains(reason) {
             Finding::failed(message, "")
         } else {
             Finding::warning(message, "")
@@ -246,7 +267,7 @@ impl WatchedRoutes<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use LinkStatus::{Failed, Warning};
+    use crate::daemon::protection::check::LinkStatus::{self, Failed, Warning};
 
     /// Runs a check every 20s, each with one gap, and returns the gaps' statuses. The grace is 30s.
     fn statuses(checks: &[(&str, LinkStatus)]) -> Vec<LinkStatus> {

@@ -20,6 +20,8 @@ pub(super) fn sentence(
     }
     let cause = if !lapse.overdue_at.is_empty() {
         format!("Alertmanager has not notified {}", list(lapse.overdue_at.iter().cloned()))
+    } else if !lapse.uncertain_at.is_empty() {
+        format!("Alertmanager may not have notified {}", list(lapse.uncertain_at.iter().cloned()))
     } else if lapse.has_misrouted {
         "Alertmanager has no route to a pager for an alert that must page".to_owned()
     } else if let Some(trigger) = live.fallback_trigger() {
@@ -36,6 +38,8 @@ pub(super) fn sentence(
 struct Lapse {
     alerts: HashSet<AlertId>,
     overdue_at: BTreeSet<String>,
+    /// Where only the counters make alerts overdue.
+    uncertain_at: BTreeSet<String>,
     has_misrouted: bool,
 }
 
@@ -46,6 +50,9 @@ impl Lapse {
         for alert in &live.alerts {
             for known in states.of(&alert.alert.labels) {
                 match known.state {
+                    ConfirmationState::Overdue { .. } if known.is_uncertain => {
+                        lapse.uncertain_at.insert(known.subject.to_string());
+                    }
                     ConfirmationState::Overdue { .. } => {
                         lapse.overdue_at.insert(known.subject.to_string());
                     }
@@ -87,6 +94,8 @@ impl Lapse {
                 }
             }
         }
+        let own = live.alerts.iter().filter(|alert| self.alerts.contains(&alert.id));
+        served.extend(own.filter(|alert| live.acknowledgement(alert).is_some()).map(|it| it.id));
         let names = |receivers: &BTreeSet<&str>| list(receivers.iter().map(|it| (*it).to_owned()));
         let action = if !failed.is_empty() && !paged.is_empty() {
             format!("paged {} instead, but some pages to {} failed", names(&paged), names(&failed))
@@ -96,6 +105,8 @@ impl Lapse {
             format!("paged {} instead", names(&paged))
         } else if !pending.is_empty() {
             format!("will page {} instead", names(&pending))
+        } else if !served.is_empty() {
+            "does not page for acknowledged alerts".to_owned()
         } else {
             return "has paged no one instead".to_owned();
         };

@@ -11,6 +11,7 @@ mod confirmation;
 mod coverage;
 mod drill;
 mod facts;
+mod failing;
 mod fate;
 mod flags;
 mod heartbeat;

@@ -1,11 +1,12 @@
-//! Remembers what the Alertmanagers' pagers have delivered, missed and been kept from.
+//! Remembers what the Alertmanagers' pagers have delivered, and what mutes keep from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::verdict::{Finding, Pager, ago, integration_name, list};
+use super::facts::Facts;
+use super::verdict::{Finding, Pager, integration_name, list};
 use crate::daemon::protection::alertmanagers::logs::Summary;
 use crate::engine::Paging;
 use crate::model::{
@@ -30,7 +31,8 @@ pub(super) struct PagerRecords {
 struct Results {
     /// By the Alertmanager's clock.
     delivered_at: Option<i64>,
-    /// Set from a missed page until the next delivery.
+    /// Only 0.5.0 sets this. It stays in the file until confirmation has imported it.
+    #[serde(skip_serializing_if = "Option::is_none")]
     missed_at: Option<i64>,
 }
 
@@ -40,17 +42,13 @@ impl PagerRecords {
             return;
         }
         let millis = now.unix_millis();
-        let (overdue, muted) = scan(summary, paging);
+        let muted = muted_names(summary, paging);
         let mut old = std::mem::take(&mut self.results);
         for id in paging.pagers() {
             let mut results = old.remove(&id.name()).unwrap_or_default();
             let logged_at = summary.last_pages.get(id).map(|at| at.unix_millis());
-            if logged_at > results.delivered_at {
-                results = Results { delivered_at: logged_at, missed_at: None };
-            }
-            if overdue.contains(id) {
-                results.missed_at.get_or_insert(millis);
-            }
+            results.delivered_at = results.delivered_at.max(logged_at);
+            results.missed_at = None;
             if results != Results::default() {
                 self.results.insert(id.name(), results);
             }
@@ -66,39 +64,29 @@ impl PagerRecords {
         }
     }
 
-    pub(super) fn findings(&self, paging: &Paging, now: Timestamp) -> Vec<Finding> {
-        let mut findings = Vec::new();
-        for id in paging.pagers() {
-            let Some(at) = self.of(id).missed_at else { continue };
-            let when = ago(now, Timestamp::from_unix_millis(at));
-            findings.push(Finding::warning(
-                format!(
-                    "{} missed a page {when}, and has not delivered since",
-                    integration_name(id)
-                ),
-                "Check Alertmanager's log, repair the receiver, and send it a test alert.",
-            ));
-        }
+    pub(super) fn long_mutes(&self, now: Timestamp) -> Option<Finding> {
         let is_long = |since: i64| now.since(Timestamp::from_unix_millis(since)) > LONG_MUTE;
         let muted = self.muted_since.iter().filter(|(_, since)| is_long(**since));
         let muted = list(muted.map(|(name, _)| name.clone()));
-        if !muted.is_empty() {
-            findings.push(Finding::warning(
-                format!("silenced or inhibited for over a day, so no one is paged: {muted}"),
-                "See `tocsin explain`.",
-            ));
+        if muted.is_empty() {
+            return None;
         }
-        findings
+        Some(Finding::warning(
+            format!("silenced or inhibited for over a day, so no one is paged: {muted}"),
+            "See `tocsin explain`.",
+        ))
     }
 
-    pub(super) fn view(&self, paging: &Paging) -> Vec<Pager> {
+    pub(super) fn view(&self, facts: &Facts) -> Vec<Pager> {
+        let failing = facts.confirmation.iter().flat_map(|summary| &summary.health.failing);
+        let failing: BTreeMap<_, _> = failing.map(|it| (&it.pager, it.since)).collect();
         let time = |millis| Timestamp::from_unix_millis(millis).to_rfc3339_millis();
-        let pagers = paging.pagers().into_iter().map(|id| Pager {
+        let pagers = facts.paging.pagers().into_iter().map(|id| Pager {
             name: integration_name(id),
             receiver: id.receiver.to_string(),
             integration: id.short_name(),
             last_page_at: self.of(id).delivered_at.map(time),
-            missed_at: self.of(id).missed_at.map(time),
+            missed_at: failing.get(id).map(|since| since.to_rfc3339_millis()),
         });
         pagers.collect()
     }
@@ -118,31 +106,24 @@ impl PagerRecords {
     }
 }
 
-/// The integrations at which alerts are overdue, and the names of the alerts that page and are
-/// silenced or inhibited.
-fn scan<'a>(
-    summary: &'a Summary,
-    paging: &Paging,
-) -> (BTreeSet<&'a IntegrationId>, BTreeSet<&'a str>) {
+/// The names of the alerts that page and are silenced or inhibited.
+fn muted_names<'a>(summary: &'a Summary, paging: &Paging) -> BTreeSet<&'a str> {
     let pagers = paging.pagers();
-    let (mut overdue, mut muted) = (BTreeSet::new(), BTreeSet::new());
+    let mut muted = BTreeSet::new();
     for (labels, states) in summary.states.iter() {
         for known in states {
-            let pager = match &known.subject {
-                ConfirmationSubject::Integration(id) if pagers.contains(id) => Some(id),
-                ConfirmationSubject::Pager => None,
-                _ => continue,
+            let is_pager = match &known.subject {
+                ConfirmationSubject::Integration(id) => pagers.contains(id),
+                subject => *subject == ConfirmationSubject::Pager,
             };
-            match known.state {
-                ConfirmationState::Overdue { .. } => overdue.extend(pager),
-                ConfirmationState::Muted(
-                    UpstreamMute::Silence(_) | UpstreamMute::Inhibition(_),
-                ) if !paging.is_exempt(labels) => {
-                    muted.extend(labels.get("alertname"));
-                }
-                _ => {}
+            let is_muted = matches!(
+                known.state,
+                ConfirmationState::Muted(UpstreamMute::Silence(_) | UpstreamMute::Inhibition(_))
+            );
+            if is_pager && is_muted && !paging.is_exempt(labels) {
+                muted.extend(labels.get("alertname"));
             }
         }
     }
-    (overdue, muted)
+    muted
 }

@@ -14,7 +14,7 @@ pub(super) fn mode(prepared: &PreparedDelivery) -> Vec<Finding> {
         let fix = "Remove --delivery.local=shadow when the trial is over.";
         vec![Finding::failed("a shadow sends no notifications", fix)]
     } else if prepared.plan.is_none() {
-        let fix = "Pass an alertmanager.yml with a pager in --config.file.";
+        let fix = "Pass a fallback.yml with a backup in --config.file.";
         vec![Finding::failed("a sidecar without a fallback pages no one", fix)]
     } else {
         Vec::new()
@@ -69,6 +69,15 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
 
 pub(super) fn peers(daemon: &Handle, options: &Options) -> Vec<Finding> {
     let Some(cluster) = daemon.cluster() else { return Vec::new() };
+    if let Some(summary) = daemon.confirmation()
+        && cluster.members.iter().any(|(name, _)| summary.cluster_names.contains(name))
+    {
+        return vec![Finding::warning(
+            "tocsin has joined the Alertmanagers' cluster, which can delay their notifications",
+            "Give the tocsins a port of their own in --cluster.listen-address and --cluster.peer, \
+             such as 9096.",
+        )];
+    }
     let count = cluster.members.len();
     if count == 1 && !options.cluster.peers.is_empty() {
         return vec![Finding::warning(

@@ -11,7 +11,7 @@ use crate::model::{
 /// How many items a message names.
 const MAX_NAMED: usize = 5;
 
-/// Ordered from best to worst. Only the first two pass.
+/// Ordered from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LinkStatus {
@@ -19,6 +19,12 @@ pub enum LinkStatus {
     Warning,
     Unknown,
     Failed,
+}
+
+impl LinkStatus {
+    pub(super) fn passes(self) -> bool {
+        self <= Self::Warning
+    }
 }
 
 /// One statement about a link.
@@ -36,7 +42,7 @@ pub struct Finding {
 impl Finding {
     fn new(status: LinkStatus, message: impl AsRef<str>, fix: &str) -> Self {
         let (message, fix) = (printable_line(message.as_ref()), printable_line(fix));
-        Self { status, message, fix, keeps_heartbeat: status <= LinkStatus::Warning }
+        Self { status, message, fix, keeps_heartbeat: status.passes() }
     }
 
     /// Marks a lack of proof that is no reason to wake anyone.
@@ -113,7 +119,7 @@ pub struct Pager {
     /// Such as `pagerduty[0]`.
     pub integration: String,
     pub last_page_at: Option<String>,
-    /// Set from a missed page until the next delivery.
+    /// Since when it has been failing. Its next delivery ends that.
     pub missed_at: Option<String>,
 }
 

@@ -14,6 +14,8 @@ const LATENCY_BUCKETS: [f64; 10] =
 pub(super) struct Metrics {
     alerts: IntGaugeVec,
     readable: IntGaugeVec,
+    expected: IntGaugeVec,
+    failing: IntGaugeVec,
     confirmed: IntCounter,
     latency: Histogram,
 }
@@ -35,6 +37,17 @@ impl Metrics {
                 "tocsin_confirmation_log_readable",
                 "1 if the last read of the Alertmanager's notification log succeeded, otherwise 0.",
                 &["alertmanager"],
+            )?,
+            expected: instruments.gauges(
+                "tocsin_confirmation_log_expected",
+                "0 if the Alertmanager's clustering is off and its failure counters decide, \
+                 otherwise 1.",
+                &["alertmanager"],
+            )?,
+            failing: instruments.gauges(
+                "tocsin_pager_failing",
+                "1 from a failure of an Alertmanager's pager until its next delivery, otherwise 0.",
+                &["receiver", "integration"],
             )?,
             confirmed: instruments.counter(
                 "tocsin_confirmed_notifications_total",
@@ -64,10 +77,20 @@ impl Metrics {
         }
         for (url, error) in &now.logs {
             self.readable.with_label_values(&[&**url]).set(error.is_none().into());
+            self.expected.with_label_values(&[&**url]).set(now.expects_log(url).into());
         }
         let is_gone = |url: &&Arc<str>| !now.logs.contains_key(*url);
         for url in before.logs.keys().filter(is_gone) {
             drop(self.readable.remove_label_values(&[&**url]));
+            drop(self.expected.remove_label_values(&[&**url]));
+        }
+        let pagers = now.paging.pagers();
+        for pager in &pagers {
+            let gauge = self.failing.with_label_values(&[&*pager.receiver, &*pager.short_name()]);
+            gauge.set(now.is_failing(pager).into());
+        }
+        for gone in before.paging.pagers().difference(&pagers) {
+            drop(self.failing.remove_label_values(&[&*gone.receiver, &*gone.short_name()]));
         }
     }
 }

@@ -6,6 +6,7 @@
 mod counters;
 mod listing;
 mod metrics;
+mod missed_pages;
 mod port;
 mod source;
 mod status;

@@ -55,7 +55,7 @@ impl Source {
             counters = counters::read(client).await;
         }
         let state = self.read_state(client, reader, &status).await;
-        if let Err(NoLog::ClusteringOff(reason) | NoLog::Unreadable(reason)) = &state
+        if let Err(reason) = state.as_ref().map_err(NoLog::reason)
             && counters.is_none()
         {
             if let Err(error) = refreshed {

@@ -1,13 +1,13 @@
 //! The result of the last round, for `/-/ready?verbose`, `tocsin queues` and the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
 
 use crate::engine::{
-    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, PagerHealth,
-    Paging, UnknownReason,
+    AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Confirmer, Decision, NoLog,
+    PagerHealth, Paging, UnknownReason,
 };
 use crate::model::{IntegrationId, Timestamp, Unreceived, printable_line};
 
@@ -31,6 +31,8 @@ pub(crate) struct Summary {
     pub(crate) unreceived: Vec<Unreceived>,
     /// The Alertmanagers that have been read.
     pub(crate) alertmanagers: Vec<AlertmanagerStatus>,
+    /// Their names in their clusters.
+    pub(crate) cluster_names: BTreeSet<String>,
     /// When each integration last delivered a firing alert.
     pub(crate) last_pages: BTreeMap<IntegrationId, Timestamp>,
     pub(crate) health: PagerHealth,
@@ -58,6 +60,7 @@ impl Summary {
             paging: confirmer.paging(),
             unreceived: confirmer.unreceived(),
             alertmanagers: confirmer.alertmanagers(),
+            cluster_names: BTreeSet::new(),
             last_pages: confirmer.last_pages(),
             health: confirmer.health(),
         }
@@ -77,6 +80,15 @@ impl Summary {
         ]
     }
 
+    /// Returns false if clustering is off at this push URL and the counters decide.
+    pub(super) fn expects_log(&self, url: &str) -> bool {
+        !matches!(self.health.by_counters.get(url), Some(NoLog::ClusteringOff(_)))
+    }
+
+    pub(super) fn is_failing(&self, pager: &IntegrationId) -> bool {
+        self.health.failing.iter().any(|failing| failing.pager == *pager)
+    }
+
     fn flag_problem(&self) -> Option<&'static str> {
         if !self.paging.matches_nothing() {
             None
@@ -92,9 +104,18 @@ impl Summary {
         if self.read_at.is_none() {
             return vec!["no notification log has been read yet".to_owned()];
         }
-        let counts = self.by_state().map(|(state, count)| format!("{count} {state}")).join(", ");
-        let unreadable = (self.logs.iter())
-            .filter_map(|(url, reason)| Some(format!("unknown at {url}: {}", reason.as_ref()?)));
+        let counts = self
+            .by_state()
+            .map(|(state, count)| format!("{count} {}", state.replace('_', " ")))
+            .join(", ");
+        let unreadable = self.logs.iter().filter_map(|(url, reason)| {
+            let reason = reason.as_ref()?;
+            Some(if self.health.by_counters.contains_key(url) {
+                format!("by failure counters at {url}: {}", reason.cause())
+            } else {
+                format!("unknown at {url}: {reason}")
+            })
+        });
         let others = self.other_reasons.iter().map(|reason| format!("unknown: {reason}"));
         let problems = unreadable.chain(others).map(|line| printable_line(&line));
         let flag = self.flag_problem().map(str::to_owned);
@@ -103,10 +124,11 @@ impl Summary {
 
     /// The field `confirmation` of `GET /api/v1/queues`.
     pub(crate) fn json(&self) -> Value {
+        let by_counters = |url: &Arc<str>| self.health.by_counters.contains_key(url);
         let logs = self
             .logs
             .iter()
-            .map(|(url, error)| json!({ "alertmanager": url, "error": error.as_deref() }));
+            .map(|(url, error)| json!({ "alertmanager": url, "error": error.as_deref(), "byCounters": by_counters(url) }));
         json!({
             "readAt": self.read_at.map(Timestamp::to_rfc3339_millis),
             "alerts": BTreeMap::from(self.by_state()),
@@ -115,16 +137,32 @@ impl Summary {
         })
     }
 
-    pub(super) fn log_changes(&self, before: &Self) {
+    fn log_sources(&self, before: &Self) {
         for (url, reason) in &self.logs {
-            match reason {
-                _ if before.logs.get(url) == Some(reason) => {}
-                None => tracing::info!(
+            let by_counters = self.health.by_counters.get(url);
+            if before.logs.get(url) == Some(reason)
+                && before.health.by_counters.contains_key(url) == by_counters.is_some()
+            {
+                continue;
+            }
+            match (by_counters, reason) {
+                (Some(NoLog::ClusteringOff(_)), _) => tracing::info!(
+                    component = "confirmation",
+                    alertmanager = %url,
+                    "Clustering is off; reading the Alertmanager's failure counters"
+                ),
+                (Some(NoLog::Unreadable(reason)), _) => tracing::warn!(
+                    component = "confirmation",
+                    alertmanager = %url,
+                    err = &**reason,
+                    "Cannot read the Alertmanager's notification log; using its failure counters"
+                ),
+                (None, None) => tracing::info!(
                     component = "confirmation",
                     alertmanager = %url,
                     "Reading the Alertmanager's notification log"
                 ),
-                Some(reason) => tracing::warn!(
+                (None, Some(reason)) => tracing::warn!(
                     component = "confirmation",
                     alertmanager = %url,
                     err = &**reason,
@@ -132,6 +170,42 @@ impl Summary {
                 ),
             }
         }
+    }
+
+    fn log_failures(&self, before: &Self) {
+        for failing in self.health.failing.iter().filter(|it| !before.is_failing(&it.pager)) {
+            tracing::warn!(
+                component = "confirmation",
+                pager = failing.pager.name(),
+                reason = failing.reason.as_deref(),
+                "Alertmanager's pager is failing. See Alertmanager's log, and `tocsin check`"
+            );
+        }
+        for was in before.health.failing.iter().filter(|it| !self.is_failing(&it.pager)) {
+            if self.paging.pagers().contains(&was.pager) {
+                tracing::info!(
+                    component = "confirmation",
+                    pager = was.pager.name(),
+                    "Alertmanager's pager has delivered again"
+                );
+            }
+        }
+        for failing in &self.health.failing_series {
+            if before.health.failing_series.iter().all(|was| was.series != failing.series) {
+                tracing::warn!(
+                    component = "confirmation",
+                    integration = &*failing.series.kind,
+                    receiver = failing.series.receiver.as_deref(),
+                    reason = failing.reason.as_deref(),
+                    "Alertmanager reports failed notifications. See its log"
+                );
+            }
+        }
+    }
+
+    pub(super) fn log_changes(&self, before: &Self) {
+        self.log_sources(before);
+        self.log_failures(before);
         for reason in self.other_reasons.iter().filter(|new| !before.other_reasons.contains(new)) {
             tracing::warn!(
                 component = "confirmation",

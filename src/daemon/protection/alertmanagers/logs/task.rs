@@ -2,6 +2,7 @@
 //! while an alert waits at a pager.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 use super::listing::{self, Answer};
 use super::metrics::Metrics;
 use super::source::Source;
-use super::{Summary, blocking, internal_error};
+use super::{Summary, blocking, internal_error, missed_pages};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::protection::alertmanagers::Upstream;
 use crate::daemon::{Options, cluster};
@@ -35,6 +36,7 @@ pub(crate) struct ConfirmTask {
     reader: Arc<StateReader>,
     settings: ConfirmSettings,
     interval: Duration,
+    storage: PathBuf,
     sources: BTreeMap<Destination, Source>,
     metrics: Metrics,
     summary: watch::Sender<Arc<Summary>>,
@@ -62,6 +64,7 @@ impl ConfirmTask {
                 flags: options.paging_flags(),
             },
             interval: options.confirm_interval,
+            storage: options.storage_path.clone(),
             sources: BTreeMap::new(),
             metrics: Metrics::new(registry)?,
             summary: watch::Sender::default(),
@@ -75,6 +78,9 @@ impl ConfirmTask {
     /// Returns only when the engine has stopped.
     pub(crate) async fn run(mut self) {
         let Some(mut confirmer) = self.start().await else { return };
+        for (pager, since) in missed_pages::load(&self.storage).await {
+            confirmer.recall_failing(pager, since);
+        }
         // Reading as soon as there is an Alertmanager shows a wrong setup at once.
         let mut active = self.engine.active();
         let discovered = async { active.wait_for(|active| !active.is_empty()).await.is_ok() };
@@ -158,7 +164,8 @@ impl ConfirmTask {
         })
         .await?;
         self.record(decision).await;
-        self.publish(summary);
+        let names = self.sources.values().filter_map(|source| source.cluster_name.clone());
+        self.publish(Summary { cluster_names: names.collect(), ..summary });
         Ok(confirmer)
     }
 

@@ -16,6 +16,8 @@ fn protected() -> World {
         naming: Some("pagers"),
         is_misnamed: false,
         must_page: None,
+        is_clustered: true,
+        names_receivers: false,
         ..Setup::generate(0)
     });
     world.run(1);
@@ -101,7 +103,7 @@ fn the_first_line_follows_what_the_fallback_sends() {
 }
 
 #[test]
-fn a_missed_page_is_a_warning_until_the_pager_leaves_the_configuration() {
+fn a_failing_pager_is_a_warning_until_it_leaves_the_configuration() {
     let mut world = protected();
     world.fire_every_rule();
     world.run(10);
@@ -110,7 +112,13 @@ fn a_missed_page_is_a_warning_until_the_pager_leaves_the_configuration() {
     world.restart(MINUTE * 120);
     world.verdict();
     world.run(1);
-    assert_shows(&mut world, true, "oncall (webhook) missed a page 2h ago");
+    assert_shows(
+        &mut world,
+        true,
+        "oncall (webhook) is failing (first 2h ago; reason: clientError)",
+    );
+    let command = "`amtool alert add alertname=PagerTest --alertmanager.url=http://am`";
+    assert_shows(&mut world, true, command);
     world.rename_alertmanager_receiver("oncall", "sre");
     world.run(1);
     assert!(world.verdict().pagers.iter().all(|pager| pager.missed_at.is_none()));
@@ -137,10 +145,21 @@ fn a_lone_alertmanager_that_keeps_restarting_is_a_warning_for_an_hour() {
     let mut world = protected();
     for _ in 0..2 {
         assert_eq!(world.verdict().lines().len(), 1);
-        world.alertmanager.started_at = world.now;
+        world.restart_alertmanager();
         world.run(5);
     }
     assert_shows(&mut world, true, "has started 3 times within an hour");
     world.run(60);
     assert_eq!(world.verdict().lines().len(), 1);
+}
+
+#[test]
+fn failing_chat_is_a_warning_and_pages_no_one() {
+    let mut world = protected();
+    world.reload_alertmanager(&Route::to("chat"));
+    world.fire_every_rule();
+    world.run(12);
+    let lines = world.verdict().lines().join("\n");
+    assert!(lines.contains("Alertmanager's slack notifications are failing"), "{lines}");
+    assert!(world.paged.is_empty());
 }

@@ -226,6 +226,12 @@ pub(crate) enum Backup {
     Rekeyed,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Program {
+    Tocsin,
+    Alertmanager,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct Setup {
     pub(crate) rules: Vec<Rule>,
@@ -237,7 +243,7 @@ pub(crate) struct Setup {
     pub(crate) is_old: bool,
     /// The flag that names the pagers.
     pub(crate) naming: Option<&'static str>,
-    /// Whether that flag matches no integration.
+    /// Whether that flag, or one of its items, matches no integration.
     pub(crate) is_misnamed: bool,
     /// The severity that must page.
     pub(crate) must_page: Option<&'static str>,
@@ -246,6 +252,14 @@ pub(crate) struct Setup {
     pub(crate) restarts: bool,
     /// Whether the Alertmanager dies. Otherwise its pagers reject every request.
     pub(crate) has_outage: bool,
+    /// Without clustering there are only counters, which `oncall` and `dba` share.
+    pub(crate) is_clustered: bool,
+    /// Whether `--delivery.pagers` has an item for each receiver.
+    pub(crate) names_receivers: bool,
+    /// Whether `dba` keeps working, so that its successes mix with the failures of `oncall`.
+    pub(crate) spares_dba: bool,
+    /// The program that crashes while the alerts fire.
+    pub(crate) crashes: Option<Program>,
 }
 
 impl Setup {
@@ -284,12 +298,23 @@ impl Setup {
             },
             restarts: chance(rng, 40),
             has_outage: chance(rng, 25),
+            is_clustered: chance(rng, if naming == Some("pagers") { 50 } else { 95 }),
+            names_receivers: chance(rng, 50),
+            spares_dba: chance(rng, 30),
+            crashes: match rng.u8(0..5) {
+                0 => Some(Program::Tocsin),
+                1 => Some(Program::Alertmanager),
+                _ => None,
+            },
         }
     }
 
     pub(crate) fn flags(&self) -> Vec<String> {
         let kind = if self.is_misnamed { "pagerduty" } else { "webhook" };
         let mut flags = Vec::from_iter(self.naming.map(|flag| match flag {
+            "pagers" if self.names_receivers => {
+                format!("--delivery.pagers=dba/webhook,oncall/{kind}")
+            }
             "pagers" => format!("--delivery.pagers={kind}"),
             _ => format!("--delivery.confirm-only=.*/{kind}"),
         }));
@@ -299,6 +324,10 @@ impl Setup {
 
     fn is_pager(&self, route: &Route) -> bool {
         PAGERS.contains(&route.receiver) || (self.naming.is_none() && route.receiver == "chat")
+    }
+
+    pub(crate) fn is_broken(&self, receiver: &str) -> bool {
+        self.has_outage || !(self.spares_dba && receiver == "dba")
     }
 
     fn must_page(&self, labels: Labels) -> bool {
@@ -319,7 +348,8 @@ impl Setup {
         let routes = self.alertmanager.matching(labels);
         if self.reaches_pager(labels) {
             let is_promised = self.naming.is_some() || self.must_page(labels);
-            is_promised && routes.iter().any(|route| self.is_pager(route) && !route.is_muted())
+            let mut due = routes.iter().filter(|route| self.is_pager(route) && !route.is_muted());
+            is_promised && due.any(|route| self.is_broken(route.receiver))
         } else {
             self.must_page(labels) && routes.iter().any(|route| route.receiver == "chat")
         }
@@ -374,6 +404,7 @@ impl Setup {
             |labels: &Labels| self.reaches_pager(*labels) && self.reaches_backup(*labels);
         let flaws = [
             (self.backup != Backup::Drilled, "the backup does not work"),
+            (!self.is_clustered && self.naming != Some("pagers"), "there is no log to read"),
             (self.is_misnamed, "the flag names no pager"),
             (self.is_old && self.alertmanager.any(&is_blind), "a route cannot be confirmed"),
             (alerts.iter().any(|it| self.is_unrouted(*it)), "the fallback ignores a page"),

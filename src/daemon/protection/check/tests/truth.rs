@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::model::{Backup, Setup, doubts};
+use super::model::{Backup, Program, Setup, doubts};
 use super::world::{MINUTE, World, rejected};
 
 /// The deadline is 7m30s. A read and the fallback's `group_wait` follow it.
@@ -44,11 +44,24 @@ fn drift(setup: &Setup) -> World {
     world
 }
 
+/// Restarts postpone a page by one deadline at most.
+fn crash_repeatedly(world: &mut World, program: Program) {
+    for minutes in [1, 6, 6, 6] {
+        world.run(minutes);
+        match program {
+            Program::Tocsin => world.restart(MINUTE / 6),
+            Program::Alertmanager => world.restart_alertmanager(),
+        }
+    }
+    world.run(3);
+}
+
 fn run(seed: u64, tally: &mut Tally) {
     let setup = Setup::generate(seed);
     let mut world = drift(&setup);
     let verdict = world.verdict();
-    if !verdict.protected {
+    // A stale item of the flag passes, with a warning in the first line.
+    if !verdict.protected || (setup.is_misnamed && verdict.summary.contains("oncall/pagerduty")) {
         tally.unprotected += 1;
         if setup.flaw().is_none() {
             tally.without_cause.push(seed);
@@ -59,7 +72,10 @@ fn run(seed: u64, tally: &mut Tally) {
     let promised = setup.promised(|name| doubts(&lines, name));
     world.alertmanager.is_up = !setup.has_outage;
     world.fire_every_rule();
-    world.run(MINUTES_TO_PAGE);
+    match setup.crashes {
+        None => world.run(MINUTES_TO_PAGE),
+        Some(program) => crash_repeatedly(&mut world, program),
+    }
     let lost = Vec::from_iter(promised.iter().filter(|name| !world.paged.contains(**name)));
     assert!(
         lost.is_empty(),

@@ -1,6 +1,6 @@
 //! A sidecar's engine, confirmation and check in virtual time, beside a modeled Alertmanager.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +19,9 @@ use crate::daemon::protection::check::verdict::Verdict;
 use crate::daemon::protection::prometheus::Rule;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{
-    Cluster, ClusterState, ConfirmSettings, Confirmer, DeliveryEvent, Engine, EntryDefinition,
-    Event, ListedAlert, Plan, PlanDefinition, Question, ReadConfig, Reading, Scheduled,
-    StoreLimits, UnknownReason, VirtualRun, alert_hash,
+    Cluster, ClusterState, ConfirmSettings, Confirmer, Counters, DeliveryEvent, Engine,
+    EntryDefinition, Event, ListedAlert, NoLog, Plan, PlanDefinition, Question, ReadConfig,
+    Reading, Scheduled, Series, SeriesCounts, StoreLimits, UnknownReason, VirtualRun, alert_hash,
 };
 use crate::model::{
     Alert, DeliveryOutcome, Destination, FailureReason, ForwardOutcome, IntegrationId, LabelSet,
@@ -33,11 +33,13 @@ pub(super) const MINUTE: Duration = Duration::from_mins(1);
 const ENTRY: [u8; 16] = [1; 16];
 const URL: &str = "http://am/api/v2/alerts";
 
-/// Its receivers fail, so its log stays empty.
+/// Its log stays empty: a delivery shows only in the counters.
 pub(super) struct Alertmanager {
     routes: Route,
     plan: Arc<Plan>,
-    pub(super) started_at: Timestamp,
+    started_at: Timestamp,
+    counters: BTreeMap<Series, SeriesCounts>,
+    flush_at: Timestamp,
     pub(super) is_up: bool,
     pub(super) silences_all: bool,
 }
@@ -89,6 +91,14 @@ fn outline(text: &str) -> Arc<Plan> {
     Arc::new(Plan::new(PlanDefinition::from_outline(&outline)).unwrap())
 }
 
+fn series(kind: &str) -> Series {
+    Series { kind: kind.into(), receiver: None }
+}
+
+fn zero_counters() -> BTreeMap<Series, SeriesCounts> {
+    ["slack", "webhook"].map(|kind| (series(kind), SeriesCounts::default())).into()
+}
+
 fn confirmer(options: &Options, now: Timestamp) -> Confirmer {
     let (fallback_after, flags) = (options.fallback_after, options.paging_flags());
     Confirmer::new(ConfirmSettings { fallback_after, flags }, now)
@@ -116,6 +126,8 @@ impl World {
                 routes: routes.clone(),
                 plan: outline(&routes.yaml("", "")),
                 started_at: START,
+                counters: zero_counters(),
+                flush_at: START,
                 is_up: true,
                 silences_all: false,
             },
@@ -179,6 +191,12 @@ impl World {
         self.start();
     }
 
+    pub(super) fn restart_alertmanager(&mut self) {
+        self.alertmanager.started_at = self.now;
+        self.alertmanager.counters = zero_counters();
+        self.alertmanager.flush_at = self.now;
+    }
+
     pub(super) fn drill(&mut self) {
         self.verdict();
         let outcome = self.backup_failure.clone().unwrap_or(DeliveryOutcome::Delivered(None));
@@ -200,6 +218,7 @@ impl World {
             self.push(self.now + MINUTE * 4);
             self.forward();
             self.run_until(self.now + MINUTE);
+            self.flush();
             self.confirm();
             self.engine.expire_failures(self.now, |_| false);
         }
@@ -237,6 +256,27 @@ impl World {
         self.submit(Event::Attempted { destination, accepted });
     }
 
+    /// Counts a request for each unmuted group, once per `group_interval`.
+    fn flush(&mut self) {
+        let Alertmanager { routes, counters, flush_at, silences_all, .. } = &mut self.alertmanager;
+        if self.firing_since.is_none() || *silences_all || self.now < *flush_at {
+            return;
+        }
+        *flush_at = self.now + MINUTE * 5;
+        for route in self.setup.rules.iter().flat_map(|rule| routes.matching(rule.labels)) {
+            if route.is_muted() || route.receiver == "none" {
+                continue;
+            }
+            let kind = if route.receiver == "chat" { "slack" } else { "webhook" };
+            let counts = counters.entry(series(kind)).or_default();
+            counts.requests += 1;
+            if self.setup.is_broken(route.receiver) {
+                counts.failed_requests += 1;
+                *counts.given_up.entry("clientError".into()).or_default() += 1;
+            }
+        }
+    }
+
     fn confirm(&mut self) {
         let from = destination();
         self.confirmer.begin(self.now, self.engine.forwarded(self.now));
@@ -247,9 +287,15 @@ impl World {
                 started_at: *started_at,
                 plan: Arc::clone(plan),
                 reports_time_mutes: !self.setup.is_old,
-                log: Vec::new(),
-                silences: Vec::new(),
-                failed_requests: None,
+                state: if self.setup.is_clustered {
+                    Ok(ClusterState { log: Vec::new(), silences: Vec::new() })
+                } else {
+                    Err(NoLog::ClusteringOff("clustering is off".into()))
+                },
+                counters: Some(Counters {
+                    reloaded_at: (started_at.unix_seconds() as f64).to_bits(),
+                    series: self.alertmanager.counters.clone(),
+                }),
             };
             self.confirmer.read(&from, Ok(reading));
         } else {

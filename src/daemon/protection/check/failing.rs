@@ -1,0 +1,103 @@
+//! Warns of the Alertmanagers' failing pagers, and of their other failing notifications.
+
+use std::collections::BTreeSet;
+
+use super::facts::Facts;
+use super::routes::cases;
+use super::verdict::{Finding, ago, integration_name, list};
+use crate::engine::{NoLog, PagerHealth, Plan, Series};
+use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp};
+
+const TEST_ALERT: &str = "PagerTest";
+
+pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
+    let detail = |since: Timestamp, reason: Option<&str>| match reason {
+        Some(reason) => format!("first {}; reason: {reason}", ago(facts.now, since)),
+        None => format!("first {}", ago(facts.now, since)),
+    };
+    let mut findings = Vec::new();
+    for failing in &health.failing {
+        let name = integration_name(&failing.pager);
+        let detail = detail(failing.since, failing.reason.as_deref());
+        let test = match test_command(&failing.pager, facts) {
+            Some(command) => format!("`{command}`"),
+            None => "`amtool alert add` and labels that route to it".to_owned(),
+        };
+        findings.push(Finding::warning(
+            format!("{name} is failing ({detail}), and has not delivered since"),
+            &format!(
+                "See Alertmanager's log, and repair the receiver. Its next delivery clears this \
+                 warning. Page it with {test}."
+            ),
+        ));
+    }
+    for failing in &health.failing_series {
+        let detail = detail(failing.since, failing.reason.as_deref());
+        findings.push(Finding::warning(
+            format!("Alertmanager's {} are failing ({detail})", notifications_of(&failing.series)),
+            "Alertmanager's log names the receiver. The next success clears this warning.",
+        ));
+    }
+    if !health.sharing.is_empty() {
+        let pagers = list(health.sharing.iter().map(integration_name).collect::<BTreeSet<_>>());
+        findings.push(Finding::warning(
+            format!(
+                "Alertmanager's counters do not tell {pagers} from other integrations of the same \
+                 type, so backup pages are slower and can be needless"
+            ),
+            &sharing_fix(health),
+        ));
+    }
+    findings
+}
+
+fn sharing_fix(health: &PagerHealth) -> String {
+    let mut fix = "Restart Alertmanager (0.26 or later) with \
+                   --enable-feature=receiver-name-in-metrics."
+        .to_owned();
+    if let Some(reason) = health.by_counters.values().next().map(NoLog::reason) {
+        fix = format!("{fix} Or let tocsin read its notification log: {}.", reason.fix());
+    }
+    fix
+}
+
+/// A command that pages `pager`. `None` if the routes do not reveal labels that a shell leaves alone.
+fn test_command(pager: &IntegrationId, facts: &Facts) -> Option<String> {
+    let all = &facts.confirmation.as_ref()?.alertmanagers;
+    let mut up = all.iter().filter(|one| facts.up.iter().any(|url| **url == *one.destination.url));
+    up.find_map(|alertmanager| {
+        let url = alertmanager.destination.url.strip_suffix("/api/v2/alerts")?;
+        let labels = test_labels(&alertmanager.plan, pager)?;
+        let mut words =
+            Vec::from_iter(labels.iter().map(|(name, value)| format!("{name}={value}")));
+        words.push(format!("--alertmanager.url={url}"));
+        let is_plain = |it: char| it.is_ascii_alphanumeric() || "=_-.:/".contains(it);
+        if !words.iter().all(|word| word.chars().all(is_plain)) {
+            return None;
+        }
+        Some(format!("amtool alert add {}", words.join(" ")))
+    })
+}
+
+fn test_labels(plan: &Plan, pager: &IntegrationId) -> Option<LabelSet> {
+    let routes = plan.routes.iter().enumerate();
+    for (index, _) in routes.filter(|(_, route)| route.options.receiver == pager.receiver) {
+        for fixed in cases(&plan.matchers_to(index).cloned().collect()) {
+            let mut labels = LabelSetBuilder::new(&fixed);
+            labels.set("alertname", fixed.get("alertname").unwrap_or(TEST_ALERT));
+            let labels = labels.build();
+            if plan.receivers_of(&labels).contains(&pager.receiver) {
+                return Some(labels);
+            }
+        }
+    }
+    None
+}
+
+/// Such as `slack notifications to chat`.
+fn notifications_of(series: &Series) -> String {
+    match &series.receiver {
+        Some(receiver) => format!("{} notifications to {receiver}", series.kind),
+        None => format!("{} notifications", series.kind),
+    }
+}
