@@ -13,7 +13,10 @@ use super::metrics::Metrics;
 use super::observation::{ExpectedPush, List, Observation};
 use super::proof::Proof;
 use super::rules::{Rule, RuleHealth, RuleState};
+use super::targets::{Identity, Reply, with_api_v2};
+use crate::blocking::run_sized;
 use crate::daemon::clock;
+use crate::daemon::protection::alertmanagers::StatusReader;
 use crate::daemon::protection::timers::scaled;
 use crate::forward::is_own;
 use crate::model::Timestamp;
@@ -84,7 +87,12 @@ impl Reader {
     }
 
     /// `is_asked` means that a user waits for the result. Returns true if the rules were read.
-    pub(super) async fn poll(&mut self, own_id: &Arc<str>, is_asked: bool) -> bool {
+    pub(super) async fn poll(
+        &mut self,
+        own_id: &Arc<str>,
+        statuses: &StatusReader,
+        is_asked: bool,
+    ) -> bool {
         let has_returned = self.observed.ready.is_err();
         self.read_readiness().await;
         if let Err(error) = &self.observed.ready {
@@ -114,7 +122,7 @@ impl Reader {
             self.read_settings().await;
         }
         if matches!(self.observed.list, List::Empty | List::Read) {
-            self.identify_targets(own_id, is_asked).await;
+            self.identify_targets(own_id, statuses, is_asked).await;
             self.update_targets();
         }
         let are_rules_new = has_returned || reload == Reload::Happened;
@@ -232,14 +240,28 @@ impl Reader {
     }
 
     /// Asks the new targets what they are, and periodically all of them.
-    async fn identify_targets(&mut self, own_id: &Arc<str>, is_asked: bool) {
+    async fn identify_targets(
+        &mut self,
+        own_id: &Arc<str>,
+        statuses: &StatusReader,
+        is_asked: bool,
+    ) {
         let is_due = is_asked || Instant::now() >= self.identify_at;
         if is_due {
             self.identify_at = self.after(IDENTIFY_PERIOD);
         }
         let mut requests = JoinSet::new();
         for url in &self.listed {
-            if is_due || !self.observed.state.targets.is_identified(url) {
+            if is_due
+                && !is_asked
+                && let Some(identity) = self.shared_identity(url, statuses)
+            {
+                self.observed.state.targets.identify(
+                    url.clone(),
+                    Some(Reply::Status(identity)),
+                    false,
+                );
+            } else if is_due || !self.observed.state.targets.is_identified(url) {
                 let client = self.client.clone();
                 let url = url.clone();
                 let own_id = Arc::clone(own_id);
@@ -250,6 +272,17 @@ impl Reader {
             let is_own_address = is_own(&url, &self.listeners);
             self.observed.state.targets.identify(url, response, is_own_address);
         }
+    }
+
+    /// Saves a known Alertmanager a request, if another task has read its status lately.
+    fn shared_identity(&self, url: &str, statuses: &StatusReader) -> Option<Identity> {
+        let targets = &self.observed.state.targets;
+        if !targets.is_identified(url) || targets.alertmanagers().all(|known| known != url) {
+            return None;
+        }
+        let body =
+            statuses.recent(&with_api_v2(url), scaled(IDENTIFY_PERIOD, self.interval) * 2)?;
+        run_sized(body.len(), || Some(Identity::of(&serde_json::from_slice(&body).ok()?)))
     }
 
     fn update_targets(&mut self) {

@@ -129,7 +129,8 @@ impl PrometheusTask {
         let mut is_asked = false;
         loop {
             let began = Instant::now();
-            let has_read_rules = self.reader.poll(&daemon.id, is_asked).await;
+            let has_read_rules =
+                self.reader.poll(&daemon.id, &daemon.upstream.status, is_asked).await;
             self.publish_own_rules(&Arc::clone(&daemon.rules.borrow()));
             self.identify_sender(&daemon).await;
             // This comes first, or a new target would be sent all firing alerts.
