@@ -1,4 +1,4 @@
-# Runs .ci/run and .ci/run --release. On a version tag, also builds and publishes a release. See docs/dev/releasing.md.
+# Runs .ci/run, .ci/run --release, and the demo on macOS. On a version tag, also builds and publishes a release. See docs/dev/releasing.md.
 name: CI
 
 on:
@@ -23,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        arguments: ["", --release advisories packaging performance fuzzing, --release long]
+        arguments: ["", --release advisories packaging performance fuzzing macos, --release long]
     runs-on: ubuntu-24.04
     container:
       image: rust:1.95-bookworm
@@ -42,6 +42,15 @@ jobs:
       # The checkout belongs to the runner's user, and .ci/lint runs git as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ matrix.arguments }}
+
+  macos:
+    runs-on: macos-15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install 1.95 --profile minimal
+      - run: cargo +1.95 run --locked -- demo </dev/null
 
   packages:
     if: github.ref_type == 'tag'
@@ -88,7 +97,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [test, packages, images]
+    needs: [test, macos, packages, images]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
