@@ -50,8 +50,11 @@ pub(crate) async fn run_with_permit<T: Send + 'static>(
     // The thread holds the permit, because the work continues if the client disconnects.
     let job = move || {
         let _permit = permit;
-        // On Linux, priority is per thread. If this fails, the query only delays alerts slightly.
-        let _ = rustix::process::setpriority_process(None, NICENESS);
+        // Only Linux has a priority per thread. Elsewhere this would slow the whole process.
+        if cfg!(target_os = "linux") {
+            // If this fails, the query only delays alerts slightly.
+            let _ = rustix::process::setpriority_process(None, NICENESS);
+        }
         let _ = sender.send(work());
     };
     let failed =
