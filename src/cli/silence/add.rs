@@ -1,6 +1,5 @@
 //! `tocsin silence add`.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::process::ExitCode;
 
 use anyhow::bail;
@@ -92,12 +91,12 @@ fn postable(matcher: &Matcher) -> PostableMatcher {
 
 /// The current user's name from `/etc/passwd`, or else `$USER`.
 pub(in crate::cli) fn user() -> String {
-    let number = std::fs::metadata("/proc/self").ok().map(|process| process.uid().to_string());
+    let number = rustix::process::geteuid().as_raw().to_string();
     let users = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
     let named = users.lines().find_map(|line| {
         let mut fields = line.split(':');
         let name = fields.next()?;
-        (fields.nth(1) == number.as_deref()).then(|| name.to_owned())
+        (fields.nth(1)? == number).then(|| name.to_owned())
     });
     named.or_else(|| std::env::var("USER").ok()).unwrap_or_default()
 }
