@@ -1,5 +1,6 @@
-//! tocsin is a Prometheus-side notifier sidecar: it accepts alerts from rule engines, stores them
-//! on disk, and forwards them to Alertmanagers or notifies receivers itself.
+//! tocsin is a Prometheus-side notifier sidecar that pages you when Alertmanager does not. It
+//! stores Prometheus's alerts on disk, forwards them to the Alertmanagers, and checks that their
+//! pagers deliver. If a page is missed, it notifies a backup receiver itself.
 //!
 //! Use [`client`] to push alerts to tocsin or Alertmanager from your own rule engine.
 //! `examples/rule_engine.rs` is a complete program. The function `run` is the entry point of the
