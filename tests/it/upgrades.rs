@@ -15,7 +15,7 @@ use crate::harness::{
     MockServer, Sink, Tocsin, TocsinBuilder, ago, eventually, in_own_network, ok,
 };
 
-const RELEASES: [&str; 5] = ["e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7"];
+const RELEASES: [&str; 6] = ["e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880"];
 
 /// Where the receiver listened, since 0.4.0.
 const RECEIVER: &str = "127.0.0.1:9099";
@@ -45,6 +45,7 @@ impl Fixture {
             "escalation" => 2,
             "confirm" => 3,
             "main" | "silent" => 4,
+            "pagers" => 5,
             _ => 0,
         };
         RELEASES.into_iter().skip(first).flat_map(endings).inspect(|it| println!("{it:?}"))

@@ -40,7 +40,7 @@ fn open(storage: &Path) -> History {
 
 #[tokio::test]
 async fn every_row_is_kept_and_every_notification_is_named() {
-    let scenarios = ["always", "fallback", "escalation", "confirm", "main", "silent"];
+    let scenarios = ["always", "fallback", "escalation", "confirm", "main", "silent", "pagers"];
     let fixtures = scenarios.into_iter().flat_map(Fixture::all);
     let (mut named, mut versions) = (0, Vec::new());
     // The first release had no history.

@@ -3,36 +3,45 @@
 
 use serde_json::{Value, json};
 
-use super::{Fixture, RECEIVER, notifications, resend, text};
-use crate::harness::{Prometheus, Sink, Tocsin, TocsinBuilder, ago, eventually, in_own_network};
+use super::{Fixture, RECEIVER, notifications, resend, sorted, text};
+use crate::harness::{
+    Alertmanager, Prometheus, Release, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually,
+    in_own_network,
+};
 
 const PROMETHEUS: &str = "127.0.0.1:9090";
 const ALERTMANAGER: &str = "127.0.0.1:9093";
 const STORM_SIZE: usize = 40;
 
-/// tocsin after the upgrade, with the fixture's config. Its Alertmanager accepts every alert, so
-/// only the stored data can make it page.
+fn config(receiver: &Sink) -> String {
+    include_str!("../../fixtures/releases/alertmanager.yml")
+        .replace("routes: []", "routes: [{receiver: database, matchers: [alertname=Moved]}]")
+        .replace("RECEIVER", &receiver.address().to_string())
+}
+
+/// tocsin after the upgrade, with the fixture's config. Its deadline is long, so only the stored
+/// data can make it page.
 struct Upgraded {
     tocsin: Tocsin,
-    alertmanager: Sink,
     receiver: Sink,
 }
 
 impl Upgraded {
     async fn start(fixture: Fixture, poll_interval: &str) -> Self {
-        let alertmanager = Sink::start_at(ALERTMANAGER.parse().expect("an address")).await;
         let receiver = Sink::start_at(RECEIVER.parse().expect("an address")).await;
-        let config = include_str!("../../fixtures/releases/alertmanager.yml")
-            .replace("routes: []", "routes: [{receiver: database, matchers: [alertname=Moved]}]")
-            .replace("RECEIVER", RECEIVER);
-        let builder = TocsinBuilder::new(&config)
+        let what_pages = match fixture.scenario {
+            "pagers" => "--delivery.pagers=webhook",
+            _ => "--delivery.must-page=severity=\"critical\"",
+        };
+        let builder = TocsinBuilder::new(&config(&receiver))
             .flag(format!("--prometheus.url=http://{PROMETHEUS}"))
             .flag(format!("--prometheus.poll-interval={poll_interval}"))
-            .flag("--delivery.must-page=severity=\"critical\"")
+            .flag(what_pages)
+            .flag("--delivery.confirm-interval=1s")
             .flag("--delivery.fallback-after=1h")
             .flag("--data.retention=36500d");
         fixture.unpack(builder.directory());
-        Self { tocsin: builder.start().await, alertmanager, receiver }
+        Self { tocsin: builder.start().await, receiver }
     }
 
     /// Waits for the resolve of an alert, which must have the key under which the release paged it.
@@ -51,6 +60,7 @@ impl Upgraded {
 
 /// Prometheus stays down, so the Alertmanager is known only from the data.
 async fn check_main_scenario(fixture: Fixture) {
+    let alertmanager = Sink::start_at(ALERTMANAGER.parse().expect("an address")).await;
     let mut site = Upgraded::start(fixture, "15s").await;
     let storm: Vec<String> = (0..STORM_SIZE).map(|number| format!("Storm{number:02}")).collect();
     let mut names = vec!["Confirmed", "Overdue"];
@@ -63,7 +73,7 @@ async fn check_main_scenario(fixture: Fixture) {
 
     let new = json!([{ "labels": { "alertname": "New" } }]);
     assert_eq!(site.tocsin.push(&new).await, Ok(200));
-    site.alertmanager.wait_for_body(|body| body.to_string().contains("\"New\"")).await;
+    alertmanager.wait_for_body(|body| body.to_string().contains("\"New\"")).await;
 
     let resolve =
         |name| json!({ "labels": { "alertname": name, "severity": "critical" }, "endsAt": ago(0) });
@@ -94,17 +104,22 @@ async fn incidents_a_storm_the_alertmanagers_and_the_drill_are_kept() {
 }
 
 async fn check_silent_scenario(fixture: Fixture) {
+    let alertmanager = Sink::start_at(ALERTMANAGER.parse().expect("an address")).await;
     // At the fixture's interval, the stored downtime is enough to renew the alert at once. It would
     // otherwise have timed out a day after the fixture was written.
     let mut site = Upgraded::start(fixture, "300ms").await;
-    let labels = json!({
+    let mut labels = json!({
         "alertname": "RuleEngineSilent",
         "rule_engine": "http://prometheus.example:9090",
         "severity": "critical",
         "site": "eu",
     });
+    // From 0.5.0, the alert names the host that raised it.
+    if fixture.release != "f5d07dc7" {
+        labels["tocsin_host"] = json!("vm");
+    }
     eventually("the alert is renewed, with the release's labels", || async {
-        let mut alerts = site.alertmanager.accepted().into_iter();
+        let mut alerts = alertmanager.accepted().into_iter();
         alerts
             .find(|alert| alert["labels"] == labels && text(&alert["endsAt"]) > ago(-3600).as_str())
     })
@@ -127,7 +142,7 @@ async fn check_silent_scenario(fixture: Fixture) {
     site.wait_for_resolve("RuleEngineSilent").await;
 
     eventually("the Alertmanager gets the resolve", || async {
-        site.alertmanager
+        alertmanager
             .accepted()
             .into_iter()
             .find(|alert| alert["labels"] == labels && text(&alert["endsAt"]) < ago(-1).as_str())
@@ -145,6 +160,63 @@ async fn rule_engine_silent_is_resolved_when_prometheus_returns() {
     in_own_network(module_path!(), name, async {
         for fixture in Fixture::all("silent") {
             check_silent_scenario(fixture).await;
+        }
+    })
+    .await;
+}
+
+/// Waits until the check has read the Alertmanager's log, and warns of exactly these pagers.
+async fn wait_for_warnings(tocsin: &Tocsin, expected: &[&str]) {
+    eventually(&format!("the check warns of {expected:?}"), || async {
+        let check = tocsin.json("/api/v1/check").await;
+        let mut links = check["links"].as_array()?.iter();
+        let findings = links.find(|link| link["id"] == "confirmation")?["findings"].as_array()?;
+        let warns_of = |name: &&str| {
+            findings
+                .iter()
+                .any(|it| it["status"] == "warning" && text(&it["message"]).contains(name))
+        };
+        let pagers = check["pagers"].as_array()?.iter();
+        let warned = sorted(pagers.map(|pager| text(&pager["name"])).filter(warns_of));
+        let is_read = findings.iter().any(|finding| finding["status"] == "ok");
+        (is_read && warned == expected).then_some(())
+    })
+    .await;
+}
+
+/// The Alertmanager is sent nothing for `database` until it is repaired, so only the stored data
+/// shows that it has missed a page.
+async fn check_pagers_scenario(fixture: Fixture) {
+    let pager = Sink::start().await;
+    pager.set_reply_at("/team", Reply::Status(403));
+    let flags = [
+        format!("--web.listen-address={ALERTMANAGER}"),
+        "--cluster.listen-address=127.0.0.1:9094".to_owned(),
+        "--cluster.settle-timeout=0s".to_owned(),
+    ];
+    let mut alertmanager = Alertmanager::start_with(Release::Newest, &config(&pager), &flags).await;
+    let mut site = Upgraded::start(fixture, "15s").await;
+    resend(&site.tocsin, &["Overdue"]).await;
+    wait_for_warnings(&site.tocsin, &["database (webhook)", "team (webhook)"]).await;
+
+    assert_eq!(site.tocsin.push(&json!([{ "labels": { "alertname": "Moved" } }])).await, Ok(200));
+    wait_for_warnings(&site.tocsin, &["team (webhook)"]).await;
+
+    let resolve = json!([{ "labels": { "alertname": "Overdue" }, "endsAt": ago(0) }]);
+    assert_eq!(site.tocsin.push(&resolve).await, Ok(200));
+    site.wait_for_resolve("Overdue").await;
+    assert_eq!(site.tocsin.stop().await, Some(0));
+    alertmanager.kill().await;
+    assert_eq!(notifications(&site.receiver), ["team resolved Overdue"]);
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_check_warns_of_a_pager_that_missed_a_page_until_it_delivers() {
+    let name = "the_check_warns_of_a_pager_that_missed_a_page_until_it_delivers";
+    in_own_network(module_path!(), name, async {
+        for fixture in Fixture::all("pagers") {
+            check_pagers_scenario(fixture).await;
         }
     })
     .await;
