@@ -24,6 +24,8 @@
 pub mod client;
 
 mod backoff;
+#[cfg(test)]
+mod seeds;
 
 cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::{AlertmanagerFile, ConfigError, PrometheusConfig, SdConfig};
 use crate::model::{LabelSet, MatcherMode};
+use crate::seeds;
 
 /// Splits a fixture into cases. Each starts with a line `=== name`.
 pub(super) fn cases(fixture: &'static str) -> Vec<(&'static str, &'static str)> {
@@ -155,7 +156,7 @@ fn mutated_files_load_or_report_a_position() {
     ];
     let special: Vec<char> = "&*<>{}[]:,-?!|%@`'\"# \n\t\0é~1".chars().collect();
     let mut random = fastrand::Rng::with_seed(7);
-    for _ in 0..300 {
+    for _ in 0..seeds::count(300) {
         let mut text: Vec<char> = fixtures[random.usize(..fixtures.len())].chars().collect();
         for _ in 0..random.usize(1..12) {
             let index = random.usize(..text.len());

@@ -14,16 +14,19 @@ use tocsin::model::nflogpb::{self, MeshEntry};
 use tocsin::model::silencepb::{Matcher, MeshSilence, Silence};
 use world::{Conditions, World};
 
+use crate::{harness, seeds};
+
 const SECOND: Duration = Duration::from_secs(1);
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 const RETENTION: Duration = Duration::from_hours(240);
 
-fn for_each_seed(name: &str, default: u64, full: u64, run: impl Fn(u64)) {
+fn for_each_seed(name: &str, default: u32, full: u64, run: impl Fn(u64)) {
     let number = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
-    let is_full = std::env::var("TOCSIN_TESTS").is_ok_and(|tests| tests == "full");
-    let seeds = match number("TOCSIN_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 0..number("TOCSIN_SEEDS").unwrap_or(if is_full { full } else { default }),
+    let seeds = match (number("TOCSIN_SEED"), number("TOCSIN_SEEDS")) {
+        (Some(seed), _) => seed..seed + 1,
+        (None, Some(count)) => 0..count,
+        (None, None) if harness::full() => 0..full,
+        (None, None) => seeds::up_to(default),
     };
     for seed in seeds {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| run(seed))) {

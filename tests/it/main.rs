@@ -64,6 +64,8 @@ mod reload;
 mod replay;
 mod report;
 mod reverse_proxy;
+#[path = "../../src/seeds.rs"]
+mod seeds;
 mod services;
 mod shadow;
 mod sigv4;

@@ -14,6 +14,7 @@ use crate::engine::{
     RouteDefinition, StoreLimits, WorkBudget,
 };
 use crate::model::{Silence, Timestamp};
+use crate::seeds;
 
 /// One event in a run.
 #[derive(Debug, Clone)]
@@ -385,7 +386,7 @@ pub(super) fn seeded_config() -> ProptestConfig {
 }
 
 proptest! {
-    #![proptest_config(seeded_config())]
+    #![proptest_config(ProptestConfig { cases: seeds::count(256), ..seeded_config() })]
 
     #[test]
     fn the_guarantees_hold(steps in prop::collection::vec(step(), 1..60)) {

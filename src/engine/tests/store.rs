@@ -10,6 +10,7 @@ use crate::engine::*;
 use crate::model::{
     Alert, Change, Destination, ForwardOutcome, LabelSet, Outcome, Sequence, Timestamp,
 };
+use crate::seeds;
 
 fn at(seconds: i64) -> Timestamp {
     Timestamp::from_unix(1_700_000_000 + seconds, 0)
@@ -259,7 +260,7 @@ fn event(input: &Step, now: i64, outcomes: &[crate::model::Accepted]) -> Option<
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: seeds::count(400), ..ProptestConfig::default() })]
 
     /// A snapshot at any point plus the later records restores the exact state. The balance holds
     /// after every step.

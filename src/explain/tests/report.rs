@@ -15,6 +15,7 @@ use crate::model::{
     Outcome, Regex, Timestamp, UpstreamMute, UpstreamNotification,
 };
 use crate::report::Request;
+use crate::seeds;
 
 const HOUR: u64 = 3600;
 const BY_NAME: &str = "route: {receiver: pager, group_by: [alertname]}";
@@ -518,13 +519,13 @@ fn simulate(seeds: std::ops::Range<u64>) {
         seen.extend(world.expected.into_keys().map(|(name, _)| name));
     }
     for name in ["escalations", "late", "undelivered", "flaps", "acknowledged"] {
-        assert!(seen.contains(name), "no run had {name}");
+        assert!(seeds::is_sample() || seen.contains(name), "no run had {name}");
     }
 }
 
 #[test]
 fn the_totals_agree_with_the_receivers() {
-    simulate(0..5);
+    simulate(seeds::up_to(5));
 }
 
 #[test]

@@ -13,6 +13,7 @@ use crate::model::{
     Fingerprint, LabelSet, Notification, NotificationReason as Reason, Timestamp, format_label_set,
     parse_duration,
 };
+use crate::seeds;
 
 const ALERTS: [&str; 4] = ["Disk node=a", "Disk node=b", "Down node=a", "Lag node=b"];
 const CONFIGS: [&str; 4] = [
@@ -245,6 +246,9 @@ fn simulate(seeds: std::ops::Range<u64>) {
         (certain, uncertain, reasons) = (run.certain, run.uncertain, run.reasons);
     }
     println!("certain: {certain:?}, uncertain: {uncertain}");
+    if seeds::is_sample() {
+        return;
+    }
     assert!(reasons.borrow().len() >= 6, "too few reasons: {reasons:?}");
     assert!(certain.len() >= 8, "too few kinds of verdict: {certain:?}");
     assert!(uncertain * 4 < certain.values().sum(), "\"unknown\" is never wrong, but useless");
@@ -252,7 +256,7 @@ fn simulate(seeds: std::ops::Range<u64>) {
 
 #[test]
 fn certain_verdicts_agree_with_the_receivers() {
-    simulate(0..4);
+    simulate(seeds::up_to(4));
 }
 
 #[test]

@@ -16,10 +16,11 @@ use crate::journal::{self, Disk, Journal};
 use crate::model::{
     Alert, DeliveryOutcome, FailureReason, LogEntry, MatcherMode, Notification, NotifiedBy,
 };
+use crate::seeds;
 
 #[tokio::test]
 async fn the_journal_reproduces_the_history_and_rebuilds_a_damaged_one() {
-    for seed in 0..3 {
+    for seed in seeds::up_to(3) {
         let directory = tempfile::tempdir().unwrap();
         let storage = directory.path();
         let mut instance = Instance::new(storage, seed);

@@ -13,6 +13,7 @@ use crate::model::{
     Accepted, Alert, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, LabelSet,
     Outcome, Suppression, Timestamp,
 };
+use crate::seeds;
 
 fn at(seconds: i64) -> Timestamp {
     Timestamp::from_unix(1_700_000_000 + seconds, 0)
@@ -528,7 +529,7 @@ impl Simulation {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 600, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: seeds::count(600), ..ProptestConfig::default() })]
 
     /// At rest, the last state that the Alertmanager received matches the rule engines.
     #[test]

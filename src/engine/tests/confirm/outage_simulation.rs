@@ -15,6 +15,7 @@ use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::simulation::long_seeds;
 use crate::engine::{DeliveryEvent, Event, RouteDefinition};
 use crate::model::{Alert, Timestamp};
+use crate::seeds;
 
 const ALERTS: [&str; 7] =
     ["page", "page-flapping", "page-target", "page-night", "source", "warning", "Watchdog"];
@@ -169,7 +170,7 @@ fn simulate(seeds: impl Iterator<Item = u64> + Clone) {
 fn the_fallback_pages_for_what_a_healthy_alertmanager_would_and_for_nothing_else() {
     // In seeds 120 and 404, a target returns just before its source. In 5630, the Alertmanagers miss
     // the second of two long pauses. In 8185, one first accepts a paged alert after tocsin's restart.
-    simulate((0..20).chain([120, 404, 5630, 8185]));
+    simulate(seeds::up_to(20).chain([120, 404, 5630, 8185]));
 }
 
 #[test]

@@ -11,6 +11,7 @@ use super::world::{MINUTE, STEP, World};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{self, Answer, secs};
 use crate::engine::tests::simulation::long_seeds;
+use crate::seeds;
 
 /// `b` flaps, `c` also comes from a second replica, and reloads change the route of `d`.
 const ALERTS: [&str; 5] = ["a", "b", "c", "d", "source"];
@@ -142,19 +143,19 @@ fn simulate(setting: Setting, seeds: impl Iterator<Item = u64> + Clone) -> usize
 #[test]
 fn only_undelivered_alerts_are_overdue_and_they_are_paged() {
     // In the last seed, an Alertmanager returns after tocsin has restarted.
-    simulate(Setting::NoMetrics, (0..20).chain([4804]));
+    simulate(Setting::NoMetrics, seeds::up_to(20).chain([4804]));
 }
 
 #[test]
 fn an_alert_is_paged_early_only_if_the_pager_fails() {
-    assert!(simulate(Setting::Metrics, 0..20) > 0);
+    assert!(simulate(Setting::Metrics, seeds::up_to(20)) > 0 || seeds::is_sample());
 }
 
 #[test]
 fn another_receivers_failures_add_no_page() {
     // In seed 751, the log with the group's last notification cannot be read. In seed 5872, an alert
     // arrives just as its group is flushed.
-    simulate(Setting::OnlyAnotherReceiverFails, (0..20).chain([751, 5872]));
+    simulate(Setting::OnlyAnotherReceiverFails, seeds::up_to(20).chain([751, 5872]));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::model::NotificationReason;
+use crate::seeds;
 
 const RESEND_INTERVAL: u64 = 30;
 const CHAOS_SECONDS: u64 = 50 * 60;
@@ -458,7 +459,7 @@ fn run_seeds(seeds: u64) {
     assert_eq!(failed, [0_u64; 0], "these seeds fail");
     for (to, ..) in RULES {
         assert!(
-            required[to] >= seeds / 6,
+            required.get(to).copied().unwrap_or(0) >= seeds / 6,
             "too few runs require an escalation to {to}: {required:?}"
         );
     }
@@ -466,7 +467,7 @@ fn run_seeds(seeds: u64) {
 
 #[test]
 fn due_alerts_escalate_and_every_escalation_is_resolved() {
-    run_seeds(12);
+    run_seeds(seeds::count(12).into());
 }
 
 #[test]

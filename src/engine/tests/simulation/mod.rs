@@ -29,6 +29,7 @@ use self::world::World;
 use super::property::seeded_config;
 use super::sim::{Answer, matcher, plan, receiver, root, secs};
 use crate::engine::{PlanDefinition, RouteDefinition};
+use crate::seeds;
 
 const ALERTS: usize = 6;
 const NAMES: [&str; ALERTS] = ["a", "b", "c", "d", "e", "f"];
@@ -262,14 +263,17 @@ pub(super) fn long_seeds() -> Range<u64> {
     start.parse().unwrap()..end.parse().unwrap()
 }
 
-/// Defines two tests for each setting. The default one compares the exact violation counts of
+/// Defines two tests for each setting. In CI, the first compares the exact violation counts of
 /// `$runs` runs with a snapshot. The long one compares them with the baseline, over as many runs as
 /// `PROPTEST_CASES` sets.
 macro_rules! simulations {
     ($($name:ident($runs:literal): $setting:expr,)*) => {
         $(#[test]
         fn $name() {
-            insta::assert_snapshot!(stringify!($name), simulate($setting, fixed_seed($runs)).table(), "violation counts");
+            let total = simulate($setting, fixed_seed(seeds::count($runs)));
+            if !seeds::is_sample() {
+                insta::assert_snapshot!(stringify!($name), total.table(), "violation counts");
+            }
         })*
 
         mod long_runs {

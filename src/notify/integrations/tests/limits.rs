@@ -9,6 +9,7 @@ use crate::model::{Alert, Notification, hash_labels};
 use crate::net::smtp_mock::{Behaviour, MailServer};
 use crate::notify::testing::{self, alert, notification};
 use crate::notify::{Integration, KINDS, NotifyContext};
+use crate::seeds;
 
 const NAME: &str = "KubePodCrashLooping";
 
@@ -140,7 +141,7 @@ async fn every_service_accepts_random_groups() {
     for (name, _) in SERVICES {
         services.push(Service::start(name, "").await);
     }
-    for seed in 0..16 {
+    for seed in seeds::up_to(16) {
         let random = &mut fastrand::Rng::with_seed(seed);
         let detail = random_text(random, 1000);
         let count = 1 + (random.usize(..60) >> random.usize(..4));

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use super::model::{Backup, Program, Setup, doubts};
 use super::world::{MINUTE, World, rejected};
+use crate::seeds;
 
 /// The deadline is 7m30s. A read and the fallback's `group_wait` follow it.
 const MINUTES_TO_PAGE: u32 = 11;
@@ -95,6 +96,9 @@ fn check(seeds: Range<u64>) {
         run(seed, &mut tally);
     }
     println!("{tally:?}");
+    if seeds::is_sample() {
+        return;
+    }
     assert!(tally.protected * 2 >= tally.unprotected, "under a third is protected: {tally:?}");
     assert!(tally.pages >= tally.protected, "too few pages were at stake: {tally:?}");
     assert!(tally.without_cause.len() * 20 < tally.unprotected, "{tally:?}");
@@ -102,7 +106,7 @@ fn check(seeds: Range<u64>) {
 
 #[test]
 fn a_protected_setup_loses_no_page() {
-    check(0..300);
+    check(seeds::up_to(300));
 }
 
 #[test]

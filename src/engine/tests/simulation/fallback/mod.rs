@@ -25,6 +25,7 @@ use super::super::sim::{Answer, START};
 use super::notifier::{Downtime, Message};
 use super::{ALERTS, NAMES, fixed_seed, long_seeds};
 use crate::model::{Alert, Timestamp};
+use crate::seeds;
 
 const FALLBACK_AFTER: Duration = Duration::from_secs(20);
 const GROUP_WAIT: Duration = Duration::from_secs(6);
@@ -332,9 +333,9 @@ fn only_a_push_can_be_unaccepted() {
 
 #[test]
 fn stranded_alerts_have_an_open_incident() {
-    let total = simulate(0..48);
+    let total = simulate(seeds::up_to(48));
     let counts = [total.stranded, total.timed_out, total.confirmed, total.abandoned];
-    assert!(!counts.contains(&0), "the scenarios test nothing: {total:?}");
+    assert!(seeds::is_sample() || !counts.contains(&0), "the scenarios test nothing: {total:?}");
 }
 
 #[test]

@@ -10,6 +10,7 @@ use self::service::Service;
 use self::world::{GROUP_WAIT, Page, Request, Requests, Scenario};
 use crate::engine::tests::sim::{START, secs};
 use crate::model::Timestamp;
+use crate::seeds;
 
 /// When each of a group's firing or resolved notifications was delivered.
 fn deliveries(requests: &Requests, group: &str, is_firing: bool) -> Vec<Duration> {
@@ -188,19 +189,19 @@ fn simulate(
 #[test]
 fn standalone() {
     // In the last seeds, a page competes with another receiver's backlog for each token.
-    simulate(random, 1, (0..30).chain([46, 53, 82, 101, 121, 297, 444, 478, 5192]));
+    simulate(random, 1, seeds::up_to(30).chain([46, 53, 82, 101, 121, 297, 444, 478, 5192]));
     // In these, the limit refills as often as a backlog without jitter would ask.
     simulate(random, 1, [6065, 6745, 9629]);
 }
 
 #[test]
 fn limits_per_second_and_per_destination() {
-    simulate(random_limits, 1, (0..20).chain([909, 4599]));
+    simulate(random_limits, 1, seeds::up_to(20).chain([909, 4599]));
 }
 
 #[test]
 fn a_cluster_of_three() {
-    assert_eq!(simulate(random, 3, 0..4), 0, "duplicates");
+    assert_eq!(simulate(random, 3, seeds::up_to(4)), 0, "duplicates");
     // A short page competes with the backlogs of two peers.
     simulate(random, 3, [379, 669, 3402, 4668, 4828]);
     // It comes due just as the last peer begins to send the storm.

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use self::checker::{Violation, check};
 use self::observation::timeline;
 use self::world::{Setup, World};
+use crate::seeds;
 
 /// Runs these seeds and returns the number of duplicates. Panics on any violation.
 fn simulate(setup: Setup, seeds: std::ops::Range<u64>) -> usize {
@@ -46,12 +47,15 @@ fn simulate(setup: Setup, seeds: std::ops::Range<u64>) -> usize {
 
 #[test]
 fn standalone() {
-    assert!(simulate(Setup::Standalone, 0..100) <= 47, "more duplicates than before");
+    assert!(simulate(Setup::Standalone, seeds::up_to(100)) <= 47, "more duplicates than before");
 }
 
 #[test]
 fn a_cluster_of_three() {
-    assert!(simulate(Setup::ClusterOfThree, 0..40) <= 398, "more duplicates than before");
+    assert!(
+        simulate(Setup::ClusterOfThree, seeds::up_to(40)) <= 398,
+        "more duplicates than before"
+    );
 }
 
 #[test]
@@ -61,7 +65,7 @@ fn a_retry_without_its_muted_alerts_does_not_repeat_a_peer() {
 
 #[test]
 fn a_cluster_with_an_alertmanager() {
-    assert!(simulate(Setup::MixedCluster, 0..40) <= 252, "more duplicates than before");
+    assert!(simulate(Setup::MixedCluster, seeds::up_to(40)) <= 252, "more duplicates than before");
 }
 
 mod long_runs {
