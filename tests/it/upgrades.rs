@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use crate::harness::{
     MockServer, Sink, Tocsin, TocsinBuilder, ago, eventually, in_own_network, ok,
 };
+use crate::seeds;
 
 const RELEASES: [&str; 6] = ["e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880"];
 
@@ -39,8 +40,10 @@ struct Fixture {
 
 impl Fixture {
     fn all(scenario: &'static str) -> impl Iterator<Item = Self> {
+        // A kill leaves both a snapshot and records, so it is the better sample.
+        let endings: &[&str] = if seeds::is_sample() { &["killed"] } else { &["clean", "killed"] };
         let endings =
-            move |release| ["clean", "killed"].map(|ending| Self { release, scenario, ending });
+            move |release| endings.iter().map(move |&ending| Self { release, scenario, ending });
         let first = match scenario {
             "escalation" => 2,
             "confirm" => 3,
