@@ -51,10 +51,8 @@ struct Firings<'a>(HashedMap<Vec<Firing<'a>>>);
 pub(super) fn find<'a>(activity: &'a Activity, paging: &Paging) -> Vec<Paged<'a>> {
     let mut found = Vec::new();
     for (alert, firings) in Firings::of(activity).0 {
-        if activity.labels.get(&alert).is_some_and(|labels| paging.is_exempt(labels)) {
-            continue;
-        }
-        for firing in firings {
+        let is_exempt = activity.labels.get(&alert).is_some_and(|labels| paging.is_exempt(labels));
+        for firing in firings.iter().filter(|firing| !is_exempt || !firing.own.is_empty()) {
             let result = firing.delivered().or_else(|| firing.undelivered(activity, alert));
             let Some((got, why)) = result else { continue };
             let at = firing.backup_pages().next().map_or(firing.times.accepted_at, |page| page.at);

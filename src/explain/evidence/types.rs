@@ -11,7 +11,7 @@ use super::lookup::Match;
 use super::near_misses::{self, NearMiss};
 use super::routing::{MatchedRoute, Mode, Routing, Unmatched};
 use crate::daemon::UpstreamStatus;
-use crate::engine::{Disagreement, Spared, StatusView};
+use crate::engine::{Disagreement, PROTECTION_LOST, Spared, StatusView};
 use crate::history::{
     AlertContent, AlertHistory, Dropped, ForwardRecord, Gap, NotificationOutcome,
     NotificationRecord, Outage, RecordedFiring,
@@ -171,7 +171,9 @@ impl AlertEvidence {
         }
         let is_unaccepted = self.accepted_by().is_empty() && self.while_firing().next().is_none();
         let is_fallback = self.config.routing.mode == Mode::Fallback;
-        if is_fallback && is_unaccepted && self.following.no_page.is_some() {
+        // It has no route to a pager, but the backup gets it if no Alertmanager accepts it.
+        let is_own = self.labels().get("alertname") == Some(PROTECTION_LOST);
+        if is_fallback && is_unaccepted && !is_own && self.following.no_page.is_some() {
             return Some(&Spared::DoesNotPage);
         }
         None
