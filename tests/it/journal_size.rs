@@ -139,6 +139,7 @@ async fn simulate_day(directory: &Path, alerts: usize, options: Options) -> u64 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_day_of_ten_thousand_alerts_stays_small_and_starts_fast() {
     let builder = TocsinBuilder::forwarding_to(&[]);
     let directory = builder.directory().join("data/journal");

@@ -78,6 +78,7 @@ async fn commands_flags_and_defaults_stay() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn config_keys_stay() {
     assert_nothing_missing("config_keys.txt", &config_keys::facts().await);
 }

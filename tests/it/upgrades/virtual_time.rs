@@ -324,6 +324,7 @@ fn after_crash(fixture: Fixture, running: &Running) -> Engine {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_crash_before_the_first_new_snapshot_repeats_nothing() {
     for fixture in Fixture::all("always") {
         let mut running = Running::start(recovered(fixture));

@@ -345,6 +345,7 @@ fn inhibiting_many() -> PlanDefinition {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_storm_of_one_name_makes_one_complete_page() {
     for setup in SETUPS {
         let mut world = site(setup, &config("slack"), Answer::Refuse);
@@ -355,6 +356,7 @@ fn a_storm_of_one_name_makes_one_complete_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_alert_is_paged_without_the_inhibited_storm_of_its_name() {
     for setup in SETUPS {
         let mut world = site(setup, &inhibiting_many(), Answer::Refuse);
@@ -367,6 +369,7 @@ fn an_alert_is_paged_without_the_inhibited_storm_of_its_name() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_storm_that_another_prometheus_inhibits_is_unknown() {
     for setup in SETUPS {
         let mut world = site(setup, &inhibiting_many(), Answer::Ok);

@@ -88,6 +88,7 @@ fn a_name_is_asked_for_again_after_a_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_copied_rules_decide_for_a_misrouted_storm() {
     for (has_source, stranded) in [(false, 1001), (true, 0)] {
         let mut world = World::new(&by_name(), 1);

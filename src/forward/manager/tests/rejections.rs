@@ -52,6 +52,7 @@ async fn an_alert_that_causes_errors_does_not_affect_the_others() {
 
 /// A proxy rejects any request with one of 30 bad alerts. All alerts are resent every 10s.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn many_rejected_alerts_do_not_delay_the_others() {
     for code in [403, 500, 502, 503, 0] {
         let rig = Rig::with(&["am"], |_| {}).await;

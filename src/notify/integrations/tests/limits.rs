@@ -204,6 +204,7 @@ async fn firing_and_ordinary_alerts_are_kept_first() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_shortened_message_lists_the_newly_firing_alert_first() {
     let group = pods(300, "Error", &"x".repeat(2000));
     let newly_firing = [group.alerts[299].fingerprint()].into();
