@@ -42,7 +42,7 @@ impl Checker {
         if let Some(summary) = &facts.confirmation {
             self.evidence.pagers.update(summary, &facts.paging, facts.now);
         }
-        // Confirmation needs the audit.
+        // Confirmation needs the tally.
         let coverage = self.coverage(facts);
         let watched = Watched::new(&facts.paging, self.options.pagers.as_ref());
         let observed = &facts.observed;
@@ -86,7 +86,7 @@ impl Checker {
             return Vec::new();
         }
         let none = HashSet::new();
-        let required = self.coverage.as_ref().map_or(&none, |it| &it.audit.required_routes);
+        let required = self.coverage.as_ref().map_or(&none, |it| &it.tally.required_routes);
         let mut findings = self.confirmation.findings(facts, &self.options, required);
         findings.extend(self.evidence.pagers.long_mutes(facts.now));
         findings

@@ -3,10 +3,10 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::audit::{Audit, Selected};
 use super::facts::{Facts, Rules};
 use super::fate::{Fate, Judge, is_timed};
 use super::routes::{Class, cases, describe};
+use super::tally::{Selected, Tally};
 use super::verdict::{Finding, list};
 use crate::engine::{Pagers, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers, format_label_set};
@@ -19,7 +19,7 @@ pub(super) struct RuleCoverage {
     paging: Arc<Paging>,
     fallback: Arc<Plan>,
     rules_version: Option<u64>,
-    pub(super) audit: Audit,
+    pub(super) tally: Tally,
     /// The findings that do not depend on what is firing.
     standing: Vec<Finding>,
     /// Of the alerts that were firing at the last check.
@@ -45,16 +45,16 @@ impl RuleCoverage {
         let judge = Judge { paging: &facts.paging, fallback };
         let selectors = &judge.paging.flags().must_page;
         let mut standing: Vec<_> = selectors.iter().filter_map(|it| gap(judge, it)).collect();
-        let mut audit = Audit::default();
+        let mut tally = Tally::default();
         if let Some((_, rules)) = facts.rules.known() {
-            audit = Audit::new(judge, rules, &facts.prepared.config, relabels);
-            standing.extend(rule_findings(&audit, judge.paging));
+            tally = Tally::new(judge, rules, &facts.prepared.config, relabels);
+            standing.extend(rule_findings(&tally, judge.paging));
         }
         Self {
             paging: Arc::clone(&facts.paging),
             fallback: Arc::clone(fallback),
             rules_version,
-            audit,
+            tally,
             standing,
             fates: HashMap::new(),
         }
@@ -64,7 +64,7 @@ impl RuleCoverage {
         let judge = Judge { paging: &self.paging, fallback: &self.fallback };
         let old = std::mem::take(&mut self.fates);
         let mut unprotected =
-            BTreeSet::from_iter(self.audit.unprotected.iter().map(String::as_str));
+            BTreeSet::from_iter(self.tally.unprotected.iter().map(String::as_str));
         for labels in &facts.firing {
             let fate = old.get(labels).copied().unwrap_or_else(|| judge.fate(labels));
             self.fates.insert(labels.clone(), fate);
@@ -153,40 +153,40 @@ fn gap(judge: Judge<'_>, selector: &Matchers) -> Option<Finding> {
     ))
 }
 
-fn rule_findings(audit: &Audit, paging: &Paging) -> Vec<Finding> {
-    let mut findings = Vec::from_iter(selectors_finding(audit, &paging.flags().must_page));
-    findings.extend(misrouted_finding(audit, paging));
-    findings.extend(failing_findings(audit));
-    findings.extend(evidence_finding(audit));
+fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(selectors_finding(tally, &paging.flags().must_page));
+    findings.extend(misrouted_finding(tally, paging));
+    findings.extend(failing_findings(tally));
+    findings.extend(evidence_finding(tally));
     let mut warn = |names: &BTreeSet<String>, what: &str, fix: &str| {
         if !names.is_empty() {
             findings.push(Finding::warning(format!("{what} {}", list(names.clone())), fix));
         }
     };
     warn(
-        &audit.doubtful,
+        &tally.doubtful,
         "depending on their series' labels, the fallback may notify no one of",
         "Give the fallback's root route a receiver with an integration. With --delivery.pagers, it \
          gets only the alerts that page.",
     );
-    warn(&audit.timed, "the fallback's time intervals can mute", "");
+    warn(&tally.timed, "the fallback's time intervals can mute", "");
     warn(
-        &audit.dropped,
+        &tally.dropped,
         "Prometheus's alert_relabel_configs drop",
         "Correct them, unless these alerts should reach no one.",
     );
     warn(
-        &audit.miscased,
+        &tally.miscased,
         "only a label value's case keeps these from paging:",
         "Write it as in --delivery.must-page.",
     );
     if paging.flags().pagers.flag().is_none() {
         let fix = "Name your pagers with --delivery.pagers, such as pagerduty.";
-        warn(&audit.chats, "chat counts as a pager:", fix);
-        warn(&audit.needless, "an outage would page for rules that Alertmanager discards:", fix);
+        warn(&tally.chats, "chat counts as a pager:", fix);
+        warn(&tally.needless, "an outage would page for rules that Alertmanager discards:", fix);
     }
-    let total = format!("{} of {} rules page", audit.paging, audit.rules);
-    findings.push(Finding::ok(match audit.undetermined {
+    let total = format!("{} of {} rules page", tally.paging, tally.rules);
+    findings.push(Finding::ok(match tally.undetermined {
         0 => total,
         undetermined => format!("{total}, {undetermined} may page"),
     }));
@@ -194,8 +194,8 @@ fn rule_findings(audit: &Audit, paging: &Paging) -> Vec<Finding> {
 }
 
 /// Shows that each `--delivery.must-page` selects a rule.
-fn selectors_finding(audit: &Audit, selectors: &[Matchers]) -> Option<Finding> {
-    let selected = &audit.users.selected;
+fn selectors_finding(tally: &Tally, selectors: &[Matchers]) -> Option<Finding> {
+    let selected = &tally.users.selected;
     let unmatched = selectors.iter().zip(selected).filter(|(_, it)| **it <= Selected::BySeries);
     let unmatched = list(unmatched.map(|(selector, _)| selector.to_string()));
     if unmatched.is_empty() {
@@ -210,43 +210,43 @@ fn selectors_finding(audit: &Audit, selectors: &[Matchers]) -> Option<Finding> {
     }
 }
 
-fn misrouted_finding(audit: &Audit, paging: &Paging) -> Option<Finding> {
-    let sends = format!("Alertmanager sends {}", list(audit.misrouted.clone()));
+fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {
+    let sends = format!("Alertmanager sends {}", list(tally.misrouted.clone()));
     let fix = match paging.flags().pagers.flag() {
         Some(flag) => format!("Route these rules to a pager, or add their receiver to {flag}."),
         None => "Route these rules to a pager.".to_owned(),
     };
     let fix = fix + " If one feeds a dead man's switch, name it in --alerts.dead-mans-switch.";
     // A flag that matches nothing is the cause, and has its own finding.
-    if audit.users.must_page > 0 && audit.users.routed == 0 && !paging.matches_nothing() {
-        let cause = if audit.misrouted.is_empty() { "Alertmanager discards them" } else { &sends };
+    if tally.users.must_page > 0 && tally.users.routed == 0 && !paging.matches_nothing() {
+        let cause = if tally.misrouted.is_empty() { "Alertmanager discards them" } else { &sends };
         return Some(Finding::failed(format!("no must-page rule reaches a pager: {cause}"), &fix));
     }
-    if audit.misrouted.is_empty() { None } else { Some(Finding::warning(sends, &fix)) }
+    if tally.misrouted.is_empty() { None } else { Some(Finding::warning(sends, &fix)) }
 }
 
-fn failing_findings(audit: &Audit) -> Vec<Finding> {
+fn failing_findings(tally: &Tally) -> Vec<Finding> {
     let mut findings = Vec::new();
-    if audit.users.protected > 0 && audit.users.working == 0 {
+    if tally.users.protected > 0 && tally.users.working == 0 {
         findings.push(Finding::failed("Prometheus cannot evaluate any rule that pages", ""));
     }
-    for (name, error) in audit.failing.iter().take(MAX_FAILING) {
+    for (name, error) in tally.failing.iter().take(MAX_FAILING) {
         let message = format!("{name} cannot be evaluated: {error}");
         findings.push(Finding::warning(message, "Correct the rule."));
     }
-    if let more @ 1.. = audit.failing.len().saturating_sub(MAX_FAILING) {
+    if let more @ 1.. = tally.failing.len().saturating_sub(MAX_FAILING) {
         findings.push(Finding::warning(format!("{more} more cannot be evaluated"), ""));
     }
     findings
 }
 
 /// Asks for at least one rule that the fallback would page for.
-fn evidence_finding(audit: &Audit) -> Option<Finding> {
-    let users = &audit.users;
+fn evidence_finding(tally: &Tally) -> Option<Finding> {
+    let users = &tally.users;
     if users.protected > 0 {
         return None;
     }
-    if audit.rules == 0 {
+    if tally.rules == 0 {
         return Some(Finding::failed("Prometheus has no alerting rules", "Check its rule_files."));
     }
     if !users.undetermined.is_empty() {

@@ -5,7 +5,6 @@
 //! `checker` decides without I/O.
 
 mod answers;
-mod audit;
 mod checker;
 mod confirmation;
 mod coverage;
@@ -25,6 +24,7 @@ mod rule_engine;
 mod settings;
 mod setup;
 mod storage;
+mod tally;
 mod task;
 #[cfg(test)]
 mod tests;

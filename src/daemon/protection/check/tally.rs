@@ -17,7 +17,7 @@ const CHAT: [&str; 8] =
 
 /// The result for all rules. Sets hold rule names unless noted.
 #[derive(Debug, Default)]
-pub(super) struct Audit {
+pub(super) struct Tally {
     pub(super) rules: usize,
     /// How many rules page.
     pub(super) paging: usize,
@@ -68,21 +68,21 @@ pub(super) enum Selected {
     AsWritten,
 }
 
-impl Audit {
+impl Tally {
     /// `relabels` tells whether tocsin applies the `config`'s `prometheus.yml` to pushed alerts.
     pub(super) fn new(judge: Judge<'_>, rules: &[Rule], config: &Config, relabels: bool) -> Self {
         let file = config.prometheus.as_deref();
         let rule_judge = RuleJudge::new(judge.paging, file);
-        let mut audit = Self { rules: rules.len(), ..Self::default() };
-        audit.users.selected = vec![Selected::Never; judge.paging.flags().must_page.len()];
+        let mut tally = Self { rules: rules.len(), ..Self::default() };
+        tally.users.selected = vec![Selected::Never; judge.paging.flags().must_page.len()];
         for rule in rules {
             if let Some(labels) = rule.stored_labels(file.filter(|_| relabels)) {
-                audit.add(judge, &rule_judge, rule, &labels);
+                tally.add(judge, &rule_judge, rule, &labels);
             } else if rule.labels.is_none() && judge.paging.must_page(&rule.written) {
-                audit.dropped.insert(rule.name.clone());
+                tally.dropped.insert(rule.name.clone());
             }
         }
-        audit
+        tally
     }
 
     fn add(&mut self, judge: Judge<'_>, rules: &RuleJudge<'_>, rule: &Rule, labels: &RuleLabels) {
