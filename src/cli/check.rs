@@ -101,7 +101,7 @@ impl Check {
             }
             match verdict {
                 Ok(verdict) => progress.report(&verdict),
-                Err(error) => progress.print_once(format!("Waiting. {error}")),
+                Err(error) => progress.print_once(format!("Waiting for tocsin to start: {error}")),
             }
             std::thread::sleep(RETRY_INTERVAL.min(left));
         }

@@ -7,6 +7,7 @@ use crate::daemon::Options;
 
 pub(super) const SHORT: &str = "\
 tocsin runs next to Prometheus, and pages you when Alertmanager does not.
+Start with `tocsin audit`. It only reads, and needs no configuration.
 
 Protect a Prometheus. fallback.yml names a backup, in Alertmanager's format:
   tocsin --prometheus.url=http://localhost:9090 --config.file=fallback.yml \\
@@ -16,7 +17,7 @@ Add 127.0.0.1:9095 to Prometheus's alerting.alertmanagers, reload it, and run:
 
 Commands:
   demo          Watch a pager break and tocsin page instead
-  audit         Show whom each rule would notify; only reads, and needs no setup
+  audit         Show whom each rule would notify, and which reach no one
   check         Check that a page would arrive, and show what to change
   explain       Find out why an alert did or did not page
   ack           Stop the repeat notifications of firing alerts

@@ -90,6 +90,10 @@ async fn each_mistake_gets_one_line_and_only_a_certain_one_is_an_error() {
     let discard = "{matchers: [severity=critical], receiver: nobody}";
     let early = "{matchers: [severity=critical], receiver: chat}";
     let parent = "{matchers: [site=eu], routes: [{matchers: [severity=page], receiver: oncall}]}";
+    let emptied = "{matchers: [severity=page, site=eu], receiver: nobody}";
+    let except = "{matchers: [site=eu], receiver: nobody, routes: [{matchers: [alertname=C], receiver: chat}]}";
+    let all = "{matchers: ['severity=~\".+\"'], receiver: teams}";
+    let rest = "{matchers: [site=eu], receiver: nobody}";
     for (root, routes, labels, expected) in [
         ("nobody", &[][..], "severity=critical", "✗ No route has a receiver with an integration"),
         (
@@ -104,7 +108,7 @@ async fn each_mistake_gets_one_line_and_only_a_certain_one_is_an_error() {
             "severity=high",
             "✗ A, B reach no one. The receiver \"nobody\" of the route {site=",
         ),
-        ("nobody", &[CRITICAL, DB], "severity=high", "! A, B may reach no one. The routes need"),
+        ("nobody", &[CRITICAL, DB], "severity=high", "! A, B may reach no one. The receiver"),
         ("nobody", &[CRITICAL], "severity={{.X}}", "! A, B may reach no one."),
         (
             "nobody",
@@ -118,13 +122,18 @@ async fn each_mistake_gets_one_line_and_only_a_certain_one_is_an_error() {
             "severity=critcal",
             "! A, B may miss a receiver. severity=\"critcal\"",
         ),
-        ("chat", &[discard], "severity=critical", "! A, B are not notified. The route {severity="),
+        ("chat", &[discard], "severity=critical", "! A, B are not notified. The receiver"),
         (
             "chat",
             &[early, CRITICAL],
             "severity=critical",
-            "! No alert can reach the route {severity=\"critical\"} to oncall",
+            "! No alert can reach the route {severity=\"critical\"} to oncall (pagerduty). The route",
         ),
+        ("chat", &[all, CRITICAL, WARNING], "a=b", "1 more. The route {severity=~\".+\"} to teams"),
+        ("chat", &[rest], "severity=page", "discard every rule of severity page."),
+        ("chat", &[CRITICAL, rest], "severity=Critical", "did you mean"),
+        ("chat", &[emptied], "severity=page", "! A, B are not notified."),
+        ("chat", &[except], "severity=warning", "! A, B are not notified."),
     ] {
         let rules = [&*format!("A {labels}"), &*format!("B {labels}")];
         let printed = Setup::new(root, routes, &rules).audit(&[]).await;
@@ -208,6 +217,13 @@ async fn text_from_the_servers_cannot_control_the_terminal() {
         let text = printed.text;
         assert!(!text.contains(['\u{1b}', '\u{9b}', '\u{202e}']) && !text.contains("\nforged"));
     }
+}
+
+#[tokio::test]
+async fn the_suggestion_has_an_on_call_service_that_only_a_series_label_reaches() {
+    let switch = "{matchers: [alertname=Watchdog], receiver: oncall}";
+    let printed = Setup::new("chat", &[switch, DB], &["A", "Watchdog"]).audit(&[]).await;
+    printed.assert(0, &["--delivery.pagers=opsgenie,slack"]);
 }
 
 #[tokio::test]

@@ -65,7 +65,7 @@ async fn the_sidecar_gives_the_audits_answers_and_names_the_backup() {
     prove(&site.tocsin).await;
     let lines = [
         "✓ Pagers watching oncall (pagerduty); not watching chat (slack)",
-        "0 of 602 rules page, 1 may page",
+        "1 of 602 rules may page",
         "DiskFull (critical) may page backup oncall (pagerduty) chat (slack) if team=\"db\"",
     ];
     site.run(&["check", "--rules"]).await.assert(0, &lines);

@@ -211,7 +211,7 @@ async fn a_long_deadline_and_a_templated_severity_are_warnings() {
     let lines = [
         "! Confirmation   the fallback would wait 1d8s for Alertmanager's route {severity=\"critical\"}",
         "! Coverage       no rule is known to page; these may page: DiskFull (its severity is a template)",
-        "0 of 2 rules page, 1 may page",
+        "1 of 2 rules may page",
     ];
     let printed = wait_for_check(&tocsin, 0, &lines).await;
     assert!(!printed.contains("--delivery.must-page"), "{printed}");

@@ -55,14 +55,17 @@ pub(super) fn likely_pagers(
     let rules = rules.iter().filter(|rule| !paging.is_exempt(&rule.labels.iter().collect()));
     let known = rules.clone().flat_map(|rule| &rule.receivers);
     let mut kinds = BTreeSet::from_iter(known.flat_map(|receiver| &receiver.integrations));
+    let others = rules.flat_map(|rule| &rule.other_receivers);
+    let possible = others.flat_map(|other| &other.receiver.integrations);
     if kinds.is_empty() {
-        let others = rules.flat_map(|rule| &rule.other_receivers);
-        kinds.extend(others.flat_map(|other| &other.receiver.integrations));
+        kinds.extend(possible.clone());
     }
     let is_on_call = |kind: &&String| ON_CALL_SERVICES.contains(&kind.as_str());
     if kinds.iter().any(is_on_call) {
         kinds.retain(is_on_call);
     }
+    // The check would at once ask for these.
+    kinds.extend(possible.filter(is_on_call));
     let items = Vec::from_iter(kinds.into_iter().map(|kind| PagerList::item_for_type(kind)));
     items.join(",").parse().ok()
 }

@@ -8,13 +8,13 @@ use serde::Serialize;
 
 use super::read::AuditedSetup;
 use crate::daemon::protection::check::{
-    Level, LinkStatus, Outcome, Router, RuleAnswer, Watched, list_up_to,
+    Level, LinkStatus, Outcome, Router, RuleAnswer, URGENT_SEVERITIES, Watched, list_up_to,
 };
 use crate::engine::Paging;
 use crate::model::{LabelSet, Matcher, Silence, quote, truncate_for_display};
 
 const LONG_SILENCE: Duration = Duration::from_hours(24);
-/// How many rules or routes a message names.
+/// How many rules a message names.
 const MAX_NAMED: usize = 3;
 /// Prometheus's API has only the text of an evaluation's error.
 const TIMEOUTS: [&str; 3] = ["query timed out", "deadline exceeded", "query was canceled"];
@@ -48,6 +48,8 @@ enum Kind {
 /// What is said of one rule, and of several.
 type Predicate = [&'static str; 2];
 
+const NOT_NOTIFIED: Predicate = ["is not notified.", "are not notified."];
+
 #[derive(Default)]
 struct Problems {
     general: Vec<Problem>,
@@ -68,11 +70,13 @@ pub(super) fn find(
                        alerting.alertmanagers in its configuration.";
         problems.add(Level::Error, Kind::NoAlertmanagers, message);
     } else if watched.is_empty() {
-        let message = "No route has a receiver with an integration, so no alert reaches anyone.";
+        let message = "No route has a receiver with an integration, so no alert reaches anyone. \
+                       Add one to Alertmanager's configuration.";
         problems.add(Level::Error, Kind::NoIntegrations, message);
     } else {
         problems.check_flag(watched);
         problems.check_routing(router, rules, setup.firing.as_deref().unwrap_or_default());
+        problems.check_severities(rules);
         problems.check_route_order(router);
     }
     problems.check_evaluation(rules);
@@ -148,7 +152,7 @@ impl Problems {
                 Outcome::NoPager => {
                     ["must page, but reaches no pager.", "must page, but reach no pager."]
                 }
-                Outcome::NotNotified => ["is not notified.", "are not notified."],
+                Outcome::NotNotified => NOT_NOTIFIED,
                 _ if rule.notifies() => ["may miss a receiver."; 2],
                 _ => ["may reach no one."; 2],
             };
@@ -156,10 +160,28 @@ impl Problems {
         }
     }
 
+    /// Discarding one urgent rule looks deliberate, but discarding all of them does not.
+    fn check_severities(&mut self, rules: &[RuleAnswer]) {
+        for severity in URGENT_SEVERITIES {
+            let mut urgent: Vec<&RuleAnswer> = rules.iter().collect();
+            urgent.retain(|rule| rule.labels.get("severity").map(String::as_str) == Some(severity));
+            let is_dropped =
+                |it: &&RuleAnswer| it.outcome == Outcome::NotNotified && it.problem.is_none();
+            if urgent.len() < 2 || !urgent.iter().all(is_dropped) {
+                continue;
+            }
+            let cause = format!("Routes or relabeling discard every rule of severity {severity}.");
+            for rule in urgent {
+                self.add_rule(Level::Warning, Kind::Routing, &rule.name, NOT_NOTIFIED, &cause);
+            }
+        }
+    }
+
     fn check_route_order(&mut self, router: &Router<'_>) {
-        for route in router.shadowed_routes() {
+        for (earlier, routes) in router.shadowed_routes() {
+            let routes = list_up_to(1, routes);
             let message = format!(
-                "No alert can reach the {route}. An earlier route may lack `continue: true`."
+                "No alert can reach the {routes}. The {earlier} comes first, without `continue: true`."
             );
             self.add(Level::Warning, Kind::UnreachableRoute, message);
         }

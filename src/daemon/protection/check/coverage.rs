@@ -185,10 +185,13 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
         warn(&tally.chats, "chat counts as a pager:", fix);
         warn(&tally.needless, "an outage would page for rules that Alertmanager discards:", fix);
     }
-    let total = format!("{} of {} rules page", tally.paging, tally.rules);
-    findings.push(Finding::ok(match tally.undetermined {
-        0 => total,
-        undetermined => format!("{total}, {undetermined} may page"),
+    let Tally { rules, paging: pages, undetermined, .. } = *tally;
+    findings.push(Finding::ok(match (pages, undetermined) {
+        (_, 0) => format!("{pages} of {rules} rules page"),
+        (0, _) => {
+            format!("{undetermined} of {rules} rules may page, depending on their alerts' labels")
+        }
+        _ => format!("{pages} of {rules} rules page, {undetermined} may page"),
     }));
     findings
 }

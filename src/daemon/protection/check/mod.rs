@@ -31,7 +31,7 @@ mod tests;
 mod verdict;
 mod watched;
 
-pub(crate) use self::answers::{Level, Outcome, Receiver, Router, RuleAnswer};
+pub(crate) use self::answers::{Level, Outcome, Receiver, Router, RuleAnswer, URGENT_SEVERITIES};
 pub use self::drill::{DrillError, DrillResult};
 pub(crate) use self::task::{CheckHandle, CheckTask};
 pub use self::verdict::{LinkStatus, Verdict};

@@ -104,7 +104,7 @@ impl<'a> Watched<'a> {
         }
         let kinds = BTreeSet::from_iter(services.iter().map(|(_, kind)| (*kind).to_owned()));
         Some(Finding::warning(
-            format!("a missed page to {} would go unnoticed", names(&services)),
+            format!("tocsin would not notice a missed page to {}", names(&services)),
             &format!("Add {} to {flag}.", list(kinds)),
         ))
     }

@@ -77,7 +77,7 @@ impl ReadError {
                 "Check the port and the path in --prometheus.url. Behind a proxy, check that Prometheus runs."
             }
             ReadErrorKind::TooLarge => "tocsin cannot read a response of this size.",
-            ReadErrorKind::Other => "Start Prometheus, or correct --prometheus.url.",
+            ReadErrorKind::Other => "Check that Prometheus runs and responds at --prometheus.url.",
         }
     }
 

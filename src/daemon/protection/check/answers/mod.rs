@@ -9,5 +9,6 @@ mod tree;
 mod typos;
 
 pub(crate) use self::answer::{Level, Outcome, Receiver, RuleAnswer};
+pub(crate) use self::routed::URGENT_SEVERITIES;
 pub(crate) use self::router::Router;
 pub(super) use self::table::TableCache;

@@ -8,7 +8,7 @@ use crate::daemon::protection::check::routes::describe;
 use crate::daemon::protection::check::verdict::list;
 use crate::model::{LabelSet, quote};
 
-const URGENT_SEVERITIES: [&str; 2] = ["critical", "page"];
+pub(crate) const URGENT_SEVERITIES: [&str; 2] = ["critical", "page"];
 
 pub(super) struct Routed<'a> {
     pub(super) tree: &'a Tree<'a>,
@@ -30,7 +30,16 @@ impl Routed<'_> {
     }
 
     pub(super) fn is_discarded(&self) -> bool {
-        self.taken.iter().all(|route| self.tree.plan.discards(*route))
+        self.may_be_discarded() && self.taken.iter().all(|route| self.tree.plan.discards(*route))
+    }
+
+    /// A route that names an empty receiver and has children may mean "discard all but these".
+    /// Without any integration, the configuration is merely unfinished.
+    pub(super) fn may_be_discarded(&self) -> bool {
+        let routes = &self.tree.plan.definition().routes;
+        let mut taken = self.taken.iter().filter_map(|route| routes.get(*route));
+        taken.all(|route| !route.matchers.is_empty() && route.receiver.is_some())
+            && self.tree.receivers.iter().any(|receiver| receiver.notifies())
     }
 
     /// The misspellings without which the labels would reach a further receiver.
@@ -49,14 +58,25 @@ impl Routed<'_> {
         self.typos().find(|typo| typo.label == "severity").map(|typo| typo.sentence)
     }
 
-    /// Names a route that discards an urgent alert for nothing but its severity.
-    pub(super) fn discarded_severity(&self) -> Option<String> {
-        let severity = self.labels.get("severity").filter(|it| URGENT_SEVERITIES.contains(it))?;
+    /// Names a route that discards an alert that must page, or that asks for an urgent severity and
+    /// then discards it. A route that names the alert is believed.
+    pub(super) fn suspicious_discard(&self, must_page: bool) -> Option<String> {
         let plan = self.tree.plan;
-        let is_by_severity =
-            |route: &&usize| plan.matchers_to(**route).all(|matcher| matcher.name() == "severity");
-        let route = describe(plan, *self.taken.iter().find(is_by_severity)?);
-        Some(format!("The {route} discards every {severity} alert that reaches it."))
+        let reads = |route: usize, name: &str| plan.matchers_to(route).any(|it| it.name() == name);
+        let is_urgent =
+            self.labels.get("severity").is_some_and(|it| URGENT_SEVERITIES.contains(&it));
+        let route = self.taken.iter().copied().find(|route| {
+            (must_page || (is_urgent && reads(*route, "severity"))) && !reads(*route, "alertname")
+        })?;
+        Some(format!("The {}.", self.empty_receiver(route)))
+    }
+
+    fn empty_receiver(&self, route: usize) -> String {
+        let receiver = quote(&*self.tree.receivers[route].name);
+        format!(
+            "receiver {receiver} of the {} has no integrations",
+            describe(self.tree.plan, route)
+        )
     }
 
     /// Why the known labels reach no integration.
@@ -68,18 +88,18 @@ impl Routed<'_> {
         let notifying = self.possible.iter().filter(|route| receivers[**route].notifies());
         let open = notifying.flat_map(|route| self.tree.open_matchers(*route, &self.labels));
         let needed = BTreeSet::from_iter(open.map(|matcher| matcher.name()));
+        let end = self.taken.iter().copied().find(|route| !plan.discards(*route));
+        let end = end.or_else(|| self.taken.first().copied()).unwrap_or(0);
+        let empty = self.empty_receiver(end);
         if !needed.is_empty() {
             let needed = list(needed.into_iter().map(str::to_owned));
-            return format!("The routes need a label from a series or a template: {needed}.");
+            return format!("The {empty}, and other routes depend on the alert's {needed}.");
         }
-        let end = self.taken.iter().copied().find(|route| !plan.discards(*route)).unwrap_or(0);
-        let (route, receiver) = (describe(plan, end), quote(&*receivers[end].name));
-        let empty = format!("receiver {receiver} of the {route} has no integrations.");
         match self.labels.iter().find(|(name, value)| vocabulary.lacks(name, value)) {
             Some((name, value)) if end == 0 => {
-                format!("{name}={} matches no route, and the {empty}", quote(value))
+                format!("{name}={} matches no route, and the {empty}.", quote(value))
             }
-            _ => format!("The {empty}"),
+            _ => format!("The {empty}."),
         }
     }
 }

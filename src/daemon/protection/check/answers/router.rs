@@ -1,6 +1,6 @@
 //! Computes the answers. Pure.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use super::answer::{Level, OtherReceiver, Outcome, Receiver, RoutingProblem, RuleAnswer};
@@ -67,16 +67,14 @@ impl<'a> Router<'a> {
         self.judge(labels, &self.route(labels), &Spread::default())
     }
 
-    /// Each as in `route {team="db"} to dba (pagerduty)`.
-    pub(crate) fn shadowed_routes(&self) -> BTreeSet<String> {
-        let mut routes = BTreeSet::new();
+    /// The routes that no alert can reach, as in `route {team="db"} to dba (pagerduty)`, by the
+    /// earlier route that takes their alerts.
+    pub(crate) fn shadowed_routes(&self) -> BTreeMap<String, BTreeSet<String>> {
+        let mut routes: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for tree in self.trees.iter().flatten() {
-            for route in tree.shadowed_routes() {
-                routes.insert(format!(
-                    "{} to {}",
-                    describe(tree.plan, route),
-                    tree.receivers[route]
-                ));
+            let name = |at: usize| format!("{} to {}", describe(tree.plan, at), tree.receivers[at]);
+            for (route, earlier) in tree.shadowed_routes() {
+                routes.entry(name(earlier)).or_default().insert(name(route));
             }
         }
         routes
@@ -159,13 +157,15 @@ impl<'a> Router<'a> {
             return (uncertain, None);
         }
         let Some(lost) = routed.iter().find(|one| !one.is_discarded()) else {
-            return warning(
-                Outcome::NotNotified,
-                routed.iter().find_map(Routed::discarded_severity),
-            );
+            let cause = routed.iter().find_map(|one| one.suspicious_discard(must_page));
+            let cause = cause.or_else(|| routed.iter().find_map(Routed::misspelled_severity));
+            return warning(Outcome::NotNotified, cause);
         };
         match routed.iter().find(|one| one.may_notify()) {
             Some(open) => warning(uncertain, Some(open.dead_end())),
+            None if routed.iter().all(Routed::may_be_discarded) => {
+                warning(Outcome::NotNotified, Some(lost.dead_end()))
+            }
             None => error(Outcome::NoOne, lost.dead_end()),
         }
     }

@@ -44,20 +44,22 @@ impl<'a> Tree<'a> {
         routes.into_iter().filter(|route| !self.unreachable.contains(route))
     }
 
-    /// The routes whose receiver gets none of the alerts that they are written for.
-    pub(super) fn shadowed_routes(&self) -> impl Iterator<Item = usize> {
-        self.unreachable.iter().copied().filter(|index| {
-            let receiver = &self.receivers[*index];
-            let is_leaf = self.plan.routes.get(*index).is_some_and(|it| it.children.is_empty());
-            let ends = ends_of_alerts_for(self.plan, *index);
-            is_leaf
-                && receiver.notifies()
-                && ends.iter().all(|end| self.receivers[*end] != *receiver)
-        })
+    /// The routes whose receiver gets none of the alerts that they are written for, each with the
+    /// route that takes them.
+    pub(super) fn shadowed_routes(&self) -> Vec<(usize, usize)> {
+        let mut shadowed = Vec::new();
+        for &route in &self.unreachable {
+            let receiver = &self.receivers[route];
+            let ends = ends_of_alerts_for(self.plan, route);
+            if receiver.notifies() && ends.iter().all(|end| self.receivers[*end] != *receiver) {
+                shadowed.extend(shadowing_route(self.plan, route).map(|earlier| (route, earlier)));
+            }
+        }
+        shadowed
     }
 
     /// The matchers on the way to `route` that the `known` labels do not decide.
-    pub(super) fn open_matchers(&self, route: usize, known: &LabelSet) -> BTreeSet<&'a Matcher> {
+    pub(super) fn open_matchers(&self, route: usize, known: &LabelSet) -> Vec<&'a Matcher> {
         self.plan.matchers_to(route).filter(|it| known.get(it.name()).is_none()).collect()
     }
 
@@ -89,6 +91,27 @@ fn ends_of_alerts_for(plan: &Plan, route: usize) -> BTreeSet<usize> {
     ends
 }
 
-fn all_of(matchers: BTreeSet<&Matcher>) -> String {
+/// An earlier sibling of `route`, or of an ancestor, at which all the alerts for `route` stop.
+fn shadowing_route(plan: &Plan, mut route: usize) -> Option<usize> {
+    let path: Matchers = plan.matchers_to(route).cloned().collect();
+    let cases = cases(&path);
+    let stops_all = |sibling: &usize| {
+        let Some(sibling) = plan.routes.get(*sibling) else { return false };
+        let mut classes = cases.iter().map(|known| Class { known, assumed: path.as_slice() });
+        !sibling.continues && classes.all(|class| class.matches(&sibling.matchers) == Some(true))
+    };
+    let mut outermost = None;
+    while route != 0 {
+        let parent = plan.definition().routes.get(route)?.parent;
+        let siblings = plan.routes.get(parent)?.children.iter().copied();
+        outermost = siblings.take_while(|sibling| *sibling != route).find(stops_all).or(outermost);
+        route = parent;
+    }
+    outermost
+}
+
+fn all_of(mut matchers: Vec<&Matcher>) -> String {
+    matchers.sort();
+    matchers.dedup();
     Vec::from_iter(matchers.into_iter().map(ToString::to_string)).join(" and ")
 }
