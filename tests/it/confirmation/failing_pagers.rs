@@ -159,7 +159,7 @@ async fn run(release: Release, clustering: Clustering) {
     assert_eq!(tocsin.metric("tocsin_confirmation_log_readable", &[]).await, logs);
     assert_eq!(tocsin.metric("tocsin_confirmation_log_expected", &[]).await, logs);
     let ready = readiness(&tocsin).await;
-    let sharing = "do not tell forbidden (webhook), works (opsgenie) from";
+    let sharing = "can be needless for forbidden (webhook), works (opsgenie).";
     assert_eq!(ready.contains(sharing), !has_log, "{ready}");
     assert!(!ready.contains("unknown at"), "{ready}");
 }

@@ -84,7 +84,9 @@ impl Confirmation {
             findings.push(Finding::ok(format!("{logs} of {up} notification logs are readable")));
         }
         if counters > 0 {
-            findings.push(Finding::ok("by Alertmanager's failure counters"));
+            // Only the first line follows the link's name.
+            let lead = if findings.is_empty() { "" } else { "pagers are watched " };
+            findings.push(Finding::ok(format!("{lead}by Alertmanager's failure counters")));
         }
         findings
     }

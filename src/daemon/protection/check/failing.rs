@@ -42,8 +42,8 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         let pagers = list(health.sharing.iter().map(integration_name).collect::<BTreeSet<_>>());
         findings.push(Finding::warning(
             format!(
-                "Alertmanager's counters do not tell {pagers} from other integrations of the same \
-                 type, so backup pages are slower and can be needless"
+                "Alertmanager counts the failures of several integrations together, so backup pages \
+                 are slower and can be needless for {pagers}"
             ),
             &sharing_fix(health),
         ));
