@@ -7,9 +7,9 @@ use super::escalations::not_escalated;
 use super::resolves;
 use super::types::{Cause, Caveat, Delivery, Hold, MuteEffect, UnsentResolve};
 use crate::engine::{DecisionReason, NotifyStatus};
-use crate::explain::evidence::AlertEvidence;
+use crate::explain::evidence::{AlertEvidence, Mute};
 use crate::history::{Gap, NotificationOutcome, NotificationRecord, Outage};
-use crate::model::{Outcome, Timestamp};
+use crate::model::{ConfirmationState, Outcome, Timestamp, UpstreamMute};
 
 /// Prometheus sends a firing alert at once and resends it every minute, so a longer delay means
 /// that pushes were lost.
@@ -89,6 +89,7 @@ fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> V
         )
     };
     let muted_later = evidence.last_mute().filter(|_| !caveats.iter().any(is_named));
+    let muted_later = muted_later.filter(|mute| !is_named_upstream(evidence, mute));
     let may_be_duplicate = |first: &&NotificationRecord| {
         let mut records = evidence.while_firing();
         records
@@ -124,6 +125,13 @@ fn after_delivery<'a>(evidence: &'a AlertEvidence, delivery: &Delivery<'a>) -> V
     }
     caveats.extend(muted_later.map(|mute| Caveat::Muted(MuteEffect::Later, mute)));
     caveats
+}
+
+/// Returns true if the Alertmanagers' side of the verdict has the same silence.
+fn is_named_upstream(evidence: &AlertEvidence, mute: &Mute) -> bool {
+    let Some(id) = &mute.silence else { return false };
+    let silenced = ConfirmationState::Muted(UpstreamMute::Silence(id.as_str().into()));
+    evidence.confirmations.states.iter().any(|one| one.state == silenced)
 }
 
 /// Finds an Alertmanager that may have notified besides the fallback, which sent `first`.

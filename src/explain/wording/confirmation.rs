@@ -257,7 +257,10 @@ impl Sentences<'_> {
             format!("Alertmanager {has} not notified {to} yet{}.", self.as_of_last_read())
         };
         let time = self.time(deadline);
-        if deadline < self.evidence.at {
+        // A second deadline would read as a contradiction of the missed one.
+        if self.verdict.unconfirmed.iter().any(|other| other.state.strands()) {
+            state
+        } else if deadline < self.evidence.at {
             format!("{state} The deadline was {time}, so the next read decides.")
         } else {
             format!("{state} The deadline {is} {time}.")
@@ -340,7 +343,7 @@ impl Sentences<'_> {
                 let to = if to.is_empty() { "anyone" } else { to };
                 let is_idle = self.evidence.config.routing.mode == Mode::Fallback
                     && self.verdict.local.is_none()
-                    && self.evidence.spared().is_none()
+                    && self.spared().is_none()
                     && matches!(self.verdict.cause, Cause::Upstream(_));
                 let so = if is_idle { ", so the fallback does not page" } else { "" };
                 let cause = sentence(&format!("The cause: {reason}"));

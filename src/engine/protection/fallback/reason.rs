@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::engine::Engine;
+use crate::engine::protection::pagers::paging::Pages;
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
     Alert, ConfirmationSubject, Fingerprint, LabelSetBuilder, Notification, Timestamp,
@@ -19,7 +20,7 @@ impl Engine {
     /// Annotates the stranded alerts, or all alerts of a resolve. The stored alerts do not change.
     pub(in crate::engine) fn add_fallback_reasons(&self, notification: &mut Notification) {
         let is_resolve = notification.alerts.iter().all(|alert| notification.is_resolved(alert));
-        let status = if is_resolve { self.fallback_status() } else { None };
+        let status = if is_resolve { self.status_after(&notification.alerts) } else { None };
         let outage = self.outage();
         let annotate = |alert: &Arc<Alert>| {
             let (name, text) = if notification.is_resolved(alert) {
@@ -71,7 +72,21 @@ impl Engine {
         })
     }
 
-    /// Says whether paging through the Alertmanagers is still broken. `None` outside a fallback.
+    /// Says whether the Alertmanagers could page if these alerts fired again.
+    fn status_after(&self, alerts: &[Arc<Alert>]) -> Option<String> {
+        self.delivery.coverage.as_ref()?;
+        let is_misrouted = self.followed.as_ref().is_some_and(|followed| {
+            alerts.iter().any(|alert| followed.paging.of(&alert.labels) == Pages::Misrouted)
+        });
+        let otherwise = if is_misrouted {
+            "Alertmanager still has no route to a pager for this alert"
+        } else {
+            "Alertmanager is up, and no pager is known to be failing"
+        };
+        Some(self.fallback_status().unwrap_or_else(|| otherwise.to_owned()))
+    }
+
+    /// Describes an outage of the Alertmanagers, or else their failing pagers.
     #[must_use]
     pub fn fallback_status(&self) -> Option<String> {
         let coverage = self.delivery.coverage.as_ref()?;
@@ -82,11 +97,10 @@ impl Engine {
         let failing =
             failing.map(|it| ConfirmationSubject::Integration(it.pager.clone()).to_string());
         let failing = Vec::from_iter(failing).join(", ");
-        Some(if failing.is_empty() {
-            "Alertmanager is up, and no pager is known to be failing".to_owned()
-        } else {
-            format!("Alertmanager has not reached {failing} since its requests failed")
-        })
+        if failing.is_empty() {
+            return None;
+        }
+        Some(format!("Alertmanager is still failing to notify {failing}"))
     }
 
     /// Describes the outage, if every Alertmanager is down.
