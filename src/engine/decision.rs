@@ -26,7 +26,7 @@ pub enum DecisionReason {
     Covered,
     /// The integration's incident is still open, and lists the alert as firing.
     AlreadyNotified,
-    /// This and the rest say why a notification is sent.
+    /// This and the next five say why a notification is sent.
     AcknowledgementEnded,
     /// The last request with the alert got no response.
     Unconfirmed,
@@ -38,11 +38,13 @@ pub enum DecisionReason {
     Reminder,
     /// An alert that matches `--delivery.fallback-on` is firing.
     FallbackOn,
+    /// In an outage, the copy of an Alertmanager's inhibition rule or time interval mutes the alert.
+    CopiedMute,
 }
 
 impl DecisionReason {
     /// In the order of the discriminants.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::GroupWait,
         Self::GroupInterval,
         Self::GroupLimit,
@@ -59,12 +61,13 @@ impl DecisionReason {
         Self::LogExpired,
         Self::Reminder,
         Self::FallbackOn,
+        Self::CopiedMute,
     ];
 
     /// Returns true if this says why a notification is not sent.
     #[must_use]
     pub const fn withholds(self) -> bool {
-        self as u8 <= Self::AlreadyNotified as u8
+        self as u8 <= Self::AlreadyNotified as u8 || matches!(self, Self::CopiedMute)
     }
 }
 

@@ -40,8 +40,8 @@ struct Firing<'a> {
     /// The notifications by tocsin and its peers.
     own: Vec<&'a ActivityRecord>,
     is_forwarded: bool,
-    /// Whether the fallback found it silenced.
-    is_silenced: bool,
+    /// When the fallback last found it muted.
+    muted_at: Option<Timestamp>,
     is_acknowledged: bool,
 }
 
@@ -93,8 +93,8 @@ impl<'a> Firings<'a> {
                 all.update(alert, record.at, |firing| firing.own.push(record));
             }
         }
-        for &(alert, at) in &activity.silenced {
-            all.update(alert, at, |firing| firing.is_silenced = true);
+        for &(alert, at) in &activity.muted {
+            all.update(alert, at, |firing| firing.muted_at = firing.muted_at.max(Some(at)));
         }
         for &(alert, _, at) in &activity.acknowledgements {
             all.update(alert, at, |firing| firing.is_acknowledged = true);
@@ -206,8 +206,11 @@ impl<'a> Firing<'a> {
     }
 
     fn mute(&self, state: Option<&Observed>) -> Option<&'static str> {
-        let outcome = if self.is_silenced { Outcome::UpstreamSilenced } else { state?.outcome };
-        match outcome {
+        let known = state.filter(|state| state.outcome != Outcome::UpstreamUnknown);
+        if self.muted_at > known.map(|state| state.at) {
+            return Some("Must page, but silenced, inhibited or muted during an outage");
+        }
+        match state?.outcome {
             Outcome::UpstreamSilenced => Some("Must page, but silenced"),
             Outcome::UpstreamInhibited => Some("Must page, but inhibited"),
             Outcome::UpstreamMuted => Some("Must page, but muted"),

@@ -8,7 +8,8 @@ use super::confirmation::{forward, notify, overdue, set, waiting};
 use super::fallback::fallback;
 use super::instance::{Instance, Reply, at};
 use super::report::{log, matchers, report_with};
-use crate::model::{ConfirmationState as State, UpstreamMute};
+use crate::engine::{DecisionReason, FiringDecision, Report};
+use crate::model::{ConfirmationState as State, UpstreamMute, hash_labels};
 
 /// No configuration of an Alertmanager is known, so every alert may page.
 fn report(tocsin: &Instance) -> Value {
@@ -90,4 +91,20 @@ fn the_states_at_the_pager_decide() {
             "pager Paged 1"
         ]
     );
+}
+
+#[test]
+fn a_firing_that_a_copied_rule_muted_was_not_due() {
+    let (mut tocsin, alert) = fallback();
+    tocsin.run_until(at(90));
+    assert_eq!(rows(&tocsin), ["no_one Disk 1"]);
+    tocsin.note(Report::Decided(vec![FiringDecision {
+        at: at(90),
+        alert: hash_labels(&alert.labels),
+        receiver: "pager".into(),
+        integration: None,
+        reason: DecisionReason::CopiedMute,
+        until: None,
+    }]));
+    assert_eq!(rows(&tocsin), [""; 0]);
 }

@@ -27,6 +27,7 @@ pub(super) fn phrase(
         Reason::AlreadyNotified => {
             timer("repeat_interval", options.map(|route| route.repeat_interval))
         }
+        Reason::CopiedMute => "the end of an inhibition or a time interval of Alertmanager".into(),
         Reason::GroupLimit => "another group to end (--dispatch.max-aggregation-groups)".into(),
         Reason::PreviousFlush => "the group's previous notification to end".into(),
         Reason::Settling => "the cluster to settle".into(),

@@ -9,7 +9,7 @@ use rusqlite::{Connection, OptionalExtension as _, Row};
 use smol_str::SmolStr;
 
 use super::observed::{Observed, ObservedPager};
-use crate::engine::Paging;
+use crate::engine::{DecisionReason, Paging};
 use crate::history::error::HistoryError;
 use crate::history::format::details::{self, NewAlerts};
 use crate::history::format::lists::{self, Alerts};
@@ -17,7 +17,7 @@ use crate::history::format::notified::{self, IndexEntry};
 use crate::history::format::schema::{self, millis, timestamp};
 use crate::history::format::texts::ContentReader;
 use crate::history::format::upstream::BY_COUNTERS;
-use crate::history::format::{blocks, forwarded};
+use crate::history::format::{blocks, decisions, forwarded};
 use crate::history::handle::History;
 use crate::history::pages::{PagePart, Sender};
 use crate::history::records::{Escalation, NotificationOutcome};
@@ -34,6 +34,7 @@ const MAX_BYTES: usize = 100 << 20;
 const FIRING_BYTES: (usize, usize) = (250, 140);
 /// The memory for finding out who was paged for an alert.
 const PAGING_BYTES: usize = 200;
+const MUTE_BYTES: usize = 2 * size_of::<(u64, Timestamp)>();
 /// How far outside the period events are read. They decide what is late and what flaps.
 const MARGIN: Duration = Duration::from_hours(24);
 /// How long an Alertmanager may take to respond to a push.
@@ -75,8 +76,8 @@ pub struct Activity {
     pub must_page: HashSet<u64>,
     /// The alerts that may page under [`Scope::paging`], each with its shortest `group_wait` at a pager.
     pub group_waits: HashedMap<Duration>,
-    /// The alerts that tocsin found silenced at a flush, each with its time.
-    pub silenced: Vec<(u64, Timestamp)>,
+    /// The alerts that tocsin found silenced or under a copied mute at a flush, each with its time.
+    pub muted: Vec<(u64, Timestamp)>,
     /// An estimate of the memory that all this takes.
     bytes: usize,
 }
@@ -129,6 +130,8 @@ impl History {
         connection.execute_batch("BEGIN")?;
         let (mut activity, limit) = (Activity::default(), self.query_bytes.min(MAX_BYTES));
         if !activity.read_firings(&connection, period, scope, limit)?
+            || (scope.paging.is_some()
+                && !activity.read_copied_mutes(&connection, period, limit)?)
             || !activity.read_notifications(&connection, period, slow, scope, limit)?
         {
             return Ok(None);
@@ -184,6 +187,22 @@ impl Activity {
         2 * size_of::<Observed>() * (self.observed.len() - before) + size_of::<ObservedPager>()
     }
 
+    /// Returns false if the memory exceeds `limit`.
+    fn read_copied_mutes(
+        &mut self,
+        connection: &Connection,
+        period: &RangeInclusive<Timestamp>,
+        limit: usize,
+    ) -> rusqlite::Result<bool> {
+        lists::visit(connection, decisions::TABLE, millis(*period.start()), |item, alerts| {
+            if item.outcome == DecisionReason::CopiedMute as u8 && self.bytes <= limit {
+                self.muted.extend(alerts.iter().map(|(alert, _)| (alert, timestamp(item.at))));
+                self.bytes += MUTE_BYTES * alerts.iter().count();
+            }
+        })?;
+        Ok(self.bytes <= limit)
+    }
+
     /// Scans the index once, and reads only the rows that can count. Returns false if the memory
     /// exceeds `limit`.
     fn read_notifications(
@@ -217,8 +236,8 @@ impl Activity {
                     Err(failure) => error = Some(failure),
                 }
             } else if outcome == NotificationOutcome::Silenced && pagers.is_some() {
-                self.silenced.extend(firing(&alerts).map(|alert| (alert, at)));
-                bytes += 2 * size_of::<(u64, Timestamp)>() * firing(&alerts).count();
+                self.muted.extend(firing(&alerts).map(|alert| (alert, at)));
+                bytes += MUTE_BYTES * firing(&alerts).count();
             }
             if !outcome.is_page() || at > *period.end() + MARGIN {
                 return;

@@ -2,8 +2,10 @@
 //! stage.
 
 use super::context::FlushContext;
+use crate::engine::decision::DecisionReason;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::protection::fallback::spared::Spared;
 use crate::model::{Outcome, Suppression};
 
 /// Keeps the stranded alerts that are not acknowledged, and those that tocsin or a peer has notified
@@ -16,6 +18,11 @@ pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
             continue;
         }
         alert.muted = Some(Suppression::FallbackIdle);
+        if coverage.spared.all().get(&alert.id).is_some_and(Spared::is_copied_mute) {
+            let wait = (DecisionReason::CopiedMute, None);
+            let decision = context.group.decision(context.now, &alert.alert, wait);
+            context.outbox.reports.decide(context.now, decision);
+        }
         // An alert that may yet be stranded gets its outcome from a later flush.
         if alert.resolved || !coverage.is_undecided(alert.id) {
             let outcome = Outcome::Suppressed(Suppression::FallbackIdle);
@@ -27,8 +34,14 @@ pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
 /// Returns true if tocsin is a fallback and has nothing to send about the alert.
 pub(super) fn is_left_to_alertmanagers(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
     let Some(coverage) = context.coverage else { return false };
-    let needs_no_page = alert.resolved
-        || !coverage.is_stranded(alert.id)
-        || (context.group.kind().is_routed() && context.is_acknowledged(alert.id));
+    let needs_no_page =
+        alert.resolved || !coverage.is_stranded(alert.id) || is_held_back(alert, context);
     needs_no_page && context.group.member(alert.id).is_none_or(|member| !member.is_known())
+}
+
+/// Older releases paged for an acknowledged alert, and a replay must repeat their decisions.
+fn is_held_back(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
+    context.plan.fallback.as_ref().is_some_and(|policy| policy.revision > 0)
+        && context.group.kind().is_routed()
+        && context.is_acknowledged(alert.id)
 }

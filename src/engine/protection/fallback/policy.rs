@@ -23,7 +23,7 @@ pub(crate) struct FallbackPolicy {
     /// `None` without `--delivery.pagers`.
     pub(super) paging: Option<PagingFlags>,
     /// See [`Options::paging_revision`].
-    pub(super) revision: u8,
+    pub(in crate::engine) revision: u8,
 }
 
 impl FallbackPolicy {

@@ -48,7 +48,7 @@ impl Spared {
     }
 
     /// Returns true if only a copied inhibition rule or time interval keeps the alert from paging.
-    pub(super) fn is_copied_mute(&self) -> bool {
+    pub(in crate::engine) fn is_copied_mute(&self) -> bool {
         matches!(self, Self::Inhibited { .. } | Self::TimeMuted { .. })
     }
 }
