@@ -61,7 +61,7 @@ receivers:
     for (command, text) in [
         (&["explain", "Chat"][..], "no route to a pager"),
         (&["history", "--failed"], "misrouted at Alertmanager"),
-        (&["report"], "misrouted"),
+        (&["report"], "routed this alert only to chat"),
     ] {
         let printed = tocsin.printed(command).await;
         assert!(printed.contains(text), "{printed}");
