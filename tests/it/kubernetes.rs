@@ -349,7 +349,9 @@ async fn example_runs(file: &str) {
     let name = json!("tocsin");
     let in_pod =
         all.iter().find_map(|pod| Some((named(&pod["containers"], &name)?, &pod["volumes"])));
-    let (container, volumes) = in_pod.expect("tocsin's container");
+    let server = &documents[0]["server"];
+    let in_chart = server["sidecarContainers"].get("tocsin").zip(server.get("extraVolumes"));
+    let (container, volumes) = in_pod.or(in_chart).expect("tocsin's container");
     assert!(container["resources"]["limits"]["memory"].is_string(), "{file}: {container}");
 
     let directory = tempfile::tempdir().expect("a directory");
@@ -389,8 +391,16 @@ async fn example_runs(file: &str) {
 #[tokio::test]
 async fn the_example_manifests_run_unchanged() {
     example_runs("kube-prometheus-stack.values.yml").await;
+    example_runs("prometheus-chart.values.yml").await;
     example_runs("prometheus-operator.yml").await;
     example_runs("kubernetes-sidecar.yml").await;
+}
+
+#[test]
+fn the_helm_values_leave_alertmanager_alone() {
+    for file in ["kube-prometheus-stack.values.yml", "prometheus-chart.values.yml"] {
+        assert_eq!(example(file)[0].get("alertmanager"), None, "{file}");
+    }
 }
 
 /// The operator gives each address to one shard, and every sidecar has the same address.

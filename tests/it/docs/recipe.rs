@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use regex::Regex;
+
 use super::markdown::{Page, read};
 
 /// The flags of the first server command in `text`, as they are written.
@@ -34,6 +36,7 @@ fn every_example_has_the_flags_of_the_permanent_recipe() {
         "compose/compose.yml",
         "kube-prometheus-stack.values.yml",
         "kubernetes-sidecar.yml",
+        "prometheus-chart.values.yml",
         "prometheus-operator.yml",
     ] {
         let example = read(format!("examples/{file}"));
@@ -41,6 +44,29 @@ fn every_example_has_the_flags_of_the_permanent_recipe() {
             let has_flag = example.lines().any(|line| line.trim() == format!("- {flag}"));
             assert!(has_flag, "{file} lacks {flag}");
         }
+    }
+}
+
+/// With Prometheus's default timeout, a hung tocsin delays the Alertmanagers' alerts. A grace
+/// changes what the Alertmanagers send.
+#[test]
+fn every_recipe_has_a_short_timeout_and_no_grace() {
+    let entry = Regex::new(r#"targets: \["[\w.]+:9095"\].*\n +timeout: 2s"#).expect("a regex");
+    for file in [
+        "README.md",
+        "docs/deployment.md",
+        "docs/getting-started.md",
+        "docs/permanent.md",
+        "examples/compose/prometheus/prometheus.yml",
+        "examples/kube-prometheus-stack.values.yml",
+        "examples/kubernetes-sidecar.yml",
+        "examples/prometheus-chart.values.yml",
+        "examples/prometheus-operator.yml",
+        "examples/prometheus.yml",
+    ] {
+        let text = read(file);
+        assert!(entry.is_match(&text), "{file} lacks tocsin's own entry with a timeout");
+        assert!(!text.contains("--alerts.timeout-grace="), "{file} sets a grace");
     }
 }
 
