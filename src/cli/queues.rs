@@ -157,6 +157,10 @@ fn confirmation_lines(confirmation: &Value) -> Vec<String> {
     }
     let counts = ["confirmed", "waiting", "muted", "overdue", "unknown", "excluded", "misrouted"]
         .map(|state| format!("{} {state}", confirmation["alerts"][state]));
+    let mut counts = counts.to_vec();
+    if let Some(count) = confirmation["alerts"]["no_failure_seen"].as_u64() {
+        counts.push(format!("{count} no failure seen"));
+    }
     let reasons = confirmation["unknownReasons"].as_array().into_iter().flatten();
     let reasons = reasons.map(|reason| format!("  unknown    {}", text(reason)));
     std::iter::once(format!("Confirmation: {}", counts.join(", "))).chain(reasons).collect()
