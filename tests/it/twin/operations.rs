@@ -105,7 +105,7 @@ pub(super) async fn change_backup(site: &mut Site) {
     }
 }
 
-/// Only tocsin is blocked from the Alertmanager. It also restarts meanwhile.
+/// Only tocsin is blocked from the Alertmanager, until after `ProtectionLost` and a restart.
 pub(super) async fn block_tocsin(site: &mut Site) {
     let firewall = Firewall::before(site.alertmanager.address()).await;
     site.list(&firewall.address).await;
@@ -113,10 +113,11 @@ pub(super) async fn block_tocsin(site: &mut Site) {
     firewall.is_closed.send_replace(true);
     site.wait_minutes(3.0).await;
     site.fire("New").await;
-    site.wait_minutes(4.0).await;
+    site.wait_minutes(15.0).await;
     if let Some(tocsin) = &mut site.tocsin {
         wait_for_check(tocsin, 1, &["only tocsin is locked out"]).await;
         tocsin.wait_for_metric("tocsin_locked_out", 1.0).await;
+        tocsin.wait_for_log(&["Only tocsin is locked out"]).await;
         tocsin.kill().await;
         tocsin.start().await;
     }

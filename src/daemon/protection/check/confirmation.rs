@@ -79,7 +79,7 @@ impl Confirmation {
         findings.extend(routes.slow(options.fallback_after));
         findings.extend(self.restarting(summary, facts.now));
         if up == 0 {
-            findings.push(Finding::unknown("no Alertmanager is up", ""));
+            findings.push(Finding::unknown("tocsin reaches no Alertmanager", ""));
         } else if logs > 0 {
             findings.push(Finding::ok(format!("{logs} of {up} notification logs are readable")));
         }

@@ -179,7 +179,15 @@ impl PrometheusTask {
         let Reader { observed, proof, .. } = &mut self.reader;
         let queues = daemon.manager.queues().await;
         let path = self.direct.path(observed, proof, &queues, follows_list, clock::now());
-        observed.locked_out = self.direct.locked_out(&path);
+        let locked_out = self.direct.locked_out(&path);
+        for url in locked_out.difference(&observed.locked_out) {
+            tracing::warn!(
+                component = "prometheus",
+                alertmanager = %url,
+                "Only tocsin is locked out; Prometheus still delivers to this Alertmanager"
+            );
+        }
+        observed.locked_out = locked_out;
         daemon.engine.send_event(Event::Delivery(DeliveryEvent::DirectPath(Box::new(path)))).await;
     }
 

@@ -172,9 +172,11 @@ impl Stranding<'_> {
     }
 
     /// `ProtectionLost` is meant for the Alertmanagers, but the broken link may be the one to them.
+    /// While Prometheus may still deliver there, that is no reason to wake anyone.
     fn is_unreported_loss(&self, stored: &StoredAlert) -> bool {
         self.policy.revision > 0
             && stored.alert.name() == PROTECTION_LOST
+            && self.direct.unreached.is_empty()
             && self.alerts.slot_of_id(stored.id).is_some_and(|slot| !self.ledger.is_accepted(slot))
     }
 
