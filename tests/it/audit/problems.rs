@@ -94,6 +94,7 @@ async fn each_mistake_gets_one_line_and_only_a_certain_one_is_an_error() {
     let except = "{matchers: [site=eu], receiver: nobody, routes: [{matchers: [alertname=C], receiver: chat}]}";
     let all = "{matchers: ['severity=~\".+\"'], receiver: teams}";
     let rest = "{matchers: [site=eu], receiver: nobody}";
+    let narrow = "{matchers: [severity=critical, team=db], receiver: dba}";
     for (root, routes, labels, expected) in [
         ("nobody", &[][..], "severity=critical", "✗ No route has a receiver with an integration"),
         (
@@ -129,9 +130,15 @@ async fn each_mistake_gets_one_line_and_only_a_certain_one_is_an_error() {
             "severity=critical",
             "! No alert can reach the route {severity=\"critical\"} to oncall (pagerduty). The route",
         ),
-        ("chat", &[all, CRITICAL, WARNING], "a=b", "1 more. The route {severity=~\".+\"} to teams"),
+        (
+            "chat",
+            &[all, CRITICAL, WARNING],
+            "a=b",
+            "(slack). The route {severity=~\".+\"} to teams",
+        ),
         ("chat", &[rest], "severity=page", "discard every rule of severity page."),
         ("chat", &[CRITICAL, rest], "severity=Critical", "did you mean"),
+        ("chat", &[narrow], "severity=Critical", "! A, B may miss a receiver."),
         ("chat", &[emptied], "severity=page", "! A, B are not notified."),
         ("chat", &[except], "severity=warning", "! A, B are not notified."),
     ] {

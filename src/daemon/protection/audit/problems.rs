@@ -14,7 +14,7 @@ use crate::engine::Paging;
 use crate::model::{LabelSet, Matcher, Silence, quote, truncate_for_display};
 
 const LONG_SILENCE: Duration = Duration::from_hours(24);
-/// How many rules a message names.
+/// How many rules or routes a message names.
 const MAX_NAMED: usize = 3;
 /// Prometheus's API has only the text of an evaluation's error.
 const TIMEOUTS: [&str; 3] = ["query timed out", "deadline exceeded", "query was canceled"];
@@ -179,7 +179,7 @@ impl Problems {
 
     fn check_route_order(&mut self, router: &Router<'_>) {
         for (earlier, routes) in router.shadowed_routes() {
-            let routes = list_up_to(1, routes);
+            let routes = list_up_to(MAX_NAMED, routes);
             let message = format!(
                 "No alert can reach the {routes}. The {earlier} comes first, without `continue: true`."
             );

@@ -42,7 +42,7 @@ impl Routed<'_> {
             && self.tree.receivers.iter().any(|receiver| receiver.notifies())
     }
 
-    /// The misspellings without which the labels would reach a further receiver.
+    /// The misspellings without which the labels could reach a further receiver.
     fn typos(&self) -> impl Iterator<Item = Typo> {
         let Tree { plan, receivers, vocabulary, .. } = self.tree;
         let is_further = move |route: usize| {
@@ -50,7 +50,11 @@ impl Routed<'_> {
                 && self.taken.iter().all(|taken| receivers[*taken] != receivers[route])
         };
         let typos = vocabulary.typos(&self.labels);
-        typos.filter(move |typo| plan.routes.matching(&typo.corrected).into_iter().any(is_further))
+        typos.filter(move |typo| {
+            let mut possible = self.tree.possible_routes(&typo.corrected);
+            plan.routes.matching(&typo.corrected).into_iter().any(is_further)
+                || possible.any(|route| is_further(route) && !self.possible.contains(&route))
+        })
     }
 
     /// The values of other labels, such as the teams `db` and `dba`, are too often alike on purpose.
@@ -93,7 +97,9 @@ impl Routed<'_> {
         let empty = self.empty_receiver(end);
         if !needed.is_empty() {
             let needed = list(needed.into_iter().map(str::to_owned));
-            return format!("The {empty}, and other routes depend on the alert's {needed}.");
+            return format!(
+                "The {empty}, and other routes depend on labels of the series: {needed}."
+            );
         }
         match self.labels.iter().find(|(name, value)| vocabulary.lacks(name, value)) {
             Some((name, value)) if end == 0 => {
