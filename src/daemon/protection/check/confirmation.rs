@@ -72,7 +72,10 @@ impl Confirmation {
         ));
 
         if let overdue @ 1.. = summary.counts.overdue {
-            let message = format!("Alertmanager has not paged for {overdue} of the firing alerts");
+            let has_not =
+                if summary.health.by_counters.is_empty() { "has not" } else { "may not have" };
+            let message =
+                format!("Alertmanager {has_not} paged for {overdue} of the firing alerts");
             findings.push(Finding::warning(message, "See `tocsin history --failed`."));
         }
         findings.extend(failing::findings(&summary.health, facts));

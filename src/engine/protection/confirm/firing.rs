@@ -281,8 +281,7 @@ impl ForwardedFiring {
         self.with_failures(Confirmation::new(url, subject, state), &self.subjects[index], stage)
     }
 
-    /// Adds what the counters show. That holds for as long as the deadline stays missed, even if the
-    /// pager recovers.
+    /// Adds what the counters show. Failed requests stay noted for as long as the deadline is missed.
     fn with_failures(
         &self,
         mut new: Confirmation,
@@ -299,9 +298,11 @@ impl ForwardedFiring {
             new.requests_failed = health.is_failing()
                 || health.request_failed_at > tracked.deadline.waiting_since
                 || known.is_some_and(|known| known.requests_failed);
-            new.is_uncertain = !stage.round.has_logs()
-                && !tracked.has_failing_pager()
-                && known.map_or(stage.round.by_counters, |known| known.is_uncertain);
+            new.is_uncertain = if stage.round.by_counters {
+                !tracked.has_failing_pager()
+            } else {
+                !stage.round.has_logs() && known.is_some_and(|known| known.is_uncertain)
+            };
         }
         new
     }

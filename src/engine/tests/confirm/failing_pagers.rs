@@ -4,7 +4,7 @@ use super::alertmanager::Link;
 use super::must_page::{route, routing};
 use super::scenarios::NOTHING;
 use super::storms::push_storm;
-use super::world::{MINUTE, World};
+use super::world::{MINUTE, World, labels_of};
 use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
 use crate::engine::{PlanDefinition, RouteDefinition, Series, SeriesCounts};
 use crate::model::Regex;
@@ -177,6 +177,18 @@ fn a_pager_is_failing_until_it_delivers_even_after_a_restart() {
         world.run(80);
         assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
     }
+}
+
+#[test]
+fn without_the_log_an_overdue_alert_may_have_been_delivered_after_a_repair() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
+    let is_uncertain = |world: &World| world.confirmer.states().of(&labels_of("a"))[0].is_uncertain;
+    world.fire("a");
+    world.run(2);
+    assert!(world.is_overdue("a") && !is_uncertain(&world));
+    world.answer("team", Answer::Ok);
+    world.run(7);
+    assert!(world.is_overdue("a") && is_uncertain(&world));
 }
 
 #[test]
