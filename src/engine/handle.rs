@@ -76,6 +76,9 @@ impl Engine {
                     &self.ledger,
                 );
                 let accepted = if notifies { self.accepted_pushes(&outcomes) } else { Vec::new() };
+                if !accepted.is_empty() {
+                    self.last_accepted_at = Some(now);
+                }
                 self.track_accepted(now, &destination, &accepted);
                 self.report_forwarded(now, &destination, &recorded);
                 self.revision += u64::from(!recorded.is_empty());

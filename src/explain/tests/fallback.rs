@@ -213,6 +213,7 @@ fn the_pages_reason_comes_before_a_later_silence() {
     notify(&mut tocsin, &alert, "chat", 0);
     tocsin.run_until(at(200));
     forward(&mut tocsin, "Disk");
+    assert_eq!(tocsin.engine.fallback_status(), None);
     set(&mut tocsin, &alert, "oncall", State::Muted(UpstreamMute::Silence("id".into())));
     let reason = "Alertmanager has been down or unreachable since Jan 6 12:00 UTC";
     assert_eq!(tocsin.pages[0].alert.annotations.get("fallback_reason"), Some(reason));
