@@ -69,6 +69,7 @@ impl Entry {
         let now = clock.began_at;
         self.due_at = None;
         self.unlisted.clear();
+        self.logs.begin();
         let mut sources = std::mem::take(&mut self.sources);
         for (url, accepted_at) in forwarded.alertmanagers {
             let mut source = sources.remove(&url).unwrap_or_else(|| Source::new(now));

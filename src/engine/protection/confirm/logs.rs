@@ -50,6 +50,11 @@ struct Index<'a> {
 }
 
 impl Logs {
+    /// Drops the entries of a round that could not use them.
+    pub(super) fn begin(&mut self) {
+        self.read.clear();
+    }
+
     pub(super) fn add(&mut self, url: &Arc<str>, log: Vec<(LogKey, LogEntry)>) {
         for (key, entry) in log {
             self.read.entry((key, entry.timestamp)).or_insert_with(|| (Arc::clone(url), entry));

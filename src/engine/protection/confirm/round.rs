@@ -52,6 +52,7 @@ impl<'a> Round<'a> {
             now: self.began_at,
             counters: self.sources.iter().map(|&(_, source)| &source.counters).collect(),
             by_counters: self.by_counters,
+            has_any_log: self.sources.iter().any(|(_, source)| source.has_log()),
             are_complete: self.sources.iter().all(|(_, source)| source.error.is_none()),
         }
     }

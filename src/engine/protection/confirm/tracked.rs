@@ -145,8 +145,8 @@ impl Tracked {
 
     /// Applies the counters, where they stand in for the log.
     pub(super) fn count(&mut self, health: &IntegrationHealth, round: &Round<'_>) {
-        self.tally.update(health, self.deadline.waiting_since);
         let length = deadline::length(&self.expected, round);
+        self.tally.update(health, self.deadline.waiting_since, length, round.began_at);
         if self.missed.is_some()
             && round.sources.iter().all(|(_, source)| source.error.is_none())
             && self.tally.is_repaired(health, length, round.began_at)
@@ -224,9 +224,12 @@ impl Tracked {
     pub(super) fn set_unmuted(&mut self, round: &Round<'_>) {
         let Some(mute) = self.mute.take() else { return };
         self.deadline.restart(Start::Unmuted, round);
-        // An inhibited alert often ends just after its source, so it gets its full time.
         if !matches!(mute.cause, UpstreamMute::Silence(_)) {
+            // An inhibited alert often ends just after its source, so it gets its full time.
             self.muted_until(round.began_at);
+        } else if round.by_counters {
+            // Only the log's state has a silence's end. An older failure may have been during it.
+            self.muted_until(round.began_at - round.fallback_after / 2);
         }
     }
 
@@ -312,7 +315,8 @@ impl Tracked {
         if !needs_failure || has_failure || self.missed.is_some() {
             return Outcome::Missed(deadline);
         }
-        self.tally.is_settled = absent_until >= self.deadline.settles_at(&self.expected, round);
+        self.tally.is_settled = !self.tally.is_premature
+            && absent_until >= self.deadline.settles_at(&self.expected, round);
         Outcome::NoFailureSeen
     }
 

@@ -28,6 +28,7 @@ pub(in crate::engine) struct Reads<'a> {
     pub(in crate::engine) counters: Vec<&'a CounterHistory>,
     /// Whether the counters stand in for the log.
     pub(in crate::engine) by_counters: bool,
+    pub(in crate::engine) has_any_log: bool,
     /// False if one of them could not be read. It may have delivered.
     pub(in crate::engine) are_complete: bool,
 }
@@ -54,6 +55,8 @@ impl Reads<'_> {
 pub(in crate::engine) struct IntegrationHealth {
     /// `None` if no Alertmanager counts it.
     series: Option<Series>,
+    /// The first round in which one did.
+    pub(super) counted_since: Option<Timestamp>,
     /// Whether it is a pager, and another routed integration has the same series.
     is_sharing: bool,
     /// The last reads that showed a success of the series, a failed request, and a failure.
@@ -90,6 +93,7 @@ impl IntegrationHealth {
         // If only some Alertmanagers name receivers, the whole type sorts first.
         self.series = counted.iter().map(|(series, _)| *series).min().cloned();
         for (_, history) in counted {
+            self.counted_since.get_or_insert(reads.now);
             self.succeeded_at = self.succeeded_at.max(history.succeeded_at);
             self.request_failed_at = self.request_failed_at.max(history.request_failed_at);
         }
@@ -109,7 +113,8 @@ impl IntegrationHealth {
 
     fn update_pager(&mut self, id: &IntegrationId, routed: &Routed, reads: &Reads<'_>) {
         self.delivered_at = self.delivered_at.max(routed.logged_at);
-        if reads.by_counters {
+        // A peer's log is better evidence than a success that may be another receiver's.
+        if reads.by_counters && !(self.is_sharing && reads.has_any_log) {
             self.delivered_at = self.delivered_at.max(self.succeeded_at);
         }
         let delivered_at = self.delivered_at;

@@ -13,6 +13,8 @@ pub(in crate::engine) struct Tally {
     /// Whether the series has had a failure, and a success, while the alert was waiting.
     pub(in crate::engine) has_failure: bool,
     pub(in crate::engine) has_success: bool,
+    /// Whether tocsin has only just begun to count, so that the baseline may hide its failure.
+    pub(in crate::engine) is_premature: bool,
     /// Whether its first notification is so long ago that no failure can concern it.
     pub(in crate::engine) is_settled: bool,
 }
@@ -23,9 +25,13 @@ impl Tally {
         &mut self,
         health: &IntegrationHealth,
         waiting_since: Timestamp,
+        deadline: Duration,
+        now: Timestamp,
     ) {
         self.has_failure |= health.failed_at > waiting_since;
         self.has_success |= health.succeeded_at > waiting_since;
+        self.is_premature =
+            !self.has_success && health.counted_since.is_some_and(|at| now < at + deadline);
     }
 
     /// Returns true if an overdue alert has presumably been delivered. Alertmanager retries a failed

@@ -304,6 +304,43 @@ fn failures_from_before_the_first_read_do_not_count() {
 }
 
 #[test]
+fn an_old_alert_is_paged_once_the_counters_become_readable() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
+    world.alertmanagers[0].has_metrics = false;
+    world.start();
+    world.fire("a");
+    world.run(21);
+    world.alertmanagers[0].has_metrics = true;
+    assert_paged_within(&mut world, "a", 6 * MINUTE);
+}
+
+#[test]
+fn a_failure_during_a_silence_does_not_count_after_it() {
+    let mut world = site(Setup::Counters, &config("webhook"), Answer::Ok);
+    world.silence("a", 8 * MINUTE);
+    world.fire("a");
+    world.run(2);
+    world.answer("chat", Answer::Refuse);
+    world.fire("noise");
+    world.run(3);
+    world.answer("chat", Answer::Ok);
+    world.run(20);
+    assert_eq!((world.states("a"), world.pages()), (vec!["no failure seen".into()], vec![]));
+}
+
+#[test]
+fn a_new_replica_without_a_log_does_not_repair_a_pager() {
+    let mut world = site(Setup::Log, &config("webhook"), Answer::Refuse);
+    world.fire("a");
+    world.run(2);
+    world.fire("noise");
+    world.move_alertmanager(1);
+    world.alertmanagers[1].broken.insert(Link::ClusterPort);
+    world.run(3);
+    assert_eq!(warnings(&world), ["team"]);
+}
+
+#[test]
 fn a_watchdog_of_the_same_type_does_not_hide_a_broken_pager() {
     let mut definition = config("webhook");
     definition.routes[1].group_interval = Some(secs(MINUTE));
