@@ -179,6 +179,7 @@ fn an_acknowledgement_holds_back_the_first_page_until_it_ends() {
     assert_eq!(tocsin.engine.delivery().stranded_counts(tocsin.now).unwrap().unreached, 0);
     tocsin.run_until(at(3901));
     assert_eq!(tocsin.pages.len(), 1);
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "Before that, ana had acknowledged");
 }
 
 #[test]

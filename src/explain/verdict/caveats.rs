@@ -155,6 +155,12 @@ fn delay<'a>(evidence: &'a AlertEvidence, first: &'a NotificationRecord) -> Opti
     if let Some(error) = error {
         return Some(Caveat::Retried(error));
     }
+    let acknowledgement = evidence.silences.iter().find(|it| {
+        it.is_acknowledgement() && evidence.began <= it.starts_at && it.ends_at <= first.at
+    });
+    if let Some(acknowledgement) = acknowledgement.filter(|_| first.fallback) {
+        return Some(Caveat::HeldBackBy(&acknowledgement.created_by));
+    }
     let held = evidence.held().find(|held| {
         *held.options.receiver == *first.receiver
             && first.at.since(held.at) >= MIN_WAIT

@@ -278,6 +278,8 @@ pub(crate) enum Caveat<'a> {
     Retried(&'a str),
     /// What the first notification waited for, beyond `group_wait`.
     Waited(Held<'a>),
+    /// The author of an acknowledgement that held back the fallback's first page.
+    HeldBackBy(&'a str),
     /// An Alertmanager had accepted the alert before the fallback notified.
     ForwardedFirst,
     /// An Alertmanager accepted the alert at this time, after the fallback had notified.

@@ -91,6 +91,7 @@ impl Sentences<'_> {
                 if self.verdict.is_by_fallback() { "fallback's own page" } else { "notification" },
                 phrase(self.evidence, held.reason, Some(held.options))
             )),
+            Caveat::HeldBackBy(by) => format!("Before that, {by} had acknowledged the alert."),
             Caveat::ForwardedLater(at) => format!(
                 "An Alertmanager accepted the alert at {} and may have notified too.",
                 self.zone.time(*at)
