@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Semaphore;
 
-use super::plan::{Edit, Handover, is_handover_id};
+use super::handover_plan::{Edit, Handover, is_handover_id};
 use crate::daemon::storage::json_file::{DISK_TIMEOUT, JsonFile};
 use crate::engine::{EntryKey, SilenceTable};
 use crate::model::{GettableSilence, Silence, Timestamp};

@@ -1,5 +1,6 @@
-//! Sends the requests that [`plan`](super::plan) asks for: at each poll, and before an Alertmanager
-//! that was unreachable is sent alerts, because it notifies old alerts at once.
+//! Sends the requests that [`handover_plan`](super::handover_plan) asks for: at each poll, and
+//! before an Alertmanager that was unreachable is sent alerts, because it notifies old alerts at
+//! once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::time::Duration;
 
 use super::Upstream;
 use super::client::{Client, CreateError, Listing};
-use super::targets::scope;
+use super::silence_owners::scope;
 use crate::daemon::clock;
 use crate::engine::{DeliveryView, EntryKey, Event};
 use crate::model::{Destination, GettableSilence, SilenceState, Timestamp};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 
-use super::links::{self, Forwarding};
+use super::alertmanagers::{self, Forwarding};
 use super::receivers::{RoutedIntegration, routed};
 use super::settings::SettingsHasher;
 use super::verdict::Finding;
@@ -113,8 +113,12 @@ impl Facts {
         let forwarding = Forwarding { active, queues, stuck_before: now - options.fallback_after };
         let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
         let polled = prometheus.as_ref();
-        let mut alertmanagers =
-            links::alertmanager_findings(polled, &forwarding, &prepared.config, is_fallback);
+        let mut alertmanagers = alertmanagers::alertmanager_findings(
+            polled,
+            &forwarding,
+            &prepared.config,
+            is_fallback,
+        );
         alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
         let observed = Observed {
             configuration: setup::configuration(daemon, options),

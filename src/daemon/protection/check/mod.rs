@@ -4,6 +4,7 @@
 //! readiness, the gauge and the heartbeat all show it. `facts` reads the server's state, and
 //! `checker` decides without I/O.
 
+mod alertmanagers;
 mod answers;
 mod checker;
 mod confirmation;
@@ -15,9 +16,8 @@ mod fate;
 mod flags;
 mod heartbeat;
 mod lapse;
-mod links;
-mod lost;
 mod pagers;
+mod protection_lost;
 mod receivers;
 mod routes;
 mod rule_engine;

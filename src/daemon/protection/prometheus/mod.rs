@@ -2,9 +2,9 @@
 //! raises `RuleEngineSilent` when its alerts would go unnoticed.
 //!
 //! At each poll of `task`, `reader` updates the `observation`. Three parts then judge it: `proof`
-//! (may the fallback rely on the list?), `outage` (has a `fault` lasted long enough to page?) and
-//! `timeouts` (has a timed-out alert really ended?). `direct` tells the engine what Prometheus
-//! delivers without tocsin.
+//! (may the fallback rely on the list?), `rule_engine_silent` (has a `fault` lasted long enough to
+//! page?) and `timeouts` (has a timed-out alert really ended?). `direct` tells the engine what
+//! Prometheus delivers without tocsin.
 
 mod client;
 mod direct;
@@ -12,12 +12,12 @@ mod fault;
 mod implied;
 mod metrics;
 mod observation;
-mod outage;
 mod own_alert;
 mod proof;
 mod pushes;
 mod queries;
 mod reader;
+mod rule_engine_silent;
 mod rule_labels;
 mod rules;
 mod server;

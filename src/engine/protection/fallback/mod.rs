@@ -4,6 +4,17 @@
 //! the Alertmanagers have accepted and what their logs show; `stranding` has the rules. The
 //! pipeline's `fallback` stage drops the others. Fallback notifications have group keys of their
 //! own, so neither side can close the other's incident.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | When is an Alertmanager down, and which alerts does it cover? | `coverage` |
+//! | Which uncovered alerts page, and after which `group_wait`? | `stranding` |
+//! | How long is an alert spared that was already paged, or muted? | `paged_or_muted` |
+//! | What is left to Prometheus while it restarts, or tocsin is locked out? | `direct` |
+//! | When is an outage's page repeated? | `reminder` |
+//! | Has an alert that timed out really ended? | `timeouts` |
+//! | Which reason does a page give? | `reason` |
+//! | What outlasts a restart? | `evidence`, `overdue`, `spared` |
 
 pub(in crate::engine) mod coverage;
 mod direct;
@@ -11,8 +22,10 @@ pub(in crate::engine) mod events;
 pub(in crate::engine) mod evidence;
 mod following;
 pub(in crate::engine) mod overdue;
+mod paged_or_muted;
 pub(in crate::engine) mod policy;
 mod reason;
+mod reminder;
 pub(in crate::engine) mod spared;
 pub(in crate::engine) mod stranding;
 pub(in crate::engine) mod timeouts;

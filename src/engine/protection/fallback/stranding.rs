@@ -3,8 +3,6 @@
 //! An alert that no Alertmanager covers, or that is overdue, is stranded unless it is [`Spared`].
 //! [`Stranding::reason_to_spare`] has the reasons in the order in which they apply.
 
-use std::time::Duration;
-
 use super::coverage::{Cover, FallbackState};
 use super::direct;
 use super::evidence::Mark;
@@ -20,9 +18,6 @@ use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::ledger::Ledger;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{LabelSet, Timestamp};
-
-/// How long an alert that was last seen muted stays spared without a push. Its mute may have ended.
-const MAX_MUTED_WAIT: Duration = Duration::from_mins(15);
 
 /// With `--delivery.pagers`: what the fallback derives from the plan and the copied configurations.
 #[derive(Debug)]
@@ -85,14 +80,7 @@ impl Stranding<'_> {
             self.coverage.set_spared(id, reason);
             return false;
         }
-        let remind_from = if cover == Cover::Overdue {
-            None
-        } else if self.coverage.is_confirmed(id) && self.coverage.forced_until.is_none() {
-            // It was spared until that moment.
-            Some(self.now + self.reminder_delay(stored))
-        } else {
-            Some(self.now + alert.ends_at.since(alert.updated_at) + self.reminder_delay(stored))
-        };
+        let remind_from = self.remind_from(stored, cover);
         self.coverage.set_stranded(id, remind_from)
     }
 
@@ -123,7 +111,7 @@ impl Stranding<'_> {
     }
 
     /// The timers of the alert's routes at the Alertmanagers, and those in the fallback.
-    fn timers(&self, stored: &StoredAlert) -> Option<(RouteTimers, RouteTimers)> {
+    pub(super) fn timers(&self, stored: &StoredAlert) -> Option<(RouteTimers, RouteTimers)> {
         if self.policy.revision == 0 || self.is_routed_otherwise(stored) {
             return None;
         }
@@ -148,15 +136,6 @@ impl Stranding<'_> {
             until = until.min(*earlier);
         }
         if until > self.now { Some(Spared::GroupWait { until }) } else { None }
-    }
-
-    /// By how much Alertmanager's `group_interval` exceeds the fallback's. The reminder must follow
-    /// the resolve that a cut-off Alertmanager sends.
-    fn reminder_delay(&self, stored: &StoredAlert) -> Duration {
-        match self.timers(stored) {
-            Some((copied, own)) => copied.group_interval.saturating_sub(own.group_interval),
-            None => Duration::ZERO,
-        }
     }
 
     fn is_routed_otherwise(&self, stored: &StoredAlert) -> bool {
@@ -184,41 +163,6 @@ impl Stranding<'_> {
         let has_expired = !stored.alert.ends_at.is_zero() && stored.valid_until() <= self.now;
         self.coverage.unaccepted_push(stored.id).is_none()
             && (has_expired || self.coverage.evidence.has_ended(stored))
-    }
-
-    /// An alert that was paged or muted waits for a later push to go unaccepted. None comes while
-    /// Prometheus restarts.
-    fn wait(&self, stored: &StoredAlert) -> Option<Spared> {
-        if !self.policy.confirms {
-            return None;
-        }
-        let previous = self.coverage.spared.get(stored.id);
-        if self.coverage.forced_until.is_some() || previous.is_some_and(Spared::is_copied_mute) {
-            return None;
-        }
-        let too_old_at = self.coverage.unaccepted_push(stored.id);
-        match self.coverage.evidence.mark(stored.id)? {
-            Mark::Paged(_) | Mark::PagedOrMuted | Mark::NoFailureSeen(_) => {
-                let validity = stored.alert.ends_at.since(stored.alert.updated_at);
-                let until = too_old_at.map(|at| at + validity.saturating_sub(self.policy.after));
-                if until.is_some_and(|until| until <= self.now) {
-                    return None;
-                }
-                Some(Spared::AlreadyPaged { until })
-            }
-            Mark::Muted => {
-                let limit = match previous {
-                    Some(Spared::WasMuted { until }) => *until,
-                    _ => self.now + MAX_MUTED_WAIT,
-                };
-                let until = too_old_at.map_or(limit, |at| at.min(limit));
-                if until <= self.now {
-                    return None;
-                }
-                Some(Spared::WasMuted { until })
-            }
-            Mark::Ended(_) | Mark::RoutedOtherwise | Mark::Waiting(_) => None,
-        }
     }
 
     fn copied_mute(&mut self, stored: &StoredAlert) -> Option<Spared> {

@@ -4,6 +4,7 @@
 //! It has its own task, and decodes and decides on blocking threads. Forwarding never waits for it.
 
 mod counters;
+mod decode;
 mod listing;
 mod metrics;
 mod missed_pages;

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::decode::{decode, decode_silences};
 use super::port::ClusterPort;
 use super::status::{PlanCache, Status};
 use super::{blocking, counters};
 use crate::daemon::protection::alertmanagers::{Client, StatusReader};
 use crate::engine::{ClusterState, Counters, NoLog, ReadConfig, Reading, UnknownReason};
-use crate::gossip::{PulledState, StateKey, StateReader};
-use crate::model::statepb::{self, StateError};
-use crate::model::{NotifiedBy, Silence, Timestamp};
+use crate::gossip::StateReader;
+use crate::model::{Silence, Timestamp};
 
 /// What is remembered about an Alertmanager between reads, to make the next one cheap.
 #[derive(Debug, Default)]
@@ -119,40 +119,4 @@ impl Source {
 fn status_failed(error: &str) -> UnknownReason {
     let cause = format!("GET /api/v2/status failed ({error})");
     UnknownReason::new(cause, "check that it reaches the Alertmanager")
-}
-
-/// Skips invalid silences: the Alertmanager's list of alerts still shows what they mute.
-fn decode_silences(
-    state: &PulledState,
-    known: &HashMap<Bytes, Arc<Silence>>,
-) -> Vec<(Bytes, Arc<Silence>)> {
-    let entries = statepb::entries(state.part(StateKey::Silences).unwrap_or_default());
-    let silences = entries.filter_map(|bytes| {
-        let bytes = bytes.ok()?;
-        if let Some((bytes, silence)) = known.get_key_value(&bytes) {
-            return Some((bytes.clone(), Arc::clone(silence)));
-        }
-        // A slice would keep the whole response in memory.
-        let bytes = Bytes::copy_from_slice(&bytes);
-        let (silence, _) = statepb::decode_silence(&bytes).ok()?;
-        Some((bytes, Arc::new(silence)))
-    });
-    silences.collect()
-}
-
-/// An invalid log entry fails the read, because it might be the one that confirms an alert.
-fn decode(
-    state: &PulledState,
-    silences: &[(Bytes, Arc<Silence>)],
-) -> Result<ClusterState, UnknownReason> {
-    let invalid = |error: StateError| {
-        UnknownReason::new(format!("invalid notification log ({error})"), "upgrade tocsin")
-    };
-    let log = state.part(StateKey::Log).ok_or_else(|| invalid(StateError::Missing("log")))?;
-    let log =
-        statepb::entries(log).map(|bytes| statepb::decode_log_entry(&bytes?, NotifiedBy::Peer));
-    Ok(ClusterState {
-        log: log.collect::<Result<_, _>>().map_err(invalid)?,
-        silences: silences.iter().map(|(_, silence)| Arc::clone(silence)).collect(),
-    })
 }

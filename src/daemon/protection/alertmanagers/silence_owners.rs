@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use smol_str::SmolStr;
 
 use super::Upstream;
-use super::plan::is_handover_id;
+use super::handover_plan::is_handover_id;
 use crate::daemon::clock;
 use crate::engine::{DeliveryEvent, DeliveryView, EntryKey, Event};
 use crate::model::{Silence, SilenceState};

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::targets::is_copy;
+use super::silence_owners::is_copy;
 use super::{Client, Upstream};
 use crate::daemon::clock;
 use crate::engine::{DeliveryEvent, Event};

@@ -1,0 +1,48 @@
+//! How long an outage spares an alert that Alertmanager has already paged for, or had muted.
+
+use std::time::Duration;
+
+use super::evidence::Mark;
+use super::spared::Spared;
+use super::stranding::Stranding;
+use crate::engine::store::alerts::StoredAlert;
+
+/// How long an alert that was last seen muted stays spared without a push. Its mute may have ended.
+const MAX_MUTED_WAIT: Duration = Duration::from_mins(15);
+
+impl Stranding<'_> {
+    /// An alert that was paged or muted waits for a later push to go unaccepted. None comes while
+    /// Prometheus restarts.
+    pub(super) fn wait(&self, stored: &StoredAlert) -> Option<Spared> {
+        if !self.policy.confirms {
+            return None;
+        }
+        let previous = self.coverage.spared.get(stored.id);
+        if self.coverage.forced_until.is_some() || previous.is_some_and(Spared::is_copied_mute) {
+            return None;
+        }
+        let too_old_at = self.coverage.unaccepted_push(stored.id);
+        match self.coverage.evidence.mark(stored.id)? {
+            Mark::Paged(_) | Mark::PagedOrMuted | Mark::NoFailureSeen(_) => {
+                let validity = stored.alert.ends_at.since(stored.alert.updated_at);
+                let until = too_old_at.map(|at| at + validity.saturating_sub(self.policy.after));
+                if until.is_some_and(|until| until <= self.now) {
+                    return None;
+                }
+                Some(Spared::AlreadyPaged { until })
+            }
+            Mark::Muted => {
+                let limit = match previous {
+                    Some(Spared::WasMuted { until }) => *until,
+                    _ => self.now + MAX_MUTED_WAIT,
+                };
+                let until = too_old_at.map_or(limit, |at| at.min(limit));
+                if until <= self.now {
+                    return None;
+                }
+                Some(Spared::WasMuted { until })
+            }
+            Mark::Ended(_) | Mark::RoutedOtherwise | Mark::Waiting(_) => None,
+        }
+    }
+}
