@@ -79,7 +79,7 @@ export async function testPaging(browser, { address }, folder, report) {
     await banner.getByText('has not notified oncall').waitFor();
     assert.equal(await page.locator('.outcomes').isVisible(), false);
     const pager = name => page.getByRole('row', { name: `${name} (webhook)` });
-    await pager('oncall').getByText('Missed a page').waitFor();
+    await pager('oncall').getByText(/^Failing/).waitFor();
     await pager('db').getByText('Delivered its last page').waitFor();
     await look('delivery');
 
