@@ -175,6 +175,9 @@ pub(crate) async fn delete(daemon: &Handle, id: &str) -> Response {
     }
     match daemon.expire_silence(SmolStr::new(id)).await {
         Ok(()) => response::empty(StatusCode::OK),
+        Err(error @ SilenceEditError::Rejected(SilenceError::FallbackIdle)) => {
+            response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
+        }
         Err(SilenceEditError::Rejected(_)) => response::empty(StatusCode::NOT_FOUND),
         Err(error @ SilenceEditError::Stopping) => {
             response::json_string(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())

@@ -9,8 +9,8 @@ use super::Handle;
 use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::clock;
 use crate::daemon::protection::alertmanagers::UpstreamSilences;
-use crate::engine::SilenceError;
-use crate::model::{Silence, printable_line};
+use crate::engine::{DeliveryRole, SilenceError};
+use crate::model::{Silence, SilenceState, printable_line};
 
 /// How many silences [`Handle::silence_warnings`] names.
 const MAX_WARNINGS: usize = 20;
@@ -43,7 +43,21 @@ impl Handle {
     }
 
     /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
+    /// An idle fallback rejects the request unless the silence was made in tocsin.
     pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceEditError> {
+        let now = clock::now();
+        let belongs_upstream = |silence: &Arc<Silence>| {
+            !silence.is_acknowledgement()
+                && silence.state_at(now) != SilenceState::Expired
+                && self.upstream.edits.original_id(silence, now).is_none()
+        };
+        if self.engine.notifying() == DeliveryRole::Inactive
+            && let Some(delivery) = self.engine.delivery().await
+            && delivery.plan().options().fallback_after.is_some()
+            && delivery.silences().get(&id).is_some_and(belongs_upstream)
+        {
+            return Err(SilenceError::FallbackIdle.into());
+        }
         self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
     }
 

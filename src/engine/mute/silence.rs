@@ -30,6 +30,9 @@ const MAX_SILENCES_BYTES: usize = 128 << 20;
 /// Why a silence was rejected. Where Alertmanager has the same error, the message is the same.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SilenceError {
+    /// The fallback is idle, and the silence to expire is an Alertmanager's own.
+    #[error("this silence was made at an Alertmanager; expire it there, and tocsin will follow")]
+    FallbackIdle,
     #[error("{0}")]
     Invalid(String),
     #[error("silence not found")]
