@@ -49,7 +49,11 @@ impl DnsDiscovery {
         Self::with_servers(
             config,
             metrics,
-            Arc::new(hickory_resolver::system_conf::read_system_conf),
+            Arc::new(|| -> Result<_, NetError> {
+                // On macOS, the error has another type.
+                let (config, options) = hickory_resolver::system_conf::read_system_conf()?;
+                Ok((config, options))
+            }),
         )
     }
 
