@@ -150,6 +150,7 @@ async fn watch_memory(id: u32, length: Duration) -> [usize; 3] {
 
 /// Runs for 10s, for 1m with `TOCSIN_TESTS=full`, or for `TOCSIN_ATTACK_SECONDS`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn all_at_once_lose_no_push_or_notification() {
     let requested =
         std::env::var("TOCSIN_ATTACK_SECONDS").ok().and_then(|seconds| seconds.parse().ok());

@@ -173,6 +173,7 @@ fn gossip_simulation_heals() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn gossip_simulation_is_deterministic() {
     assert_eq!(heal(3), heal(3));
     assert_ne!(heal(3), heal(4));

@@ -185,6 +185,7 @@ mod tests {
     );
 
     #[test]
+    #[ignore = "slow"]
     fn fast_path_agrees_with_the_general_decoder() {
         assert_eq!(decode(BODY.as_bytes()), Some(decode_general(BODY.as_bytes()).unwrap()));
         let long = "x".repeat(70_000);

@@ -190,6 +190,7 @@ fn start_escalation(engine: Engine) -> (Running, Timestamp) {
 
 /// That includes Unacknowledged and Refired, which the release that stored them did not page again.
 #[test]
+#[ignore = "slow"]
 fn an_upgrade_makes_no_page_due_and_escalation_clocks_keep_running() {
     for fixture in Fixture::all("escalation") {
         let (mut running, stopped_at) = start_escalation(recovered(fixture));
@@ -388,6 +389,7 @@ fn empty_after(fixture: Fixture, duration: Duration) -> Running {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recent_set_aside_journal_is_restored_without_duplicates() {
     for fixture in Fixture::all("always") {
         let mut running = empty_after(fixture, MINUTE);

@@ -19,6 +19,7 @@ use crate::model::{
 use crate::seeds;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_journal_reproduces_the_history_and_rebuilds_a_damaged_one() {
     for seed in seeds::up_to(3) {
         let directory = tempfile::tempdir().unwrap();

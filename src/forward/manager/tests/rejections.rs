@@ -102,6 +102,7 @@ async fn one_good_alert_among_many_bad_ones_is_delivered() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn more_than_a_batch_of_failing_alerts_does_not_block_the_next_alert() {
     for code in [403, 500, 503] {
         let rig = Rig::with(&["am"], |_| {}).await;

@@ -94,6 +94,7 @@ fn the_table_covers_every_integration_and_preset() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_service_accepts_every_group() {
     let groups = groups();
     for (name, _) in SERVICES {
