@@ -99,7 +99,7 @@ impl Deadline {
 
     /// Startups of tocsin and of the Alertmanagers together postpone the start by at most one
     /// deadline, so that a crash loop cannot hold a page back.
-    fn starts_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
+    pub(super) fn starts_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
         round.running_since.clamp(self.since, self.since + length(expected, round))
     }
 

@@ -43,6 +43,8 @@ pub(super) struct ForwardedAlert {
     /// Zero if that was before tocsin's startup.
     pub(super) accepted_at: Timestamp,
     pub(super) is_overdue: bool,
+    /// Whether Prometheus itself resends it to an Alertmanager of the entry.
+    pub(super) is_direct: bool,
     /// Whether its own validity, without the timeout grace, still lasts.
     pub(super) is_valid: bool,
     /// Whether it has ended by an explicit resolve, or by a timeout that the fallback would report.
@@ -122,6 +124,9 @@ impl Engine {
                 firing: if stored.is_firing_at(now) { Some(stored.changed) } else { None },
                 accepted_at: accepted_at.unwrap_or_default().min(now),
                 is_overdue: coverage.is_some_and(|coverage| coverage.overdue.is_at(stored.id, set)),
+                is_direct: states
+                    .iter()
+                    .any(|it| self.delivery.direct.carries(&stored.alert, &it.destination)),
                 is_valid: now < stored.valid_until(),
                 has_ended,
                 mark: coverage.and_then(|coverage| coverage.evidence.mark(stored.id)),

@@ -40,13 +40,21 @@ impl Presence {
         &self,
         forwarded: &ForwardedAlert,
         resolved_at: Option<Timestamp>,
+        deadline_starts_at: Timestamp,
     ) -> Liveness {
         let pushed_at = forwarded.alert.updated_at;
         let is_listed = self.listed_at.is_some();
+        // A restarted Alertmanager is not sent a direct alert again, so only a later push shows that
+        // it should have the alert.
+        let missing_since = if forwarded.is_direct {
+            self.vanished_at.max(deadline_starts_at)
+        } else {
+            self.vanished_at
+        };
         let is_resolved = resolved_at.is_some_and(|at| at > pushed_at);
         if is_resolved || !(forwarded.is_valid || is_listed) {
             Liveness::MayHaveEnded
-        } else if forwarded.is_valid && (is_listed || pushed_at > self.vanished_at) {
+        } else if forwarded.is_valid && (is_listed || pushed_at > missing_since) {
             Liveness::Live
         } else {
             Liveness::Doubtful

@@ -285,7 +285,8 @@ impl Tracked {
         round: &Round<'_>,
     ) -> Outcome {
         self.presence.update(unmuted.starts_at.is_some(), round);
-        let liveness = self.presence.liveness(forwarded, self.evidence.resolved_at());
+        let starts_at = self.deadline.starts_at(&self.expected, round);
+        let liveness = self.presence.liveness(forwarded, self.evidence.resolved_at(), starts_at);
         if liveness == Liveness::MayHaveEnded {
             self.deadline.restart(Start::MayHaveEnded, round);
         }
