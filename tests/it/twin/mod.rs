@@ -121,7 +121,8 @@ async fn long_a_rotated_key_and_a_renamed_backup() {
 #[tokio::test]
 #[ignore = "long"]
 async fn long_a_lockout() {
-    assert_harmless(Setup::USUAL, block_tocsin).await;
+    let setup = Setup { failure_alert: Some("ProtectionLost"), ..Setup::USUAL };
+    assert_harmless(setup, block_tocsin).await;
 }
 
 #[tokio::test]

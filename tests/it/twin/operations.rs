@@ -124,5 +124,6 @@ pub(super) async fn block_tocsin(site: &mut Site) {
     site.wait_minutes(3.0).await;
     firewall.is_closed.send_replace(false);
     site.wait_minutes(3.0).await;
+    assert!(site.notifications().keys().all(|(path, _)| path != "/backup"));
     site.list(&site.alertmanager.address()).await;
 }
