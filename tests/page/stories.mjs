@@ -524,9 +524,9 @@ const settings = {
     await tocsin.remove();
   },
 
-  'while the Alertmanagers notify, silences are made there': async ({ browser, receivers }) => {
+  'if tocsin only forwards, silences are made at the Alertmanagers': async ({ browser, receivers }) => {
     const target = receivers.address.replace('http://', '');
-    const files = { 'prometheus.yml': toAlertmanager(target), 'alertmanager.yml': toOps(receivers) };
+    const files = { 'prometheus.yml': toAlertmanager(target) };
     const tocsin = await startTocsin({ files });
     const { page, context, errors } = await newPage(browser);
     await page.goto(`${tocsin.url}#/silences/new?filter=alertname%3D%22NodeDown%22&comment=x`);
