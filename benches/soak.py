@@ -145,13 +145,16 @@ def reopened_incidents(site: Deployment) -> int:
     return count
 
 
-async def reported(site: Deployment) -> set[str]:
-    """The firings that `tocsin report` lists as having reached no one."""
+async def reported(site: Deployment) -> dict[str, str]:
+    """Who got each firing that `tocsin report` names."""
     text = await site.tocsin("report", "--since=1h", "--json") if site.program else "{}"
     (site.directory / "report.json").write_text(text)
     rows = json.loads(text).get("shouldHavePaged") or []
-    lost = (it for row in rows if row["got"] == "no_one" for it in row["examples"])
-    return {it["labels"].get("key", "") for it in lost}
+    return {
+        it["labels"].get("key", ""): row["got"]
+        for row in rows
+        for it in row["examples"]
+    }
 
 
 async def observe(site: Deployment, setup: str, reference: Deployment) -> Result:
@@ -173,11 +176,13 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
     lost = missed - in_time(backup)
     needless = set(filter(is_needless, backup))
     first = backup.keys() - needless
+    got = await reported(site)
     keys = {
         "should page": expected,
         "lost by Alertmanager": missed,
         "lost": lost,
-        "lost and not reported": lost - await reported(site),
+        "lost and not reported": lost - got.keys(),
+        "lost and reported as such": {it for it in lost if got.get(it) == "no_one"},
         "backup pages": set(backup),
         "needless": needless,
         "delivered later by the pager": first & pager.keys(),
