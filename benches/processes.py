@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import os
 import socket
 import subprocess
 import sys
@@ -42,6 +43,17 @@ async def stop(process: Process) -> None:
     process.terminate()
     while process.poll() is None:
         await asyncio.sleep(0.1)
+
+
+def anonymous_mib(process: Process) -> float:
+    """Leaves out file-backed pages, which the kernel reclaims on a busy machine."""
+    status = Path(f"/proc/{process.pid}/status").read_text()
+    return int(status.split("RssAnon:")[1].split()[0]) / 1024
+
+
+def cpu_seconds(process: Process) -> float:
+    fields = Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 async def call(url: str, body: object = None) -> int:

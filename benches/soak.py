@@ -119,21 +119,6 @@ async def run(site: Deployment, setup: str) -> None:
     await site.sleep_until(END)
 
 
-async def print_memory(sites: list[Deployment]) -> None:
-    """Leaves out file-backed pages, which the kernel reclaims on a busy machine."""
-    for at in range(5 * MINUTE, END + 1, 5 * MINUTE):
-        sizes = []
-        for site in sites:
-            await site.sleep_until(at)
-            status = Path(f"/proc/{site.processes['tocsin'].pid}/status").read_text()
-            sizes.append(int(status.split("RssAnon:")[1].split()[0]) / 1024)
-        if sizes:
-            median = statistics.median(sizes)
-            print(
-                f"Anonymous RSS at {minutes(at)}: median {median:.1f} MiB", flush=True
-            )
-
-
 def reopened_incidents(site: Deployment) -> int:
     """Pages that open a resolved incident for an alert that it has already listed."""
     count, listed, closed = 0, set[str](), dict[str, bool]()
@@ -209,7 +194,6 @@ async def main() -> None:
         }
         await asyncio.gather(
             reference.start([rule for it in setups for rule in rules(it, began)]),
-            print_memory([sites[it] for it in setups if program and not CALM.get(it)]),
             *(run(site, setup) for setup, site in sites.items()),
         )
         broken, calm = Result(), Result()
