@@ -23,6 +23,8 @@ pub struct Confirmation {
     /// Whether a waiting or overdue alert may have been delivered all the same, because there is no
     /// log and the pager is not known to fail.
     pub is_uncertain: bool,
+    /// Whether a waiting alert has ended, and a read since then has shown that it was never sent.
+    pub ended_unsent: bool,
 }
 
 impl Confirmation {
@@ -32,7 +34,14 @@ impl Confirmation {
         subject: ConfirmationSubject,
         state: ConfirmationState,
     ) -> Self {
-        Self { url, subject, state, requests_failed: false, is_uncertain: false }
+        Self {
+            url,
+            subject,
+            state,
+            requests_failed: false,
+            is_uncertain: false,
+            ended_unsent: false,
+        }
     }
 }
 

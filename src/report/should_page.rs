@@ -233,19 +233,17 @@ impl<'a> Firing<'a> {
         if self.observed.last().is_some_and(|one| one.outcome == Outcome::UpstreamUnknown) {
             return Some((Got::Unknown, "tocsin could not read what Alertmanager did"));
         }
-        let end = self.times.resolved_at?;
-        let has_resolve = self.at_pagers().any(|one| !one.is_firing && one.at >= end);
+        self.times.resolved_at?;
         Some(match state.and_then(|state| state.pager.as_ref()) {
             Some(pager) if pager.requests_failed => {
                 (Got::NoOne, "It ended before the deadline, at a failing pager")
             }
             Some(pager) if pager.receiver.is_empty() => (Got::NoOne, "No route to a pager"),
             Some(pager) if pager.is_uncertain => (Got::NoFailureSeen, ""),
-            _ if has_resolve => (Got::Unknown, "Alertmanager's log shows only its resolve"),
-            Some(_) => {
+            Some(pager) if pager.ended_unsent => {
                 (Got::NoOne, "It ended before the deadline, with no page in Alertmanager's log")
             }
-            None => (Got::Unknown, "It ended before tocsin read what Alertmanager did"),
+            _ => (Got::Unknown, "It ended before tocsin read what Alertmanager did"),
         })
     }
 }

@@ -215,7 +215,7 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
     assert_eq!(tocsin.explain("Disk")["verdict"]["label"], "NO PAGE SEEN");
     let mut evidence = tocsin.evidence("Disk");
-    for (resolved_to, text) in [("chat", text), ("oncall", "so it had probably notified oncall")] {
+    for (resolved_to, text) in [("chat", text), ("oncall", "shows only the resolve")] {
         let (url, integration) = (destination("am").url, integration(resolved_to));
         let resolve = UpstreamRecord {
             at: at(20),

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::confirmation::{forward, notify, overdue, set, waiting};
+use super::confirmation::{forward, notify, of, overdue, set, waiting};
 use super::fallback::fallback;
 use super::instance::{Instance, Reply, at};
 use super::report::{log, matchers, report_with};
 use crate::engine::{DecisionReason, FiringDecision, Report};
-use crate::model::{ConfirmationState as State, UpstreamMute, hash_labels};
+use crate::model::{Confirmation, ConfirmationState as State, UpstreamMute, hash_labels};
 
 /// No configuration of an Alertmanager is known, so every alert may page.
 fn report(tocsin: &Instance) -> Value {
@@ -61,7 +61,7 @@ fn a_truncated_page_is_one_page_for_all_its_alerts() {
 fn the_states_at_the_pager_decide() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let silenced = || State::Muted(UpstreamMute::Silence("id".into()));
-    let [paged, joined, ..] = [
+    let [paged, joined, short, ..] = [
         ("Paged", waiting()),
         ("Joined", waiting()),
         ("Short", waiting()),
@@ -80,7 +80,11 @@ fn the_states_at_the_pager_decide() {
     notify(&mut tocsin, &paged, "oncall", 30);
     tocsin.resolve("Short", 0);
     tocsin.resolve("Joined", 0);
-    log(&mut tocsin, 330, &[&paged], &[&joined]);
+    tocsin.run_until(at(70));
+    let changed = vec![Confirmation { ended_unsent: true, ..of("oncall", waiting()) }];
+    tocsin.note(Report::Confirmations { alert: Arc::clone(&short), changed });
+    log(&mut tocsin, 330, &[&paged], &[&joined, &short]);
+    assert!(tocsin.explain("Short").to_string().contains("showed no notification to oncall"));
     assert_eq!(
         rows(&tocsin),
         [

@@ -22,7 +22,7 @@ const NO_LOG: &str = "Without Alertmanager's notification log, tocsin cannot see
 /// What the log shows of an integration's resolves.
 #[derive(Clone, Copy, PartialEq)]
 enum Resolve {
-    /// Of this firing. The log keeps only the last notification, and a page normally comes before.
+    /// Of this firing. The log keeps only the last notification, so this may have replaced a page.
     Sent,
     /// Of the previous firing, so the Alertmanager takes this one for a repeat.
     Missing,
@@ -292,11 +292,11 @@ impl Sentences<'_> {
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
         match (&one.state, self.evidence.ended()) {
             (State::Waiting { .. }, Some(_))
-                if resolve == Some(Resolve::Sent) && !one.requests_failed =>
+                if resolve == Some(Resolve::Sent) && !one.requests_failed && !one.ended_unsent =>
             {
                 format!(
-                    "Alertmanager logged the resolve, so it had probably notified {to} before. tocsin \
-                 did not read its log in between."
+                    "It is unknown whether Alertmanager notified {to} while the alert fired. Its log \
+                     shows only the resolve, which it sends either way."
                 )
             }
             (State::Waiting { deadline, .. }, Some(end)) => {
@@ -507,7 +507,7 @@ fn state_name(state: &State) -> &'static str {
 
 /// Returns an item of the JSON field `confirmations`.
 pub(super) fn to_json(confirmation: &Confirmation) -> Value {
-    let Confirmation { url, subject, state, requests_failed, is_uncertain } = confirmation;
+    let Confirmation { url, subject, state, requests_failed, is_uncertain, .. } = confirmation;
     let mut json = json!({ "alertmanager": url, "state": state_name(state) });
     if *requests_failed {
         json["requestsFailed"] = json!(true);

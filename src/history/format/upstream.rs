@@ -25,6 +25,9 @@ pub(crate) const REQUESTS_FAILED: &str = "requests_failed";
 /// The column `rule` of a state that rests on the counters alone.
 pub(crate) const BY_COUNTERS: &str = "failure counters";
 
+/// The column `rule` of a state with [`Confirmation::ended_unsent`], which rests on the log.
+pub(crate) const ENDED_UNSENT: &str = "ended unsent";
+
 /// The column `cause` of a notification with resolved alerts.
 pub(crate) const fn resolves(are_sent: bool) -> &'static str {
     if are_sent { "send_resolved: true" } else { "send_resolved: false" }
@@ -72,8 +75,9 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
     // For a mute, the column has its cause.
     let requests_failed = !matches!(state, State::Muted(_)) && text("cause")? == REQUESTS_FAILED;
     let confirmation = Confirmation::new(text("file")?.into(), subject(row)?, state);
-    let is_uncertain = text("rule")? == BY_COUNTERS;
-    Ok(Some(Confirmation { requests_failed, is_uncertain, ..confirmation }))
+    let rule = text("rule")?;
+    let (is_uncertain, ended_unsent) = (rule == BY_COUNTERS, rule == ENDED_UNSENT);
+    Ok(Some(Confirmation { requests_failed, is_uncertain, ended_unsent, ..confirmation }))
 }
 
 /// Reads a row for an alert that it lists as `firing` or resolved. Returns `None` unless it stores

@@ -8,7 +8,9 @@ use smol_str::SmolStr;
 use crate::engine::Pagers;
 use crate::history::format::notified::{IndexEntry, receiver_hash};
 use crate::history::format::schema::timestamp;
-use crate::history::format::upstream::{BY_COUNTERS, PAGER, REQUESTS_FAILED, integration_kind};
+use crate::history::format::upstream::{
+    BY_COUNTERS, ENDED_UNSENT, PAGER, REQUESTS_FAILED, integration_kind,
+};
 use crate::history::records::NotificationOutcome;
 use crate::model::Timestamp;
 
@@ -32,6 +34,7 @@ pub struct ObservedPager {
     pub requests_failed: bool,
     /// True if only the Alertmanager's counters were available.
     pub is_uncertain: bool,
+    pub ended_unsent: bool,
 }
 
 impl Observed {
@@ -64,17 +67,19 @@ fn pager(
     pagers: &Pagers,
 ) -> rusqlite::Result<Option<ObservedPager>> {
     let mut query = connection.prepare_cached(
-        "SELECT receiver, integration, cause IS ?2, rule IS ?3 FROM notifications WHERE id = ?1",
+        "SELECT receiver, integration, cause IS ?2, rule IS ?3, rule IS ?4 \
+         FROM notifications WHERE id = ?1",
     )?;
-    let found = query.query_row((id, REQUESTS_FAILED, BY_COUNTERS), |row| {
+    let found = query.query_row((id, REQUESTS_FAILED, BY_COUNTERS, ENDED_UNSENT), |row| {
         let (receiver, integration) = (row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?);
         let is_pager = integration == PAGER
             || integration_kind(integration).is_some_and(|kind| pagers.contains(receiver, kind));
-        let (requests_failed, is_uncertain) = (row.get(2)?, row.get(3)?);
+        let (requests_failed, is_uncertain, ended_unsent) = (row.get(2)?, row.get(3)?, row.get(4)?);
         Ok(is_pager.then(|| ObservedPager {
             receiver: receiver.into(),
             requests_failed,
             is_uncertain,
+            ended_unsent,
         }))
     });
     Ok(found.optional()?.flatten())

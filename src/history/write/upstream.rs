@@ -136,16 +136,17 @@ impl RowWriter<'_> {
     }
 }
 
-/// Only a new deadline changes a wait. A repeated notification has its own row, and a restart
-/// changes the times of an overdue alert.
+/// A repeated notification has its own row, and a restart changes the times of an overdue alert.
 fn is_same(old: &Confirmation, new: &Confirmation) -> bool {
     if (new.requests_failed && !old.requests_failed) || new.is_uncertain != old.is_uncertain {
         return false;
     }
+    let has_same_evidence =
+        old.requests_failed == new.requests_failed && old.ended_unsent == new.ended_unsent;
     let (old, new) = (&old.state, &new.state);
     match (old, new) {
         (State::Waiting { deadline: old, .. }, State::Waiting { deadline: new, .. }) => {
-            millis(*old) == millis(*new)
+            has_same_evidence && millis(*old) == millis(*new)
         }
         (State::Muted(_) | State::Unknown(_), _) => old == new,
         _ => upstream::outcome(old) == upstream::outcome(new),
@@ -159,7 +160,8 @@ fn row<'a>(url: &str, subject: &'a Subject) -> NotificationRow<'a> {
 }
 
 fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
-    let Confirmation { url, subject, state, requests_failed, is_uncertain } = confirmation;
+    let Confirmation { url, subject, state, requests_failed, is_uncertain, ended_unsent } =
+        confirmation;
     let mut row = NotificationRow { outcome: upstream::outcome(state), ..row(url, subject) };
     match state {
         State::Waiting { accepted_at, deadline }
@@ -184,6 +186,9 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
         State::Overdue { .. } | State::Excluded { .. } if *is_uncertain => {
             "Alertmanager may have missed it".to_owned()
         }
+        State::Waiting { .. } if *ended_unsent => {
+            "it ended before Alertmanager notified".to_owned()
+        }
         State::Waiting { .. } => "Alertmanager has not notified yet".to_owned(),
         State::Confirmed { .. } => "Alertmanager's log lists the alert".to_owned(),
         State::Overdue { .. } => "Alertmanager did not notify by the deadline".to_owned(),
@@ -201,6 +206,8 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
     };
     if *is_uncertain {
         upstream::BY_COUNTERS.clone_into(&mut row.rule.to_mut().text);
+    } else if *ended_unsent {
+        upstream::ENDED_UNSENT.clone_into(&mut row.rule.to_mut().text);
     }
     if *requests_failed {
         upstream::REQUESTS_FAILED.clone_into(&mut row.cause);

@@ -258,6 +258,13 @@ impl Entry {
         };
         if purpose == Purpose::Paging {
             self.prepare(&mut stage);
+            for firing in self.alerts.values_mut().filter(|firing| !firing.is_firing()) {
+                let changed = firing.close(&stage);
+                if !changed.is_empty() {
+                    let alert = Arc::clone(&firing.forwarded.alert);
+                    decision.reports.push(Report::Confirmations { alert, changed });
+                }
+            }
         }
         let mut reasons = Vec::new();
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
@@ -364,15 +371,16 @@ fn report_changes(
     use ConfirmationState::{Confirmed, NoFailureSeen, Waiting};
     let is_known = |new: &&Confirmation| {
         let mut old = firing.states.iter().filter(|old| old.subject == new.subject);
-        old.any(|old| match (&old.state, &new.state) {
-            (Confirmed { .. }, Confirmed { .. })
-            | (Waiting { .. }, Waiting { .. })
-            | (NoFailureSeen { .. }, NoFailureSeen { .. }) => true,
-            _ => {
-                old.state == new.state
-                    && old.requests_failed == new.requests_failed
-                    && old.is_uncertain == new.is_uncertain
-            }
+        old.any(|old| {
+            let is_same_state = match (&old.state, &new.state) {
+                (Confirmed { .. }, Confirmed { .. })
+                | (Waiting { .. }, Waiting { .. })
+                | (NoFailureSeen { .. }, NoFailureSeen { .. }) => true,
+                _ => old.state == new.state,
+            };
+            is_same_state
+                && old.requests_failed == new.requests_failed
+                && old.is_uncertain == new.is_uncertain
         })
     };
     let mut changed: Vec<_> = states.iter().filter(|new| !is_known(new)).cloned().collect();

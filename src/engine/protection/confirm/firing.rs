@@ -256,6 +256,31 @@ impl ForwardedFiring {
         states
     }
 
+    /// The last changes of a firing that has ended while it waited. Only the first read after its
+    /// end can show that it was never sent: Alertmanager logs its resolve either way, over the page.
+    pub(super) fn close(&mut self, stage: &Stage<'_>) -> Vec<Confirmation> {
+        let round = &stage.round;
+        let mut changed = Vec::new();
+        for known in &*std::mem::take(&mut self.states) {
+            let ConfirmationState::Waiting { accepted_at, .. } = known.state else { continue };
+            let tracked = self.subjects.iter().find(|it| it.expected.subject == known.subject);
+            let Some(tracked) = tracked.filter(|it| !it.is_confirmed(round)) else { continue };
+            let Some(health) = stage.health.of(tracked.expected.integration()) else { continue };
+            let role = role(&known.subject, &self.forwarded.alert.labels, stage.pagers);
+            let requests_failed = role == Role::Pager && health.has_only_failed_since(accepted_at);
+            // A restart may have lost the page's log entry.
+            let ended_unsent = round.has_logs()
+                && round.running_since <= accepted_at
+                && tracked.resolved_at() < Some(self.seen_firing_at);
+            let is_uncertain = round.by_counters && !requests_failed;
+            let new = Confirmation { requests_failed, is_uncertain, ended_unsent, ..known.clone() };
+            if new != *known && stage.entry_failure.is_none() {
+                changed.push(new);
+            }
+        }
+        changed
+    }
+
     /// Ends the round for one subject.
     fn advance(&mut self, index: usize, stage: &Stage<'_>) -> Confirmation {
         let round = &stage.round;

@@ -79,6 +79,12 @@ impl IntegrationHealth {
         self.failing.is_some()
     }
 
+    /// Returns true if the pager's own requests have failed, and it has delivered nothing after `at`.
+    pub(in crate::engine) fn has_only_failed_since(&self, at: Timestamp) -> bool {
+        let has_failed = self.is_failing() || (!self.is_sharing && self.request_failed_at > at);
+        has_failed && self.delivered_at <= at
+    }
+
     pub(in crate::engine) const fn is_counted(&self) -> bool {
         self.series.is_some()
     }

@@ -10,18 +10,18 @@ use crate::engine::{PlanDefinition, RouteDefinition, Series, SeriesCounts};
 use crate::model::Regex;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Setup {
+pub(super) enum Setup {
     /// Two clustered Alertmanagers.
     Log,
     /// One, with clustering off.
     Counters,
 }
 
-const SETUPS: [Setup; 2] = [Setup::Log, Setup::Counters];
+pub(super) const SETUPS: [Setup; 2] = [Setup::Log, Setup::Counters];
 
 /// The pager `team` is a webhook. `noise` and `Watchdog` go to `chat`, which has this type. The alert
 /// `apart` has a group of its own, and the others share one.
-fn config(chat: &str) -> PlanDefinition {
+pub(super) fn config(chat: &str) -> PlanDefinition {
     let routes = vec![route("name=~noise|Watchdog", "chat"), route("name=apart", "team")];
     let mut definition = routing("team", routes);
     // Alertmanager waits for a hung request until the flush ends.
@@ -30,7 +30,7 @@ fn config(chat: &str) -> PlanDefinition {
     definition
 }
 
-fn site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
+pub(super) fn site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
     println!("{setup:?}, {answer:?}");
     let mut world = World::new(definition, if setup == Setup::Log { 2 } else { 1 });
     for alertmanager in &mut world.alertmanagers {
@@ -55,7 +55,7 @@ fn sites(answer: Answer) -> impl Iterator<Item = World> {
     })
 }
 
-fn wait(world: &mut World, seconds: u64) {
+pub(super) fn wait(world: &mut World, seconds: u64) {
     let until = world.elapsed() + seconds;
     while world.elapsed() < until {
         world.step();

@@ -13,6 +13,7 @@ mod outages;
 mod rules;
 mod scenarios;
 mod shared_series;
+mod short_firings;
 mod simulation;
 mod storms;
 mod upgrades;

@@ -1,0 +1,60 @@
+//! What the history is told about a firing that ends before its deadline.
+
+use super::failing_pagers::{SETUPS, Setup, config, site, wait};
+use super::world::World;
+use crate::engine::Report;
+use crate::engine::tests::sim::Answer;
+use crate::model::Confirmation;
+
+/// Resolves the alert, and returns the last state that was reported for it.
+fn end(world: &mut World, name: &'static str) -> Confirmation {
+    world.resolve(name);
+    wait(world, 360);
+    let last = world.reports.iter().rev().find_map(|report| match report {
+        Report::Confirmations { alert, changed } if alert.name() == name => changed.first(),
+        _ => None,
+    });
+    last.unwrap().clone()
+}
+
+#[test]
+fn only_a_read_between_its_end_and_its_resolve_shows_that_it_was_never_sent() {
+    // The group is flushed at 0:30 and 5:30.
+    for (lasts, restarts, is_shown) in [(120, false, true), (120, true, false), (265, false, false)]
+    {
+        let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
+        world.fire("a");
+        world.run(1);
+        world.fire("b");
+        wait(&mut world, lasts);
+        if restarts {
+            let now = world.sidecar.now;
+            world.alertmanagers.iter_mut().for_each(|it| it.restart_with(Vec::new(), now));
+        }
+        let last = end(&mut world, "b");
+        assert_eq!((last.ended_unsent, last.requests_failed), (is_shown, false), "{lasts}");
+    }
+}
+
+#[test]
+fn requests_that_were_still_being_retried_count_as_failed() {
+    for setup in SETUPS {
+        let mut world = site(setup, &config("slack"), Answer::Retry);
+        world.fire("a");
+        world.run(2);
+        let last = end(&mut world, "a");
+        assert!(last.requests_failed && !last.is_uncertain, "{last:?}");
+    }
+}
+
+#[test]
+fn the_first_page_after_a_repair_does_not_count_as_failed() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
+    world.fire("a");
+    wait(&mut world, 110);
+    world.answer("team", Answer::Ok);
+    world.fire("apart");
+    world.run(4);
+    let last = end(&mut world, "apart");
+    assert!(!last.requests_failed && last.is_uncertain, "{last:?}");
+}
