@@ -7,11 +7,11 @@ use std::time::Duration;
 use super::facts::Facts;
 use super::failing;
 use super::fate::is_timed;
-use super::routes::describe;
+use super::routes::{always_shares_alerts, describe};
 use super::verdict::{Finding, list};
 use crate::daemon::Options;
 use crate::daemon::protection::alertmanagers::logs::Summary;
-use crate::engine::{NoLog, Paging, Plan, flush_within};
+use crate::engine::{NoLog, Paging, Plan, normal_deadline};
 use crate::model::{
     self, ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, format_duration,
 };
@@ -243,13 +243,24 @@ impl WatchedRoutes<'_> {
         ))
     }
 
-    /// Names the route with the longest deadline, if that is long.
+    /// Names the route with the longest deadline, if that is long. A faster route to the same
+    /// receiver sets the deadline of the alerts that take both.
     fn slow(&self, fallback_after: Duration) -> Option<Finding> {
         let mut slow = BTreeSet::new();
         for plan in self.paging.plans() {
             for (index, route) in plan.routes.iter().enumerate() {
-                let deadline = flush_within(&route.options).saturating_add(fallback_after);
-                if deadline > LONG_DEADLINE && self.contains(plan, index) {
+                let deadline = normal_deadline(&route.options, fallback_after);
+                let is_faster = |other: usize| {
+                    !is_timed(plan, other)
+                        && plan.routes.get(other).is_some_and(|it| {
+                            it.options.receiver == route.options.receiver
+                                && normal_deadline(&it.options, fallback_after) < deadline
+                        })
+                };
+                if deadline > LONG_DEADLINE
+                    && self.contains(plan, index)
+                    && !always_shares_alerts(plan, index, &is_faster)
+                {
                     slow.insert((deadline, describe(plan, index)));
                 }
             }

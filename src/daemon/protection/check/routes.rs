@@ -90,6 +90,19 @@ impl<'a> Class<'a> {
     }
 }
 
+/// Returns true if a sibling that `is_wanted` gets every alert of this route too.
+pub(super) fn always_shares_alerts(
+    plan: &Plan,
+    index: usize,
+    is_wanted: &dyn Fn(usize) -> bool,
+) -> bool {
+    let parent = plan.routes.iter().position(|it| it.children.contains(&index));
+    let (Some(parent), Some(route)) = (parent, plan.routes.get(index)) else { return false };
+    let assumed = Vec::from_iter(route.matchers.iter().cloned());
+    let class = Class { known: &LabelSet::default(), assumed: &assumed };
+    class.search(plan, parent, is_wanted, &mut BTreeSet::new()).is_none()
+}
+
 /// Such as `root route` or `route {team="db"}`.
 pub(super) fn describe(plan: &Plan, index: usize) -> String {
     match plan.routes.get(index) {
@@ -131,19 +144,30 @@ mod tests {
     use crate::engine::PlanDefinition;
     use crate::model::MatcherMode;
 
-    /// Returns true if every alert of `selector` reaches the receiver `pager`.
-    fn is_covered(selector: &str, routes: &str) -> bool {
+    fn plan(routes: &str) -> Plan {
         let text = format!(
             "route: {{receiver: none, routes: [{routes}]}}\n\
              receivers: [{{name: none}}, {{name: pager, webhook_configs: [{{url: x}}]}}]"
         );
-        let plan =
-            Plan::new(PlanDefinition::from_outline(&Outline::parse(&text).unwrap())).unwrap();
+        Plan::new(PlanDefinition::from_outline(&Outline::parse(&text).unwrap())).unwrap()
+    }
+
+    /// Returns true if every alert of `selector` reaches the receiver `pager`.
+    fn is_covered(selector: &str, routes: &str) -> bool {
+        let plan = plan(routes);
         let selector = MatcherMode::default().parse_list(selector).unwrap().value;
         cases(&selector).iter().all(|known| {
             let class = Class { known, assumed: selector.as_slice() };
             class.reach(&plan, &|route| plan.integrations_of(route).next().is_some()).miss.is_none()
         })
+    }
+
+    #[test]
+    fn a_sibling_shares_the_alerts_only_if_it_matches_all_of_them() {
+        for (sibling, expected) in [("s=a", true), ("s=b", false), ("s=a, t=x", false)] {
+            let routes = format!("{{matchers: [{sibling}], continue: true}}, {{matchers: [s=a]}}");
+            assert_eq!(always_shares_alerts(&plan(&routes), 2, &|route| route == 1), expected);
+        }
     }
 
     #[test]

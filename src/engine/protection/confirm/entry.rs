@@ -7,7 +7,7 @@ use smol_str::SmolStr;
 
 use super::clock::Clock;
 use super::decision::{Decision, PagerHealth};
-use super::expectation::{Expectations, flush_within, muted_routes};
+use super::expectation::{Expectations, muted_routes, normal_deadline};
 use super::firing::{ForwardedFiring, Stage};
 use super::first_in_group::Groups;
 use super::forwarded::ForwardedEntry;
@@ -337,7 +337,7 @@ fn routed<'a>(
     let mut all = BTreeMap::new();
     for plan in plans {
         for (index, route) in plan.routes.iter().enumerate() {
-            let deadline = flush_within(&route.options).saturating_add(clock.fallback_after);
+            let deadline = normal_deadline(&route.options, clock.fallback_after);
             for id in plan.integrations_of(index) {
                 let known = all.entry(id).or_insert_with(|| Routed {
                     is_pager: pagers.paging.is_pager(id),

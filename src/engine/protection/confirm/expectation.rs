@@ -45,9 +45,14 @@ impl Expectation {
 
 /// The longest time from an alert's arrival at a route to the flush of its group. The alert may just
 /// miss a flush that empties its group, and then wait in a new one.
-#[must_use]
-pub fn flush_within(options: &RouteOptions) -> Duration {
+fn flush_within(options: &RouteOptions) -> Duration {
     options.group_wait.saturating_add(options.group_wait.max(options.group_interval))
+}
+
+/// The length of the normal deadline for an alert that takes only this route.
+#[must_use]
+pub fn normal_deadline(options: &RouteOptions, fallback_after: Duration) -> Duration {
+    flush_within(options).saturating_add(fallback_after)
 }
 
 /// The distinct expectations of an entry, which its alerts share to save memory.

@@ -51,7 +51,7 @@ pub use self::confirmer::{ConfirmSettings, Confirmer};
 pub use self::decision::{
     AlertmanagerStatus, ConfirmationCounts, ConfirmationStates, Decision, PagerHealth,
 };
-pub use self::expectation::flush_within;
+pub use self::expectation::normal_deadline;
 pub use self::listing::answers::{ListedAlert, Question};
 pub use self::source::{ClusterState, Reading};
 pub use self::unknown::{NoLog, UnknownReason};

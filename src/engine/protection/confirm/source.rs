@@ -7,7 +7,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use super::clock::Clock;
-use super::expectation::flush_within;
+use super::expectation::normal_deadline;
 use super::listing::answers::{Answer, Answers, ListedAlert, Purpose, Question, alertname};
 use super::listing::planner::Planner;
 use super::unknown::{NoLog, UnknownReason};
@@ -142,11 +142,11 @@ impl Source {
 
     /// A log that was readable gets the root route's deadline to return, as it is better evidence.
     fn counters_replace(&self, no_log: &NoLog, plan: &Plan, clock: Clock) -> bool {
-        let flush = plan.routes.get(0).map(|root| flush_within(&root.options)).unwrap_or_default();
+        let root = plan.routes.get(0);
+        let wait =
+            root.map_or(Duration::ZERO, |it| normal_deadline(&it.options, clock.fallback_after));
         let may_return = matches!(no_log, NoLog::Unreadable(_))
-            && self
-                .log_read_at
-                .is_some_and(|at| clock.began_at < at + flush + clock.fallback_after);
+            && self.log_read_at.is_some_and(|at| clock.began_at < at + wait);
         !may_return && self.counters.was_read_at(clock.began_at)
     }
 
