@@ -367,7 +367,7 @@ pub struct Options {
     pub confirm: bool,
 
     /// Interval between reads of the Alertmanagers' failure counters and notification logs. tocsin
-    /// reads four times as often while a page is due.
+    /// reads five times as often while a page is due.
     #[arg(long = "delivery.confirm-interval", help_heading = DELIVERY, value_name = "DURATION",
         default_value = "1m", value_parser = parse_positive)]
     pub confirm_interval: Duration,

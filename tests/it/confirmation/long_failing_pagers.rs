@@ -12,8 +12,6 @@ use crate::harness::{Release, Reply, eventually_within, free_addr};
 const PAGER: Service = Service { name: "oncall", kind: "pagerduty" };
 /// The limit once the pager is known to fail.
 const FAILING: Duration = Duration::from_secs(90);
-/// For the requests themselves, on a busy machine.
-const SLACK: Duration = Duration::from_secs(5);
 
 async fn time_to_page(site: &Site, name: &str, since: Instant) -> Duration {
     let what = format!("{}: a page for {name}", site.name);
@@ -56,7 +54,7 @@ async fn run(reply: Option<Reply>, limit: Duration, clustering: Clustering) -> b
         "{reply:?}, {}: first {first:.0?}, joining {joins:.0?}, unsilenced {unsilenced:.0?}",
         site.name
     );
-    first <= limit + SLACK && joins.max(unsilenced) <= FAILING + SLACK
+    first <= limit && joins.max(unsilenced) <= FAILING
 }
 
 #[tokio::test]

@@ -473,7 +473,7 @@ fn without_the_log_a_short_outage_repeats_no_page_that_had_a_success() {
 
 #[test]
 fn the_fastest_unmuted_route_to_a_pager_sets_the_deadline() {
-    for (intervals, page) in [(vec![], "1:15 a"), (vec!["noon".into()], "10:45 a")] {
+    for (intervals, page) in [(vec![], "1:15 a"), (vec!["noon".into()], "10:50 a")] {
         let fast = RouteDefinition {
             continues: true,
             mute_time_intervals: intervals,

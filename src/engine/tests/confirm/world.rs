@@ -21,6 +21,8 @@ pub(super) const FALLBACK_AFTER: u64 = 2 * MINUTE;
 pub(super) const DEADLINE: u64 = 7 * MINUTE + 30;
 pub(super) const MISROUTED_DEADLINE: u64 = 2 * MINUTE + 30;
 pub(super) const FAILING_DEADLINE: u64 = MINUTE + 15;
+/// These reads happen at the next step.
+const URGENT_INTERVAL: u64 = 12;
 
 pub(super) struct World {
     pub(super) sidecar: Sim,
@@ -32,7 +34,7 @@ pub(super) struct World {
     pub(super) elsewhere: BTreeMap<&'static str, Timestamp>,
     /// `--alerts.timeout-grace`, in seconds.
     pub(super) grace: u64,
-    /// The second of each minute at which the logs are read.
+    /// The second of each minute at which the logs are read, or `u64::MAX` for never.
     pub(super) read_phase: u64,
     pub(super) only: Option<Regex>,
     /// `--delivery.pagers`
@@ -365,9 +367,9 @@ impl World {
             self.forward();
         }
         let is_urgent = self.confirmer.urgent_from().is_some_and(|at| at <= self.sidecar.now);
-        if self.elapsed() % MINUTE == self.read_phase
-            || (is_urgent && self.elapsed() % 15 == self.read_phase % 15)
-        {
+        let since_read =
+            (self.elapsed() + MINUTE).checked_sub(self.read_phase).map(|it| it % MINUTE);
+        if since_read.is_some_and(|it| it == 0 || (is_urgent && it % URGENT_INTERVAL < STEP)) {
             self.confirm();
         }
     }

@@ -24,8 +24,9 @@ use crate::model::{Destination, Timestamp};
 
 const NO_CLIENT: &str = "a reload has just changed its entry in alerting.alertmanagers";
 const STOPPED: &str = "the engine has stopped";
-/// How many rounds an interval has while an alert waits at a pager.
-const URGENT_ROUNDS: u32 = 4;
+/// How many rounds an interval has while an alert waits at a pager. A failing pager's deadline of
+/// 75s, the wait for the next round and the round itself must fit in 90s.
+const URGENT_ROUNDS: u32 = 5;
 
 /// Each Alertmanager's response, or the reason why there is none.
 type Readings = BTreeMap<Destination, Result<Reading, UnknownReason>>;
