@@ -6,7 +6,7 @@ use super::scenarios::NOTHING;
 use super::storms::push_storm;
 use super::world::{MINUTE, World, labels_of};
 use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
-use crate::engine::{PlanDefinition, RouteDefinition, Series, SeriesCounts};
+use crate::engine::{NoLog, PlanDefinition, RouteDefinition, Series, SeriesCounts};
 use crate::model::Regex;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -268,15 +268,19 @@ fn a_pager_that_works_through_its_rate_limit_is_not_failing() {
 
 #[test]
 fn a_request_that_a_reload_interrupts_is_no_failure() {
-    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
-    world.alertmanagers[0].sim.latency = secs(20);
-    world.fire("a");
-    wait(&mut world, 35);
-    world.reload(&config("slack"));
-    assert!(world.alertmanagers[0].counters().series.values().any(|it| it.failed_requests == 1));
-    world.run(20);
-    assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
-    assert_eq!(world.states("a"), ["no failure seen"]);
+    for (setup, state) in [(Setup::Log, "confirmed"), (Setup::Counters, "no failure seen")] {
+        let mut world = site(setup, &config("slack"), Answer::Ok);
+        world.alertmanagers.iter_mut().for_each(|it| it.sim.latency = secs(30));
+        world.fire("a");
+        wait(&mut world, 50);
+        world.reload(&config("slack"));
+        for alertmanager in &world.alertmanagers {
+            assert!(alertmanager.counters().series.values().any(|it| it.failed_requests == 1));
+        }
+        world.run(20);
+        assert_eq!((world.pages(), warnings(&world)), (vec![], vec![]));
+        assert!(world.states("a")[0].starts_with(state));
+    }
 }
 
 #[test]
@@ -371,19 +375,42 @@ fn a_sidecar_that_keeps_crashing_pages_once() {
 }
 
 #[test]
-fn an_alertmanager_that_always_dies_before_it_notifies_is_replaced() {
-    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
-    world.alertmanagers[0].is_clustered = true;
-    // It waits for its peers for longer than it lives.
-    world.alertmanagers[0].sim.cluster.position = 2;
-    world.fire("a");
-    while world.elapsed() < 16 * MINUTE {
+fn an_alertmanager_that_always_dies_before_it_notifies_is_replaced_only_with_its_log() {
+    for (broken, pages, warnings) in [(None, 1, 0), (Some(Link::ClusterPort), 0, 1)] {
+        let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+        world.alertmanagers[0].is_clustered = true;
+        world.alertmanagers[0].broken.extend(broken);
+        // It waits for its peers for longer than it lives.
+        world.alertmanagers[0].sim.cluster.position = 2;
+        world.fire("a");
+        while world.elapsed() < 16 * MINUTE {
+            world.alertmanagers[0].restart(world.sidecar.now);
+            wait(&mut world, 10);
+            world.alertmanagers[0].started_at = None;
+            wait(&mut world, 15);
+        }
+        assert_eq!((world.alertmanagers[0].sim.sent.len(), pages_for(&world, "a")), (0, pages));
         world.alertmanagers[0].restart(world.sidecar.now);
-        wait(&mut world, 10);
-        world.alertmanagers[0].started_at = None;
-        wait(&mut world, 15);
+        world.confirm();
+        let no_logs = world.confirmer.health().by_counters.into_values();
+        assert_eq!(no_logs.filter(|it| matches!(it, NoLog::Unreadable(_))).count(), warnings);
     }
-    assert_eq!((world.alertmanagers[0].sim.sent.len(), pages_for(&world, "a")), (0, 1));
+}
+
+#[test]
+fn an_outage_pages_only_what_outlasts_a_long_group_wait() {
+    let mut definition = config("slack");
+    definition.routes[0].group_wait = Some(secs(10 * MINUTE));
+    for setup in SETUPS {
+        let mut world = site(setup, &definition, Answer::Ok);
+        world.alertmanagers.iter_mut().for_each(|it| it.started_at = None);
+        world.fire("a");
+        world.fire("b");
+        world.run(6);
+        world.resolve("a");
+        world.run(12);
+        assert_eq!(world.pages(), ["10:00 b"]);
+    }
 }
 
 fn inhibiting_many() -> PlanDefinition {
