@@ -118,7 +118,8 @@ impl Observed {
         let mut warnings = Vec::new();
         if state.lacks_api && !state.is_replaced {
             let warning = "The target does not serve /api/v2/status, so tocsin cannot tell whether \
-                           an Alertmanager receives the alerts. Check the address and any proxy";
+                           an Alertmanager receives the alerts. Check the address, the credentials \
+                           and any proxy";
             warnings.push(warning.to_owned());
         }
         warnings.extend(state.clock_offset.map(clock_warning));
