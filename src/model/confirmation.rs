@@ -25,6 +25,34 @@ pub struct Confirmation {
     pub is_uncertain: bool,
     /// Whether a waiting alert has ended, and a read since then has shown that it was never sent.
     pub ended_unsent: bool,
+    /// `None` if the counters add nothing to the state, or were not read throughout.
+    pub requests: Option<CountedRequests>,
+}
+
+/// What Alertmanager has counted in an integration's series since an alert began to wait. The
+/// counters do not show which alerts a request was for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CountedRequests {
+    /// No request has ended.
+    Nothing,
+    AllSucceeded,
+    /// The integration has the series to itself, and so has delivered nothing.
+    AllFailed,
+    /// The integration has the series to itself, and a success has followed the failures.
+    Recovered,
+    SomeFailed,
+}
+
+impl CountedRequests {
+    #[must_use]
+    pub const fn has_failure(self) -> bool {
+        !matches!(self, Self::Nothing | Self::AllSucceeded)
+    }
+
+    #[must_use]
+    pub const fn ends_in_success(self) -> bool {
+        matches!(self, Self::AllSucceeded | Self::Recovered)
+    }
 }
 
 impl Confirmation {
@@ -41,7 +69,21 @@ impl Confirmation {
             requests_failed: false,
             is_uncertain: false,
             ended_unsent: false,
+            requests: None,
         }
+    }
+
+    /// For a waiting alert: returns true if the integration fails, and has delivered nothing since.
+    #[must_use]
+    pub fn is_failing(&self) -> bool {
+        self.requests_failed || self.requests == Some(CountedRequests::AllFailed)
+    }
+
+    /// Returns true if the alert has missed its deadline, and the integration delivers again.
+    #[must_use]
+    pub fn is_recovering(&self) -> bool {
+        self.state.missed_deadline().is_some()
+            && self.requests.is_some_and(CountedRequests::ends_in_success)
     }
 }
 

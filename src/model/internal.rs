@@ -6,8 +6,8 @@ pub use super::change::{
     PendingAlerts, RejectedAlert, Sequence, Suppression,
 };
 pub use super::confirmation::{
-    Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,
-    UpstreamNotification,
+    Confirmation, ConfirmationState, ConfirmationSubject, CountedRequests, Precedence, Unreceived,
+    UpstreamMute, UpstreamNotification,
 };
 pub use super::duration::{
     DurationError, format_duration, format_go_duration, parse_flag_duration, parse_go_duration,

@@ -8,7 +8,7 @@ use crate::engine::Paging;
 use crate::history::{
     Activity, ActivityRecord, NotificationOutcome as Outcome, Observed, RecordedFiring,
 };
-use crate::model::{HashedMap, Timestamp};
+use crate::model::{CountedRequests, HashedMap, Timestamp};
 
 /// The most serious comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -133,6 +133,16 @@ impl<'a> Firing<'a> {
         self.at_pagers().rfind(|one| one.outcome.is_overdue())
     }
 
+    /// What the counters last showed.
+    fn requests(&self) -> Option<CountedRequests> {
+        self.at_pagers().rev().find_map(|one| one.pager.as_ref()?.requests)
+    }
+
+    fn had_success_by(&self, at: Timestamp) -> bool {
+        let earlier = self.at_pagers().filter(|one| one.at < at);
+        earlier.filter_map(|one| one.pager.as_ref()?.requests).any(CountedRequests::ends_in_success)
+    }
+
     fn receivers(&self, got: Got) -> BTreeSet<&'a str> {
         let name = |one: &'a Observed| Some(one.pager.as_ref()?.receiver.as_str());
         match got {
@@ -148,6 +158,9 @@ impl<'a> Firing<'a> {
             (None, None) => return None,
             (Some(page), Some(backup)) if page.at < backup.at && !was_overdue => {
                 (Got::Pager, "The backup repeated it in an outage")
+            }
+            (None, Some(backup)) if !was_overdue && self.had_success_by(backup.at) => {
+                (Got::Backup, "Alertmanager became unreachable, and may have paged before that")
             }
             (_, Some(backup)) => (Got::Backup, &*backup.fallback_reason),
             (Some(_), None) if was_overdue => (Got::Pager, "A pager missed its deadline"),
@@ -171,7 +184,7 @@ impl<'a> Firing<'a> {
             });
         }
         if self.at_pagers().any(|one| one.outcome == Outcome::UpstreamNoFailureSeen) {
-            return Some((Got::NoFailureSeen, ""));
+            return Some((Got::NoFailureSeen, describe(self.requests())));
         }
         let state = self.state();
         if let Some(why) = self.mute(state) {
@@ -239,11 +252,32 @@ impl<'a> Firing<'a> {
                 (Got::NoOne, "It ended before the deadline, at a failing pager")
             }
             Some(pager) if pager.receiver.is_empty() => (Got::NoOne, "No route to a pager"),
-            Some(pager) if pager.is_uncertain => (Got::NoFailureSeen, ""),
+            Some(pager) if pager.is_uncertain => {
+                let has_failure = pager.requests.is_some_and(CountedRequests::has_failure);
+                (
+                    if has_failure { Got::Unknown } else { Got::NoFailureSeen },
+                    describe(pager.requests),
+                )
+            }
             Some(pager) if pager.ended_unsent => {
-                (Got::NoOne, "It ended before the deadline, with no page in Alertmanager's log")
+                (Got::NoOne, "It ended before Alertmanager paged, and before the deadline")
             }
             _ => (Got::Unknown, "It ended before tocsin read what Alertmanager did"),
         })
+    }
+}
+
+const fn describe(requests: Option<CountedRequests>) -> &'static str {
+    match requests {
+        None => "",
+        Some(CountedRequests::Nothing) => "No request to the pager was counted",
+        Some(CountedRequests::AllSucceeded) => "Requests of the pager's type succeeded meanwhile",
+        Some(CountedRequests::Recovered) => {
+            "Requests to the pager failed at first, and then succeeded"
+        }
+        Some(CountedRequests::AllFailed) => "Requests to the pager were being retried",
+        Some(CountedRequests::SomeFailed) => {
+            "Requests of the pager's type failed, possibly for other alerts"
+        }
     }
 }

@@ -10,7 +10,9 @@ use crate::engine::{
     ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Spared,
 };
 use crate::explain::{host, receiver_of};
-use crate::model::{Confirmation, ConfirmationState, ConfirmationSubject, Timestamp, UpstreamMute};
+use crate::model::{
+    Confirmation, ConfirmationState, ConfirmationSubject, CountedRequests, Timestamp, UpstreamMute,
+};
 
 /// The state of one summary line. Lines are sorted in variant order, so problems come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -185,11 +187,16 @@ fn line_of(confirmation: &Confirmation) -> Option<(LineState, &str)> {
             (LineState::Overdue, receiver.unwrap_or(ALERTMANAGER))
         }
         ConfirmationState::Unknown(_) => (LineState::Unconfirmed, receiver.unwrap_or(ALERTMANAGER)),
-        ConfirmationState::Waiting { .. } if confirmation.requests_failed => {
+        ConfirmationState::Waiting { .. } if confirmation.is_failing() => {
             (LineState::Failed, receiver?)
         }
         ConfirmationState::Waiting { .. } if confirmation.is_uncertain => {
-            (LineState::Unconfirmed, receiver?)
+            let state = match confirmation.requests {
+                Some(CountedRequests::Nothing) => LineState::Pending,
+                Some(CountedRequests::AllSucceeded) => LineState::NoFailureSeen,
+                _ => LineState::Unconfirmed,
+            };
+            (state, receiver?)
         }
         ConfirmationState::NoFailureSeen { .. } => (LineState::NoFailureSeen, receiver?),
         ConfirmationState::Waiting { .. } => (LineState::Pending, receiver?),

@@ -370,8 +370,7 @@ fn a_wait_has_the_age_of_the_last_read_and_the_date_of_a_later_deadline() {
     tocsin.run_until(at(40));
     let sources = Sources { logs_read_at: Some(at(12)), ..tocsin.sources() };
     let response = rendered(&gather(&sources, &question("Disk")).unwrap());
-    let text =
-        "yet, as of the last read of its log 28s ago. The deadline is 2026-01-07 01:00:00 UTC.";
+    let text = "yet, as of the last read 28s ago. The deadline is 2026-01-07 01:00:00 UTC.";
     assert_verdict(&response, "pending", 3, text);
 }
 

@@ -4,7 +4,7 @@ use super::confirmation::{of, overdue, sidecar, waiting};
 use super::instance::at;
 use super::should_page::rows;
 use crate::engine::Report;
-use crate::model::{Confirmation, ConfirmationState as State};
+use crate::model::{Confirmation, ConfirmationState as State, CountedRequests};
 
 /// Asserts the label and a part of the text while the alert fires, the label after its end, and
 /// who got it. No verdict is certain.
@@ -47,4 +47,26 @@ fn a_short_firing_at_a_failing_pager_reached_no_one() {
 fn a_miss_by_the_counters_alone_is_uncertain() {
     let state = Confirmation { is_uncertain: true, ..of("oncall", overdue()) };
     assert_views(state, ["OVERDUE", "may have missed"], "OVERDUE", "unknown");
+}
+
+#[test]
+fn a_waiting_alert_shows_what_was_counted() {
+    for (requests, text, ended, got) in [
+        (
+            CountedRequests::AllSucceeded,
+            "that type succeeded",
+            "NO FAILURE SEEN",
+            "no_failure_seen",
+        ),
+        (CountedRequests::Recovered, "and then succeeded", "UNCONFIRMED", "unknown"),
+        (CountedRequests::SomeFailed, "had failures", "UNCONFIRMED", "unknown"),
+        (CountedRequests::AllFailed, "is failing to notify", "NO PAGE SEEN", "unknown"),
+    ] {
+        let state = Confirmation {
+            is_uncertain: true,
+            requests: Some(requests),
+            ..of("oncall", waiting())
+        };
+        assert_views(state, ["PENDING", text], ended, got);
+    }
 }

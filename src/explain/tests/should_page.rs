@@ -84,7 +84,7 @@ fn the_states_at_the_pager_decide() {
     let changed = vec![Confirmation { ended_unsent: true, ..of("oncall", waiting()) }];
     tocsin.note(Report::Confirmations { alert: Arc::clone(&short), changed });
     log(&mut tocsin, 330, &[&paged], &[&joined, &short]);
-    assert!(tocsin.explain("Short").to_string().contains("showed no notification to oncall"));
+    assert!(tocsin.explain("Short").to_string().contains("had not notified oncall"));
     assert_eq!(
         rows(&tocsin),
         [

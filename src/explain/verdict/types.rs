@@ -8,7 +8,8 @@ use crate::engine::{DecisionReason, Disagreement, RouteOptions};
 use crate::explain::evidence::{AlertEvidence, Held, Mute, MuteKind};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
 use crate::model::{
-    Confirmation, ConfirmationState, Escalation, Matcher, Silence, Timestamp, UpstreamMute,
+    Confirmation, ConfirmationState, CountedRequests, Escalation, Matcher, Silence, Timestamp,
+    UpstreamMute,
 };
 
 /// Whether a receiver was notified that the alert fires, and why or why not.
@@ -402,7 +403,13 @@ impl Verdict<'_> {
             one.is_uncertain || matches!(one.state, ConfirmationState::NoFailureSeen { .. })
         };
         self.unconfirmed.first().is_some_and(is_quiet)
-            && !self.unconfirmed.iter().any(|one| one.requests_failed)
+            && !self.unconfirmed.iter().any(|one| one.is_failing())
+    }
+
+    /// Returns true if the counters show failed requests, which need not have cost this alert.
+    pub(crate) fn has_mixed_requests(&self) -> bool {
+        let mut counted = self.unconfirmed.iter().filter_map(|one| one.requests);
+        self.is_no_failure_seen() && counted.any(CountedRequests::has_failure)
     }
 
     /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.

@@ -11,8 +11,8 @@ use crate::explain::evidence::{AlertEvidence, Mode, distinct, receiver_of};
 use crate::explain::verdict::Cause;
 use crate::history::{AlertHistory, Zone};
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
-    Timestamp, UpstreamMute, format_duration, truncate_for_display,
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, CountedRequests,
+    IntegrationId, Timestamp, UpstreamMute, format_duration, truncate_for_display,
 };
 
 /// Further sentences of one kind are only counted.
@@ -78,7 +78,11 @@ impl Sentences<'_> {
     /// Names the integration types whose requests fail, by the Alertmanagers' metrics. Those count
     /// by type, and not by receiver.
     pub(super) fn failed_requests(&self) -> String {
-        let failed = self.verdict.unconfirmed.iter().filter(|one| one.requests_failed);
+        let failed = self
+            .verdict
+            .unconfirmed
+            .iter()
+            .filter(|one| one.requests_failed && !one.is_recovering());
         let kinds = distinct(failed.filter_map(|one| match &one.subject {
             Subject::Integration(id) => Some(&*id.kind),
             _ => None,
@@ -89,13 +93,28 @@ impl Sentences<'_> {
         format!("Alertmanager reported failed {} requests: its stderr has the error.", list(&kinds))
     }
 
+    /// What the counters showed before the state became unknown, as in an outage.
+    pub(super) fn counted_before(&self) -> String {
+        let mut states = self.verdict.unconfirmed.iter();
+        let Some(unknown) = states.find(|one| matches!(one.state, State::Unknown(_))) else {
+            return String::new();
+        };
+        let mut past = self.evidence.past.upstream.states.iter().map(|(_, one)| one);
+        let last = past
+            .find(|one| one.subject == unknown.subject && !matches!(one.state, State::Unknown(_)));
+        match last.and_then(|one| one.requests) {
+            Some(requests) => counted(requests, &unknown.subject.to_string()),
+            None => String::new(),
+        }
+    }
+
     /// Says whether it is normal that an integration has not been notified after `group_wait`.
     pub(super) fn why_waiting(&self) -> String {
         let AlertEvidence { confirmations, at, began, .. } = self.evidence;
         let is_waiting = |one: &&Confirmation| {
             matches!((&one.subject, &one.state), (Subject::Integration(_), State::Waiting { .. }))
                 && !one.requests_failed
-                && !one.is_uncertain
+                && one.requests.map_or(!one.is_uncertain, |it| it == CountedRequests::Nothing)
         };
         let Some((wait, interval)) = confirmations.timers() else { return String::new() };
         let waited = confirmations.read_at.unwrap_or(*at).since(*began);
@@ -238,10 +257,7 @@ impl Sentences<'_> {
     pub(super) fn as_of_last_read(&self) -> String {
         match self.evidence.confirmations.read_at {
             Some(at) if self.verdict.is_firing_now => {
-                format!(
-                    ", as of the last read of its log {} ago",
-                    seconds(self.evidence.at.since(at))
-                )
+                format!(", as of the last read {} ago", seconds(self.evidence.at.since(at)))
             }
             _ => String::new(),
         }
@@ -249,8 +265,10 @@ impl Sentences<'_> {
 
     fn still_waiting(&self, one: &Confirmation, deadline: Timestamp, to: &str) -> String {
         let [is, has] = if self.verdict.is_firing_now { ["is", "has"] } else { ["was", "had"] };
-        let state = if one.requests_failed {
+        let state = if one.is_failing() {
             format!("Alertmanager {is} failing to notify {to}.")
+        } else if let Some(requests) = one.requests {
+            counted(requests, to)
         } else if one.is_uncertain {
             format!("{NO_LOG} whether it {has} notified {to}.")
         } else {
@@ -277,8 +295,12 @@ impl Sentences<'_> {
         let lasted = end.since(self.evidence.began);
         let before = if end < deadline { "the deadline" } else { "tocsin could find it overdue" };
         let ended = format!("The alert ended after {}, before {before}.", seconds(lasted));
-        if one.requests_failed {
+        if one.is_failing() {
             format!("{ended} Alertmanager was failing to notify {to}.")
+        } else if one.ended_unsent {
+            format!("{ended} Alertmanager had not notified {to}. {}", self.timers(lasted))
+        } else if let Some(requests) = one.requests {
+            format!("{ended} {}", counted(requests, to))
         } else if one.is_uncertain {
             format!("{ended} {NO_LOG} whether it notified {to}.")
         } else {
@@ -303,11 +325,14 @@ impl Sentences<'_> {
                 self.ended_waiting(one, [end, *deadline], to)
             }
             (State::Waiting { deadline, .. }, None) => self.still_waiting(one, *deadline, to),
+            (State::NoFailureSeen { .. }, _) if let Some(requests) = one.requests => {
+                counted(requests, to)
+            }
             (State::NoFailureSeen { .. }, _) => format!(
                 "Alertmanager {has} no recent failure at {to}. {NO_LOG} whether the alert arrived."
             ),
             (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_uncertain => {
-                format!("Alertmanager may have missed the notification to {to}.")
+                may_have_missed(one, to)
             }
             (State::Overdue { .. }, _) if resolve == Some(Resolve::Missing) => format!(
                 "Alertmanager {has} not notified {to} again: it never sent the previous firing's \
@@ -351,6 +376,38 @@ impl Sentences<'_> {
             }
             (State::Confirmed { .. }, _) => String::new(),
         }
+    }
+}
+
+fn counted(requests: CountedRequests, to: &str) -> String {
+    let what = match requests {
+        CountedRequests::Nothing => {
+            return format!("While the alert waited, Alertmanager completed no request to {to}.");
+        }
+        CountedRequests::AllFailed => {
+            return format!(
+                "While the alert waited, all of Alertmanager's requests to {to} failed."
+            );
+        }
+        CountedRequests::AllSucceeded => "succeeded",
+        CountedRequests::Recovered => "failed at first, and then succeeded",
+        CountedRequests::SomeFailed => "had failures",
+    };
+    format!(
+        "Alertmanager routes it to {to}, and requests of that type {what} while it waited. {NO_LOG} \
+         which alerts and receivers they were for."
+    )
+}
+
+fn may_have_missed(one: &Confirmation, to: &str) -> String {
+    if one.is_recovering() {
+        format!(
+            "Alertmanager was failing to notify {to}, and delivers again. {NO_LOG} which alerts."
+        )
+    } else {
+        format!(
+            "Alertmanager may have missed the notification to {to}: its counters do not show whose requests failed."
+        )
     }
 }
 
@@ -466,7 +523,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
                 } else {
                     zone.time_from(*deadline, *seen_at)
                 };
-                let why = if one.requests_failed { "; its requests failed" } else { "" };
+                let why = if one.requests_failed { "; requests of its type failed" } else { "" };
                 let not = if one.is_uncertain { "possibly not" } else { "not" };
                 state("failed", "Overdue", &format!("{not} notified by {by}{why}"))
             }

@@ -31,6 +31,7 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
         Kind::Failed if matches!(cause, Some(Cause::Failed)) && is_waiting => "RETRYING",
         Kind::Failed => "FAILED",
         Kind::Pending => "PENDING",
+        Kind::Forwarded if verdict.is_some_and(Verdict::has_mixed_requests) => "UNCONFIRMED",
         Kind::Forwarded if verdict.is_some_and(Verdict::is_no_failure_seen) => "NO FAILURE SEEN",
         Kind::Forwarded => match cause {
             // Where the log was read, the other label would sound like a success.

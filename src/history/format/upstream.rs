@@ -2,8 +2,8 @@
 //!
 //! `file` holds the Alertmanager's push URL. A state uses `unconfirmed_at` for the acceptance,
 //! `failed_at` for the deadline, `answered_at` for the confirming log entry, `cause` for what mutes
-//! the alert, and `reason` for why it is unknown. A notification with resolved alerts uses `cause`
-//! for whether they were sent.
+//! the alert or what the counters show, and `reason` for why it is unknown. A notification with
+//! resolved alerts uses `cause` for whether they were sent.
 
 use std::sync::Arc;
 
@@ -12,8 +12,8 @@ use rusqlite::Row;
 use super::schema::timestamp;
 use crate::history::records::{NotificationOutcome as Stored, UpstreamRecord};
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
-    Timestamp, UpstreamMute,
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, CountedRequests,
+    IntegrationId, Timestamp, UpstreamMute,
 };
 
 /// The column `integration` of [`Subject::Pager`]. A real integration has an index.
@@ -25,8 +25,25 @@ pub(crate) const REQUESTS_FAILED: &str = "requests_failed";
 /// The column `rule` of a state that rests on the counters alone.
 pub(crate) const BY_COUNTERS: &str = "failure counters";
 
-/// The column `rule` of a state with [`Confirmation::ended_unsent`], which rests on the log.
+/// The column `rule` of a state with [`Confirmation::ended_unsent`].
 pub(crate) const ENDED_UNSENT: &str = "ended unsent";
+
+/// The column `cause` of any other state with [`Confirmation::requests`].
+const REQUESTS: [(CountedRequests, &str); 5] = [
+    (CountedRequests::Nothing, "no requests"),
+    (CountedRequests::AllSucceeded, "all requests succeeded"),
+    (CountedRequests::AllFailed, "all requests failed"),
+    (CountedRequests::Recovered, "requests recovered"),
+    (CountedRequests::SomeFailed, "some requests failed"),
+];
+
+pub(crate) fn requests_cause(requests: CountedRequests) -> &'static str {
+    REQUESTS.iter().find(|(known, _)| *known == requests).map_or("", |(_, cause)| cause)
+}
+
+pub(crate) fn requests_of(cause: &str) -> Option<CountedRequests> {
+    REQUESTS.iter().find(|(_, known)| *known == cause).map(|(requests, _)| *requests)
+}
 
 /// The column `cause` of a notification with resolved alerts.
 pub(crate) const fn resolves(are_sent: bool) -> &'static str {
@@ -73,11 +90,12 @@ pub(crate) fn confirmation(row: &Row<'_>) -> rusqlite::Result<Option<Confirmatio
         _ => return Ok(None),
     };
     // For a mute, the column has its cause.
-    let requests_failed = !matches!(state, State::Muted(_)) && text("cause")? == REQUESTS_FAILED;
+    let cause = if matches!(state, State::Muted(_)) { String::new() } else { text("cause")? };
+    let (requests_failed, requests) = (cause == REQUESTS_FAILED, requests_of(&cause));
     let confirmation = Confirmation::new(text("file")?.into(), subject(row)?, state);
     let rule = text("rule")?;
     let (is_uncertain, ended_unsent) = (rule == BY_COUNTERS, rule == ENDED_UNSENT);
-    Ok(Some(Confirmation { requests_failed, is_uncertain, ended_unsent, ..confirmation }))
+    Ok(Some(Confirmation { requests_failed, is_uncertain, ended_unsent, requests, ..confirmation }))
 }
 
 /// Reads a row for an alert that it lists as `firing` or resolved. Returns `None` unless it stores

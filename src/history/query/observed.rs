@@ -9,10 +9,10 @@ use crate::engine::Pagers;
 use crate::history::format::notified::{IndexEntry, receiver_hash};
 use crate::history::format::schema::timestamp;
 use crate::history::format::upstream::{
-    BY_COUNTERS, ENDED_UNSENT, PAGER, REQUESTS_FAILED, integration_kind,
+    BY_COUNTERS, ENDED_UNSENT, PAGER, REQUESTS_FAILED, integration_kind, requests_of,
 };
 use crate::history::records::NotificationOutcome;
-use crate::model::Timestamp;
+use crate::model::{CountedRequests, Timestamp};
 
 /// One alert's part of an Alertmanager's state or notification.
 #[derive(Debug, Clone)]
@@ -35,6 +35,7 @@ pub struct ObservedPager {
     /// True if only the Alertmanager's counters were available.
     pub is_uncertain: bool,
     pub ended_unsent: bool,
+    pub requests: Option<CountedRequests>,
 }
 
 impl Observed {
@@ -67,19 +68,19 @@ fn pager(
     pagers: &Pagers,
 ) -> rusqlite::Result<Option<ObservedPager>> {
     let mut query = connection.prepare_cached(
-        "SELECT receiver, integration, cause IS ?2, rule IS ?3, rule IS ?4 \
-         FROM notifications WHERE id = ?1",
+        "SELECT receiver, integration, cause, rule FROM notifications WHERE id = ?",
     )?;
-    let found = query.query_row((id, REQUESTS_FAILED, BY_COUNTERS, ENDED_UNSENT), |row| {
+    let found = query.query_row([id], |row| {
         let (receiver, integration) = (row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?);
         let is_pager = integration == PAGER
             || integration_kind(integration).is_some_and(|kind| pagers.contains(receiver, kind));
-        let (requests_failed, is_uncertain, ended_unsent) = (row.get(2)?, row.get(3)?, row.get(4)?);
+        let (cause, rule) = (row.get_ref(2)?.as_str()?, row.get_ref(3)?.as_str()?);
         Ok(is_pager.then(|| ObservedPager {
             receiver: receiver.into(),
-            requests_failed,
-            is_uncertain,
-            ended_unsent,
+            requests_failed: cause == REQUESTS_FAILED,
+            is_uncertain: rule == BY_COUNTERS,
+            ended_unsent: rule == ENDED_UNSENT,
+            requests: requests_of(cause),
         }))
     });
     Ok(found.optional()?.flatten())

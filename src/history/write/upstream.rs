@@ -127,7 +127,7 @@ impl RowWriter<'_> {
                         times = *first_times;
                     }
                 }
-                let state = (row.outcome as u8, times, row.reason.clone());
+                let state = (row.outcome as u8, times, row.reason.clone(), row.cause.clone());
                 let shared = rows.entry((alert.name(), &new.subject, &new.url, state));
                 shared.or_insert_with(|| (at, row, Vec::new())).2.push((alert, true));
             }
@@ -141,8 +141,9 @@ fn is_same(old: &Confirmation, new: &Confirmation) -> bool {
     if (new.requests_failed && !old.requests_failed) || new.is_uncertain != old.is_uncertain {
         return false;
     }
-    let has_same_evidence =
-        old.requests_failed == new.requests_failed && old.ended_unsent == new.ended_unsent;
+    let has_same_evidence = old.requests_failed == new.requests_failed
+        && old.ended_unsent == new.ended_unsent
+        && old.requests == new.requests;
     let (old, new) = (&old.state, &new.state);
     match (old, new) {
         (State::Waiting { deadline: old, .. }, State::Waiting { deadline: new, .. }) => {
@@ -160,7 +161,7 @@ fn row<'a>(url: &str, subject: &'a Subject) -> NotificationRow<'a> {
 }
 
 fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
-    let Confirmation { url, subject, state, requests_failed, is_uncertain, ended_unsent } =
+    let Confirmation { url, subject, state, requests_failed, is_uncertain, ended_unsent, requests } =
         confirmation;
     let mut row = NotificationRow { outcome: upstream::outcome(state), ..row(url, subject) };
     match state {
@@ -212,6 +213,8 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
     if *requests_failed {
         upstream::REQUESTS_FAILED.clone_into(&mut row.cause);
         row.reason.push_str("; it reports failed requests");
+    } else if let Some(requests) = requests {
+        upstream::requests_cause(*requests).clone_into(&mut row.cause);
     }
     row
 }

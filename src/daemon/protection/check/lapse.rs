@@ -22,6 +22,9 @@ pub(super) fn sentence(
         format!("Alertmanager has not notified {}", list(lapse.overdue_at.iter().cloned()))
     } else if !lapse.uncertain_at.is_empty() {
         format!("Alertmanager may not have notified {}", list(lapse.uncertain_at.iter().cloned()))
+    } else if !lapse.recovering_at.is_empty() {
+        let pagers = list(lapse.recovering_at.iter().cloned());
+        format!("Alertmanager delivers to {pagers} again, but may have missed alerts")
     } else if lapse.has_misrouted {
         "Alertmanager has no route to a pager for an alert that must page".to_owned()
     } else if let Some(trigger) = live.fallback_trigger() {
@@ -40,6 +43,7 @@ struct Lapse {
     overdue_at: BTreeSet<String>,
     /// Where only the counters make alerts overdue.
     uncertain_at: BTreeSet<String>,
+    recovering_at: BTreeSet<String>,
     has_misrouted: bool,
 }
 
@@ -50,6 +54,9 @@ impl Lapse {
         for alert in &live.alerts {
             for known in states.of(&alert.alert.labels) {
                 match known.state {
+                    ConfirmationState::Overdue { .. } if known.is_recovering() => {
+                        lapse.recovering_at.insert(known.subject.to_string());
+                    }
                     ConfirmationState::Overdue { .. } if known.is_uncertain => {
                         lapse.uncertain_at.insert(known.subject.to_string());
                     }

@@ -23,10 +23,7 @@ use crate::engine::protection::fallback::evidence::Ends;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
-use crate::model::{
-    AlertId, Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, Timestamp,
-    UpstreamNotification,
-};
+use crate::model::{AlertId, ConfirmationSubject, IntegrationId, Timestamp, UpstreamNotification};
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -259,11 +256,7 @@ impl Entry {
         if purpose == Purpose::Paging {
             self.prepare(&mut stage);
             for firing in self.alerts.values_mut().filter(|firing| !firing.is_firing()) {
-                let changed = firing.close(&stage);
-                if !changed.is_empty() {
-                    let alert = Arc::clone(&firing.forwarded.alert);
-                    decision.reports.push(Report::Confirmations { alert, changed });
-                }
+                firing.close(&stage, decision);
             }
         }
         let mut reasons = Vec::new();
@@ -272,7 +265,7 @@ impl Entry {
                 continue;
             }
             let states = firing.conclude(&stage);
-            let has_changed = report_changes(firing, &states, decision);
+            let has_changed = firing.report_changes(&states, decision);
             if *firing.states != *states {
                 firing.states = states.into();
             }
@@ -359,43 +352,4 @@ fn distinct_plans(round: &Round<'_>) -> Vec<Arc<Plan>> {
         }
     }
     plans
-}
-
-/// Returns true if a state has changed. A repeat, a later deadline and another peer's word for the
-/// same state are not changes.
-fn report_changes(
-    firing: &ForwardedFiring,
-    states: &[Confirmation],
-    decision: &mut Decision,
-) -> bool {
-    use ConfirmationState::{Confirmed, NoFailureSeen, Waiting};
-    let is_known = |new: &&Confirmation| {
-        let mut old = firing.states.iter().filter(|old| old.subject == new.subject);
-        old.any(|old| {
-            let is_same_state = match (&old.state, &new.state) {
-                (Confirmed { .. }, Confirmed { .. })
-                | (Waiting { .. }, Waiting { .. })
-                | (NoFailureSeen { .. }, NoFailureSeen { .. }) => true,
-                _ => old.state == new.state,
-            };
-            is_same_state
-                && old.requests_failed == new.requests_failed
-                && old.is_uncertain == new.is_uncertain
-        })
-    };
-    let mut changed: Vec<_> = states.iter().filter(|new| !is_known(new)).cloned().collect();
-    changed.shrink_to_fit();
-    let accepted_at = firing.forwarded.accepted_at;
-    decision.latencies.extend(changed.iter().filter_map(|new| match new.state {
-        Confirmed { at } if !accepted_at.is_zero() && at >= accepted_at => {
-            Some(at.since(accepted_at))
-        }
-        _ => None,
-    }));
-    if changed.is_empty() {
-        return false;
-    }
-    let alert = Arc::clone(&firing.forwarded.alert);
-    decision.reports.push(Report::Confirmations { alert, changed });
-    true
 }

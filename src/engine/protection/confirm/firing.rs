@@ -1,6 +1,7 @@
 //! One forwarded alert at one entry, with its state at each integration.
 
-use std::collections::BTreeSet;
+mod reports;
+
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -256,31 +257,6 @@ impl ForwardedFiring {
         states
     }
 
-    /// The last changes of a firing that has ended while it waited. Only the first read after its
-    /// end can show that it was never sent: Alertmanager logs its resolve either way, over the page.
-    pub(super) fn close(&mut self, stage: &Stage<'_>) -> Vec<Confirmation> {
-        let round = &stage.round;
-        let mut changed = Vec::new();
-        for known in &*std::mem::take(&mut self.states) {
-            let ConfirmationState::Waiting { accepted_at, .. } = known.state else { continue };
-            let tracked = self.subjects.iter().find(|it| it.expected.subject == known.subject);
-            let Some(tracked) = tracked.filter(|it| !it.is_confirmed(round)) else { continue };
-            let Some(health) = stage.health.of(tracked.expected.integration()) else { continue };
-            let role = role(&known.subject, &self.forwarded.alert.labels, stage.pagers);
-            let requests_failed = role == Role::Pager && health.has_only_failed_since(accepted_at);
-            // A restart may have lost the page's log entry.
-            let ended_unsent = round.has_logs()
-                && round.running_since <= accepted_at
-                && tracked.resolved_at() < Some(self.seen_firing_at);
-            let is_uncertain = round.by_counters && !requests_failed;
-            let new = Confirmation { requests_failed, is_uncertain, ended_unsent, ..known.clone() };
-            if new != *known && stage.entry_failure.is_none() {
-                changed.push(new);
-            }
-        }
-        changed
-    }
-
     /// Ends the round for one subject.
     fn advance(&mut self, index: usize, stage: &Stage<'_>) -> Confirmation {
         let round = &stage.round;
@@ -304,32 +280,6 @@ impl ForwardedFiring {
             role == Role::Pager && matches!(state, ConfirmationState::Confirmed { .. });
         let url = url.unwrap_or_else(|| Arc::clone(&stage.entry_url));
         self.with_failures(Confirmation::new(url, subject, state), &self.subjects[index], stage)
-    }
-
-    /// Adds what the counters show. Failed requests stay noted for as long as the deadline is missed.
-    fn with_failures(
-        &self,
-        mut new: Confirmation,
-        tracked: &Tracked,
-        stage: &Stage<'_>,
-    ) -> Confirmation {
-        let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
-        if matches!(new.state, ConfirmationState::Waiting { .. }) {
-            new.requests_failed = tracked.has_failing_pager();
-            new.is_uncertain = stage.round.by_counters && !new.requests_failed;
-        } else if new.state.missed_deadline().is_some() {
-            let mut missed = self.states.iter().filter(|it| it.state.missed_deadline().is_some());
-            let known = missed.find(|known| known.subject == new.subject);
-            new.requests_failed = health.is_failing()
-                || health.request_failed_at > tracked.deadline.waiting_since
-                || known.is_some_and(|known| known.requests_failed);
-            new.is_uncertain = if stage.round.by_counters {
-                !tracked.has_failing_pager()
-            } else {
-                !stage.round.has_logs() && known.is_some_and(|known| known.is_uncertain)
-            };
-        }
-        new
     }
 
     /// Which deadline applies to an alert that no Alertmanager mutes.
@@ -444,38 +394,6 @@ impl ForwardedFiring {
             return None;
         }
         Some(self.states.iter().any(|known| known.state.strands()))
-    }
-
-    /// Why the alert is overdue, for the annotation `fallback_reason`.
-    pub(super) fn reason(&self) -> String {
-        let is_misrouted =
-            self.states.iter().any(|known| known.subject == ConfirmationSubject::Pager);
-        let names = self.states.iter().filter_map(|known| match &known.subject {
-            ConfirmationSubject::Receiver(name) if is_misrouted => {
-                Some(format!("{name} (no integrations)"))
-            }
-            ConfirmationSubject::Integration(_) if is_misrouted || known.state.strands() => {
-                Some(known.subject.to_string())
-            }
-            _ => None,
-        });
-        let names = names.collect::<Vec<_>>().join(", ");
-        if is_misrouted {
-            return format!("Alertmanager routed this alert only to {names}");
-        }
-        let mut failing = BTreeSet::new();
-        for known in self.states.iter().filter(|it| it.state.strands() && it.requests_failed) {
-            if let ConfirmationSubject::Integration(id) = &known.subject {
-                failing.insert(&*id.kind);
-            }
-        }
-        let is_certain = self.states.iter().any(|it| it.state.strands() && !it.is_uncertain);
-        let has_not = if is_certain { "has not" } else { "may not have" };
-        if failing.is_empty() {
-            return format!("Alertmanager {has_not} notified {names}");
-        }
-        let kinds = Vec::from_iter(failing).join(" and ");
-        format!("Alertmanager {has_not} notified {names}, and reports failed {kinds} requests")
     }
 }
 

@@ -19,6 +19,7 @@
 //! | Which alerts are the Alertmanagers asked to list, even in a storm? | `listing` |
 //! | What do the Alertmanagers' lists of alerts show? | `survey` |
 //! | Is the alert still firing? | `liveness` |
+//! | What are the page and the history told about it? | `firing::reports` |
 
 pub(in crate::engine) mod acceptances;
 mod clock;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::counters::{CounterHistory, Series, SeriesFailure};
 use super::summary::{FailingPager, FailingSeries};
-use crate::model::{IntegrationId, Timestamp};
+use crate::model::{CountedRequests, IntegrationId, Timestamp};
 
 /// An integration that a route leads to.
 #[derive(Debug)]
@@ -57,7 +57,8 @@ pub(in crate::engine) struct IntegrationHealth {
     series: Option<Series>,
     /// The first round in which one did.
     pub(super) counted_since: Option<Timestamp>,
-    /// Whether it is a pager, and another routed integration has the same series.
+    is_pager: bool,
+    /// Whether another routed integration has the same series.
     is_sharing: bool,
     /// The last reads that showed a success of the series, a failed request, and a failure.
     pub(super) succeeded_at: Timestamp,
@@ -79,10 +80,19 @@ impl IntegrationHealth {
         self.failing.is_some()
     }
 
-    /// Returns true if the pager's own requests have failed, and it has delivered nothing after `at`.
-    pub(in crate::engine) fn has_only_failed_since(&self, at: Timestamp) -> bool {
-        let has_failed = self.is_failing() || (!self.is_sharing && self.request_failed_at > at);
-        has_failed && self.delivered_at <= at
+    /// `None` if nothing was counted after `at`, but the counters were not read by then.
+    pub(in crate::engine) fn requests_since(&self, at: Timestamp) -> Option<CountedRequests> {
+        let has_failed = self.request_failed_at.max(self.failed_at) > at;
+        let has_recovered =
+            self.succeeded_at >= self.request_failed_at && self.succeeded_at > self.failed_at;
+        Some(match (has_failed, self.succeeded_at > at) {
+            (false, false) if self.counted_since? > at => return None,
+            (false, false) => CountedRequests::Nothing,
+            (false, true) => CountedRequests::AllSucceeded,
+            (true, false) if !self.is_sharing => CountedRequests::AllFailed,
+            (true, true) if !self.is_sharing && has_recovered => CountedRequests::Recovered,
+            (true, _) => CountedRequests::SomeFailed,
+        })
     }
 
     pub(in crate::engine) const fn is_counted(&self) -> bool {
@@ -177,7 +187,8 @@ impl EntryHealth {
         }
         for ((id, health), routed) in self.0.iter_mut().zip(routed.values()) {
             let size = health.series.as_ref().and_then(|series| sizes.get(series));
-            health.is_sharing = routed.is_pager && size > Some(&1);
+            health.is_pager = routed.is_pager;
+            health.is_sharing = size > Some(&1);
             health.update_pager(id, routed, reads);
         }
     }
@@ -214,6 +225,6 @@ impl EntryHealth {
 
     /// The pagers that share a series with another routed integration.
     pub(in crate::engine) fn sharing(&self) -> impl Iterator<Item = &IntegrationId> {
-        self.0.iter().filter(|(_, health)| health.is_sharing).map(|(id, _)| id)
+        self.0.iter().filter(|(_, health)| health.is_pager && health.is_sharing).map(|(id, _)| id)
     }
 }

@@ -1,10 +1,10 @@
-//! What the history is told about a firing that ends before its deadline.
+//! What the history is told about a firing that no log entry confirms.
 
 use super::failing_pagers::{SETUPS, Setup, config, site, wait};
 use super::world::World;
 use crate::engine::Report;
 use crate::engine::tests::sim::Answer;
-use crate::model::Confirmation;
+use crate::model::{Confirmation, ConfirmationState, CountedRequests};
 
 /// Resolves the alert, and returns the last state that was reported for it.
 fn end(world: &mut World, name: &'static str) -> Confirmation {
@@ -57,4 +57,31 @@ fn the_first_page_after_a_repair_does_not_count_as_failed() {
     world.run(4);
     let last = end(&mut world, "apart");
     assert!(!last.requests_failed && last.is_uncertain, "{last:?}");
+}
+
+#[test]
+fn without_the_log_the_counted_requests_are_reported() {
+    for (chat, answer, expected, is_unsent) in [
+        ("slack", Answer::Ok, CountedRequests::AllSucceeded, false),
+        ("slack", Answer::Never, CountedRequests::Nothing, true),
+        ("slack", Answer::Retry, CountedRequests::AllFailed, true),
+        ("webhook", Answer::Refuse, CountedRequests::SomeFailed, false),
+    ] {
+        let mut world = site(Setup::Counters, &config(chat), answer);
+        world.fire("a");
+        world.run(2);
+        let last = end(&mut world, "a");
+        assert_eq!((last.requests, last.ended_unsent), (Some(expected), is_unsent));
+    }
+}
+
+#[test]
+fn a_repair_is_not_reported_as_another_missed_deadline() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
+    world.fire("a");
+    world.run(2);
+    world.answer("team", Answer::Ok);
+    world.run(7);
+    assert!(world.is_overdue("a"));
+    assert!(matches!(end(&mut world, "a").state, ConfirmationState::Unknown(_)));
 }

@@ -1,0 +1,191 @@
+//! What the page, the history and the views are told about a firing. None of it decides a page.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::{ForwardedFiring, Stage};
+use crate::engine::protection::confirm::decision::Decision;
+use crate::engine::protection::confirm::round::Round;
+use crate::engine::protection::confirm::tracked::Tracked;
+use crate::engine::protection::failing::health::IntegrationHealth;
+use crate::engine::report::Report;
+use crate::model::ConfirmationState::{Confirmed, NoFailureSeen, Unknown, Waiting};
+use crate::model::{Confirmation, ConfirmationSubject, CountedRequests, Timestamp};
+
+const RECOVERING: &str =
+    "requests succeed again, but Alertmanager's counters do not show for which alerts";
+
+impl ForwardedFiring {
+    /// Adds what the counters show. Failed requests stay noted for as long as the deadline is missed.
+    pub(super) fn with_failures(
+        &self,
+        mut new: Confirmation,
+        tracked: &Tracked,
+        stage: &Stage<'_>,
+    ) -> Confirmation {
+        let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
+        let requests = counted(health, tracked.deadline.waiting_since, &stage.round);
+        if matches!(new.state, NoFailureSeen { .. }) {
+            // Later requests are for other alerts.
+            let mut known =
+                self.states.iter().filter(|it| matches!(it.state, NoFailureSeen { .. }));
+            new.requests =
+                known.find(|it| it.subject == new.subject).map_or(requests, |it| it.requests);
+        } else if matches!(new.state, Waiting { .. }) {
+            new.requests = requests;
+            new.requests_failed = tracked.has_failing_pager();
+            new.is_uncertain = stage.round.by_counters && !new.requests_failed;
+        } else if new.state.missed_deadline().is_some() {
+            let mut missed = self.states.iter().filter(|it| it.state.missed_deadline().is_some());
+            let known = missed.find(|known| known.subject == new.subject);
+            new.requests_failed = health.is_failing()
+                || health.request_failed_at > tracked.deadline.waiting_since
+                || known.is_some_and(|known| known.requests_failed);
+            new.is_uncertain = if stage.round.by_counters {
+                !tracked.has_failing_pager()
+            } else {
+                !stage.round.has_logs() && known.is_some_and(|known| known.is_uncertain)
+            };
+            new.requests = requests.filter(|_| new.is_uncertain);
+        }
+        new
+    }
+
+    /// Returns true if a state has changed.
+    pub(in crate::engine::protection::confirm) fn report_changes(
+        &self,
+        states: &[Confirmation],
+        decision: &mut Decision,
+    ) -> bool {
+        let accepted_at = self.forwarded.accepted_at;
+        let mut changed = Vec::new();
+        for new in states {
+            let old = self.states.iter().find(|old| old.subject == new.subject);
+            if old.is_some_and(|old| is_same(old, new)) {
+                continue;
+            }
+            if let Confirmed { at } = new.state
+                && !accepted_at.is_zero()
+                && at >= accepted_at
+            {
+                decision.latencies.push(at.since(accepted_at));
+            }
+            if new.is_recovering() && old.is_some_and(|old| old.state.missed_deadline().is_some()) {
+                // As a second missed deadline, the repair would read like another failure.
+                let state = Unknown(RECOVERING.into());
+                changed.push(Confirmation::new(Arc::clone(&new.url), new.subject.clone(), state));
+            } else {
+                changed.push(new.clone());
+            }
+        }
+        self.report(changed, decision)
+    }
+
+    /// Reports what the first read after the firing's end shows, wherever it was still waiting.
+    pub(in crate::engine::protection::confirm) fn close(
+        &mut self,
+        stage: &Stage<'_>,
+        decision: &mut Decision,
+    ) {
+        let states = std::mem::take(&mut self.states);
+        if stage.entry_failure.is_none() {
+            let change = |old: &Confirmation| self.last_state(old, stage).filter(|new| new != old);
+            self.report(states.iter().filter_map(change).collect(), decision);
+        }
+    }
+
+    fn last_state(&self, old: &Confirmation, stage: &Stage<'_>) -> Option<Confirmation> {
+        let round = &stage.round;
+        let Waiting { accepted_at, .. } = old.state else { return None };
+        let tracked = self.subjects.iter().find(|it| it.expected.subject == old.subject)?;
+        let health = stage.health.of(tracked.expected.integration())?;
+        if tracked.is_confirmed(round) {
+            return None;
+        }
+        let requests = counted(health, accepted_at, round);
+        let requests_failed = requests == Some(CountedRequests::AllFailed)
+            || (health.is_failing() && health.delivered_at <= accepted_at);
+        let shows_no_page = if round.by_counters {
+            // The page of a firing just before this one would still stand.
+            let is_first = tracked.in_group_since == accepted_at;
+            requests_failed || (is_first && requests == Some(CountedRequests::Nothing))
+        } else {
+            // Alertmanager logs a resolve whether or not it has paged, and that replaces the page.
+            tracked.resolved_at() < Some(self.seen_firing_at)
+        };
+        // A restart may have lost the evidence of a page.
+        let ended_unsent =
+            shows_no_page && round.running_since <= accepted_at && round.reads().are_complete;
+        let is_uncertain = round.by_counters && !requests_failed && !ended_unsent;
+        Some(Confirmation { requests_failed, is_uncertain, ended_unsent, requests, ..old.clone() })
+    }
+
+    fn report(&self, mut changed: Vec<Confirmation>, decision: &mut Decision) -> bool {
+        if changed.is_empty() {
+            return false;
+        }
+        changed.shrink_to_fit();
+        let alert = Arc::clone(&self.forwarded.alert);
+        decision.reports.push(Report::Confirmations { alert, changed });
+        true
+    }
+
+    /// Why the alert is overdue, for the annotation `fallback_reason`.
+    pub(in crate::engine::protection::confirm) fn reason(&self) -> String {
+        let is_misrouted =
+            self.states.iter().any(|known| known.subject == ConfirmationSubject::Pager);
+        let names = self.states.iter().filter_map(|known| match &known.subject {
+            ConfirmationSubject::Receiver(name) if is_misrouted => {
+                Some(format!("{name} (no integrations)"))
+            }
+            ConfirmationSubject::Integration(_) if is_misrouted || known.state.strands() => {
+                Some(known.subject.to_string())
+            }
+            _ => None,
+        });
+        let names = names.collect::<Vec<_>>().join(", ");
+        if is_misrouted {
+            return format!("Alertmanager routed this alert only to {names}");
+        }
+        let mut failing = BTreeSet::new();
+        for known in self.states.iter().filter(|it| it.state.strands() && it.requests_failed) {
+            if let ConfirmationSubject::Integration(id) = &known.subject {
+                failing.insert(&*id.kind);
+            }
+        }
+        let is_certain = self.states.iter().any(|it| it.state.strands() && !it.is_uncertain);
+        let has_not = if is_certain { "has not" } else { "may not have" };
+        if failing.is_empty() {
+            return format!("Alertmanager {has_not} notified {names}");
+        }
+        let kinds = Vec::from_iter(failing).join(" and ");
+        format!("Alertmanager {has_not} notified {names}, and reports failed {kinds} requests")
+    }
+}
+
+fn counted(
+    health: &IntegrationHealth,
+    since: Timestamp,
+    round: &Round<'_>,
+) -> Option<CountedRequests> {
+    match health.requests_since(since)? {
+        CountedRequests::AllFailed => Some(CountedRequests::AllFailed),
+        // The log is better evidence of a delivery.
+        _ if !round.by_counters => None,
+        // A restart loses what was counted after the last read.
+        CountedRequests::Nothing if round.running_since > since => None,
+        requests => Some(requests),
+    }
+}
+
+/// A repeat, a later deadline and another peer's word for the same state are not changes.
+fn is_same(old: &Confirmation, new: &Confirmation) -> bool {
+    let is_same_state = match (&old.state, &new.state) {
+        (Confirmed { .. }, Confirmed { .. }) | (NoFailureSeen { .. }, NoFailureSeen { .. }) => true,
+        (Waiting { .. }, Waiting { .. }) => old.requests == new.requests,
+        _ => old.state == new.state && old.is_recovering() == new.is_recovering(),
+    };
+    is_same_state
+        && old.requests_failed == new.requests_failed
+        && old.is_uncertain == new.is_uncertain
+}
