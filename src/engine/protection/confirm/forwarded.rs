@@ -8,10 +8,14 @@ use crate::engine::protection::failing::summary::FailingPagers;
 use crate::engine::protection::fallback::evidence::{Ends, Mark};
 use crate::engine::protection::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::protection::pagers::copies::Copies;
+use crate::engine::protection::pagers::paging::{Pages, Paging};
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
 use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ledger::state::FIRING_ACCEPTED;
 use crate::model::{Alert, AlertId, Change, Sequence, Timestamp};
+
+/// Limits the routing that one question about new pages costs in a storm.
+const MAX_ROUTED: usize = 1000;
 
 /// The alerts that each entry's Alertmanagers have accepted, and those that have ended.
 #[derive(Debug)]
@@ -80,6 +84,15 @@ impl Engine {
             stored: self.evidence().map(|it| (it.copies.clone(), Arc::clone(&it.ends))),
             failing: self.evidence().map(|it| it.failing.clone()).unwrap_or_default(),
         }
+    }
+
+    /// Returns true if an Alertmanager has accepted a new firing after `at`, and routes it to a pager.
+    #[must_use]
+    pub fn has_new_page(&self, at: Timestamp, paging: &Paging) -> bool {
+        let new = self.alerts.slots().filter(|(slot, stored)| {
+            self.acceptances.entries.values().any(|it| it.accepted_at(*slot, stored) > Some(at))
+        });
+        new.take(MAX_ROUTED).any(|(_, stored)| paging.of(&stored.alert.labels) == Pages::Routed)
     }
 
     fn has_ended(&self, stored: &StoredAlert, now: Timestamp) -> bool {

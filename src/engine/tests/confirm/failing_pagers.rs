@@ -284,6 +284,16 @@ fn a_request_that_a_reload_interrupts_is_no_failure() {
 }
 
 #[test]
+fn a_reload_before_an_alert_does_not_excuse_its_failure() {
+    for mut world in sites(Answer::Refuse) {
+        world.reload(&config("slack"));
+        world.step();
+        world.fire("a");
+        assert_paged_within(&mut world, "a", 90);
+    }
+}
+
+#[test]
 fn constant_reloads_do_not_hide_a_broken_pager() {
     let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
     world.fire("a");

@@ -216,7 +216,13 @@ fn the_history_gets_each_log_entry_and_each_change_once() {
     });
     assert_eq!(
         Vec::from_iter(lines),
-        ["a confirmed: false", "30 +a,short -", "a confirmed: true", "330 +a -short"]
+        [
+            "a confirmed: false",
+            "short confirmed: false",
+            "30 +a,short -",
+            "a confirmed: true",
+            "330 +a -short"
+        ]
     );
 }
 

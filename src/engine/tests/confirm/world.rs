@@ -36,6 +36,7 @@ pub(super) struct World {
     pub(super) grace: u64,
     /// The second of each minute at which the logs are read, or `u64::MAX` for never.
     pub(super) read_phase: u64,
+    read_at: Timestamp,
     pub(super) only: Option<Regex>,
     /// `--delivery.pagers`
     pub(super) pagers: Option<Regex>,
@@ -94,6 +95,7 @@ impl World {
             elsewhere: BTreeMap::new(),
             grace: 0,
             read_phase: 0,
+            read_at: START,
             only: None,
             pagers: None,
             must_page: Vec::new(),
@@ -320,6 +322,7 @@ impl World {
 
     pub(super) fn confirm(&mut self) {
         let now = self.sidecar.now;
+        self.read_at = now;
         self.confirmer.begin(now, self.sidecar.engine.forwarded(now));
         let find = |url: &Arc<str>| self.alertmanagers.iter().find(|it| it.destination.url == *url);
         for destination in self.confirmer.destinations() {
@@ -366,7 +369,8 @@ impl World {
         if self.elapsed().is_multiple_of(2 * STEP) {
             self.forward();
         }
-        let is_urgent = self.confirmer.urgent_from().is_some_and(|at| at <= self.sidecar.now);
+        let is_urgent = self.confirmer.urgent_from().is_some_and(|at| at <= self.sidecar.now)
+            || self.sidecar.engine.has_new_page(self.read_at, &self.confirmer.paging());
         let since_read =
             (self.elapsed() + MINUTE).checked_sub(self.read_phase).map(|it| it % MINUTE);
         if since_read.is_some_and(|it| it == 0 || (is_urgent && it % URGENT_INTERVAL < STEP)) {

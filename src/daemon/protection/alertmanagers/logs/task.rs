@@ -112,10 +112,20 @@ impl ConfirmTask {
         for step in 1..=URGENT_ROUNDS {
             let due = self.interval / URGENT_ROUNDS * step;
             tokio::time::sleep(due.saturating_sub(began.elapsed())).await;
-            if urgent_from.is_some() && urgent_from <= self.now().await {
+            if self.is_urgent(urgent_from).await {
                 return;
             }
         }
+    }
+
+    /// A read before a new alert's flush keeps an earlier reload from excusing that flush's failure.
+    async fn is_urgent(&self, from: Option<Timestamp>) -> bool {
+        let last = Arc::clone(&self.summary.borrow());
+        let is_urgent = self.engine.read(move |state| {
+            from.is_some_and(|at| at <= state.now)
+                || last.read_at.is_some_and(|at| state.engine.has_new_page(at, &last.paging))
+        });
+        is_urgent.await == Some(true)
     }
 
     async fn start(&self) -> Option<Confirmer> {
