@@ -245,8 +245,11 @@ impl Tracked {
         let length = deadline::length(&self.expected, round);
         match survey {
             Survey::Muted(url, cause) => {
+                // Only the log's state shows a silence's end without a question.
+                let is_urgent = round.by_counters && matches!(cause, UpstreamMute::Silence(_));
+                let wait = if is_urgent { round.fallback_after / 8 * 3 } else { length };
                 self.set_muted(
-                    Mute { url, cause, recheck_at: round.began_at + length },
+                    Mute { url, cause, recheck_at: round.began_at + wait },
                     round.began_at,
                 );
                 Outcome::Open

@@ -329,6 +329,16 @@ fn an_old_alert_is_paged_once_the_counters_become_readable() {
 }
 
 #[test]
+fn the_end_of_a_silence_is_noticed_within_a_minute() {
+    for mut world in sites(Answer::Ok) {
+        world.silence("a", 90);
+        world.fire("a");
+        wait(&mut world, 90 + MINUTE);
+        assert!(world.states("a")[0].starts_with("waiting"), "{:?}", world.states("a"));
+    }
+}
+
+#[test]
 fn a_failure_during_a_silence_does_not_count_after_it() {
     let mut world = site(Setup::Counters, &config("webhook"), Answer::Ok);
     world.silence("a", 8 * MINUTE);
