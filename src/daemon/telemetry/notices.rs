@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::engine::{Engine, Notice};
+use crate::engine::{Engine, Notice, Report};
 use crate::model::{MatcherMistake, Notification, Silence, truncate_for_display};
 
 pub(crate) fn log(notice: &Notice) {
@@ -93,6 +93,22 @@ pub(crate) fn log_fallback_page(page: &Notification) {
         reason = alert.annotations.get(Notification::FALLBACK_REASON),
         status = alert.annotations.get(Notification::FALLBACK_STATUS),
         "Sending a fallback {kind}"
+    );
+}
+
+/// Logs the alerts that one read found to have ended at a failing integration.
+pub(crate) fn log_unsent(reports: &[Report]) {
+    let mut unsent = reports.iter().filter_map(|report| {
+        let Report::Confirmations { alert, changed } = report else { return None };
+        Some((alert, changed.iter().find(|it| it.ended_unsent && it.requests_failed)?))
+    });
+    let Some((alert, state)) = unsent.next() else { return };
+    tracing::warn!(
+        component = "confirmation",
+        alert = &*truncate_for_display(alert.name()),
+        num_alerts = 1 + unsent.count(),
+        receiver = %state.subject,
+        "An alert ended before its deadline, and Alertmanager had failed to send it. See `tocsin explain`"
     );
 }
 

@@ -230,7 +230,7 @@ fn succeed(
     count_escalated(run.bit, batch, context);
     let receiver_data = receiver_data.or_else(|| run.receiver_data.clone());
     set_notifies(run, NotifiedBy::Us, receiver_data, batch, context);
-    if run.attempts > 1 {
+    if run.attempts > 1 || is_fallback(batch, context) {
         context.outbox.push(Action::Notice(Notice::NotifyRecovered {
             group_key: Arc::clone(&context.group.key),
             integration: run.integration.clone(),

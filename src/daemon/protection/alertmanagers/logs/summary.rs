@@ -226,10 +226,12 @@ impl Summary {
         }
         let overdue = self.counts.overdue;
         if overdue > before.counts.overdue {
+            let has_not =
+                if self.health.by_counters.is_empty() { "has not" } else { "may not have" };
             tracing::warn!(
                 component = "confirmation",
                 overdue,
-                "An Alertmanager has accepted alerts and has not notified their receivers in time. \
+                "An Alertmanager has accepted alerts and {has_not} notified their receivers in time. \
                  Check its log, and see `tocsin explain`"
             );
         } else if overdue == 0 && before.counts.overdue > 0 {
