@@ -57,7 +57,7 @@ fn an_unreachable_alertmanager_may_have_the_alert_from_prometheus() {
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, text);
     tocsin.run_until(at(9));
     tocsin.resolve("Disk", 0);
-    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "Prometheus may have");
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "unless Prometheus sent");
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "from tocsin: connection refused.");
 }
 

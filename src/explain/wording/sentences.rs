@@ -17,6 +17,8 @@ const MAX_FAILURES: usize = 3;
 const MAX_DELAYS: usize = 4;
 /// The fallback may notify of an overdue alert before the history receives that state.
 const OVERDUE_TOLERANCE: Duration = Duration::from_secs(10);
+const UNLESS_DIRECT: &str =
+    "No one was notified, unless Prometheus sent the alert to an Alertmanager directly.";
 const PAGED_AGAIN: &str =
     "The fallback pages again because an Alertmanager that is cut off may close its incident.";
 
@@ -40,9 +42,11 @@ impl Sentences<'_> {
     /// Returns the verdict's statements, the most important first.
     pub(super) fn parts(&self) -> Vec<String> {
         let Verdict { cause, doubt, caveats, .. } = self.verdict;
-        // Without the doubt, this verdict reads as if no one had been paged.
+        // The result and its doubt share the headline, because either misleads alone.
         let is_doubt_first = matches!(cause, Cause::ResolvedFirst { .. })
-            && matches!(doubt, Some(Doubt::DirectDelivery));
+            && matches!(doubt, Some(Doubt::DirectDelivery))
+            && !self.evidence.fired_during_downtime()
+            && self.with_open_incident().is_none();
         let doubt = doubt.as_ref().map(|doubt| self.doubt(doubt));
         let upstream = self.upstream();
         let place = self.local_place(&upstream);
@@ -56,7 +60,7 @@ impl Sentences<'_> {
         match cause {
             Cause::Delivered(delivery) => parts.extend(self.delivered(delivery, upstream)),
             _ if is_doubt_first => {
-                parts.extend(doubt.clone());
+                parts.push(UNLESS_DIRECT.to_owned());
                 parts.push(self.cause(cause));
             }
             _ => {
