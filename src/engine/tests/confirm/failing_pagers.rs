@@ -400,6 +400,8 @@ fn an_alertmanager_that_always_dies_before_it_notifies_is_replaced_only_with_its
         let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
         world.alertmanagers[0].is_clustered = true;
         world.alertmanagers[0].broken.extend(broken);
+        // An alert that is stranded at the very instant of a push waits for `group_wait`.
+        world.read_phase = 5;
         // It waits for its peers for longer than it lives.
         world.alertmanagers[0].sim.cluster.position = 2;
         world.fire("a");
