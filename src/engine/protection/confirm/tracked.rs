@@ -245,9 +245,8 @@ impl Tracked {
         let length = deadline::length(&self.expected, round);
         match survey {
             Survey::Muted(url, cause) => {
-                // Only the log's state shows a silence's end without a question.
-                let is_urgent = round.by_counters && matches!(cause, UpstreamMute::Silence(_));
-                let wait = if is_urgent { round.fallback_after / 8 * 3 } else { length };
+                // The log would show a silence's end, and the page that follows any mute.
+                let wait = if round.by_counters { round.fallback_after / 8 * 3 } else { length };
                 self.set_muted(
                     Mute { url, cause, recheck_at: round.began_at + wait },
                     round.began_at,
