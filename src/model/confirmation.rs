@@ -40,6 +40,8 @@ pub enum CountedRequests {
     AllFailed,
     /// The integration has the series to itself, and a success has followed the failures.
     Recovered,
+    /// Likewise, but a failure has followed the last success.
+    FailedLater,
     SomeFailed,
 }
 

@@ -135,7 +135,7 @@ fn add_should_have_paged(
     for paged in all.iter().filter(|paged| periods.of(paged.at) == Some(CURRENT)) {
         let minute = (paged.got <= Got::Backup).then(|| Reverse(paged.at.unix_seconds() / 60));
         let key =
-            (paged.got, minute, alertname(activity, paged.alert), paged.why, &paged.receivers);
+            (paged.got, minute, alertname(activity, paged.alert), &paged.why, &paged.receivers);
         rows.entry(key).or_default().push(paged);
     }
     let example = |paged: &&Paged<'_>| {

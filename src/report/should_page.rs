@@ -25,11 +25,11 @@ pub(super) enum Got {
 pub(super) struct Paged<'a> {
     pub(super) alert: u64,
     pub(super) starts_at: Timestamp,
-    /// The fallback's first page, or else the firing's arrival.
+    /// The first page to those who got it, or else the firing's arrival.
     pub(super) at: Timestamp,
     pub(super) got: Got,
     pub(super) receivers: BTreeSet<&'a str>,
-    pub(super) why: &'a str,
+    pub(super) why: String,
 }
 
 /// What the history has about one firing. The lists are oldest first.
@@ -55,7 +55,17 @@ pub(super) fn find<'a>(activity: &'a Activity, paging: &Paging) -> Vec<Paged<'a>
         for firing in firings.iter().filter(|firing| !is_exempt || !firing.own.is_empty()) {
             let result = firing.delivered().or_else(|| firing.undelivered(activity, alert));
             let Some((got, why)) = result else { continue };
-            let at = firing.backup_pages().next().map_or(firing.times.accepted_at, |page| page.at);
+            let at = match got {
+                Got::Pager => firing.pages().next().map(|page| page.at),
+                _ => firing.backup_pages().next().map(|page| page.at),
+            };
+            let at = at.unwrap_or(firing.times.accepted_at);
+            let pagers = Vec::from_iter(firing.receivers(Got::Pager));
+            let why = if got == Got::Backup && !pagers.is_empty() {
+                format!("{why}. Alertmanager also paged {}", pagers.join(", "))
+            } else {
+                why.to_owned()
+            };
             let (starts_at, receivers) = (firing.times.starts_at, firing.receivers(got));
             found.push(Paged { alert, starts_at, at, got, receivers, why });
         }
@@ -274,6 +284,9 @@ const fn describe(requests: Option<CountedRequests>) -> &'static str {
         Some(CountedRequests::AllSucceeded) => "Requests of the pager's type succeeded meanwhile",
         Some(CountedRequests::Recovered) => {
             "Requests to the pager failed at first, and then succeeded"
+        }
+        Some(CountedRequests::FailedLater) => {
+            "A request to the pager succeeded, and a later one failed"
         }
         Some(CountedRequests::AllFailed) => "Requests to the pager were being retried",
         Some(CountedRequests::SomeFailed) => {

@@ -1,10 +1,10 @@
 //! The verdicts and the report at a failing pager, and without the notification log.
 
-use super::confirmation::{of, overdue, sidecar, waiting};
+use super::confirmation::{of, overdue, set, sidecar, waiting};
 use super::instance::at;
 use super::should_page::rows;
 use crate::engine::Report;
-use crate::model::{Confirmation, ConfirmationState as State, CountedRequests};
+use crate::model::{Confirmation, ConfirmationState as State, CountedRequests, UpstreamMute};
 
 /// Asserts the label and a part of the text while the alert fires, the label after its end, and
 /// who got it. No verdict is certain.
@@ -59,6 +59,7 @@ fn a_waiting_alert_shows_what_was_counted() {
             "no_failure_seen",
         ),
         (CountedRequests::Recovered, "and then succeeded", "UNCONFIRMED", "unknown"),
+        (CountedRequests::FailedLater, "failed only later", "UNCONFIRMED", "unknown"),
         (CountedRequests::SomeFailed, "had failures", "UNCONFIRMED", "unknown"),
         (CountedRequests::AllFailed, "is failing to notify", "NO PAGE SEEN", "unknown"),
     ] {
@@ -67,6 +68,22 @@ fn a_waiting_alert_shows_what_was_counted() {
             requests: Some(requests),
             ..of("oncall", waiting())
         };
-        assert_views(state, ["PENDING", text], ended, got);
+        let firing = if requests.has_failure() { "PENDING" } else { ended };
+        assert_views(state, [firing, text], ended, got);
     }
+}
+
+#[test]
+fn an_overdue_alert_shows_the_end_of_its_mute_and_only_one_deadline() {
+    let (mut tocsin, alert) = sidecar();
+    set(&mut tocsin, &alert, "chat", waiting());
+    let muted = State::Muted(UpstreamMute::Time("night".into()));
+    for (second, state) in [(10, muted), (70, waiting()), (150, overdue())] {
+        tocsin.run_until(at(second));
+        set(&mut tocsin, &alert, "oncall", state);
+    }
+    tocsin.resolve("Disk", 0);
+    let text = tocsin.explain("Disk").to_string();
+    assert_eq!(text.matches("No longer muted").count(), 1, "{text}");
+    assert!(!text.contains("before the deadline"), "{text}");
 }

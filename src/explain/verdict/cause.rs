@@ -42,7 +42,8 @@ pub(super) fn causes<'a>(
         return (unrouted, None);
     }
     // The fallback's copy of a silence stands in for Alertmanagers that do not respond.
-    let is_unanswered = upstream.is_none() && evidence.alertmanagers.statuses.is_empty();
+    let is_unanswered = matches!(upstream, None | Some(Kind::Unknown))
+        && evidence.alertmanagers.statuses.is_empty();
     if is_unanswered
         && evidence.is_silenced_everywhere()
         && let Some(muted) = local.take_if(|local| matches!(local, Cause::Muted(_)))

@@ -406,6 +406,14 @@ impl Verdict<'_> {
             && !self.unconfirmed.iter().any(|one| one.is_failing())
     }
 
+    pub(crate) fn has_only_successes(&self) -> bool {
+        self.is_no_failure_seen()
+            && self
+                .unconfirmed
+                .iter()
+                .all(|one| one.requests == Some(CountedRequests::AllSucceeded))
+    }
+
     /// Returns true if the counters show failed requests, which need not have cost this alert.
     pub(crate) fn has_mixed_requests(&self) -> bool {
         let mut counted = self.unconfirmed.iter().filter_map(|one| one.requests);

@@ -17,6 +17,8 @@ use crate::model::{
 
 /// Further sentences of one kind are only counted.
 const MAX_SENTENCES: usize = 4;
+/// After this, Alertmanager has probably had the alert from Prometheus first.
+const LATE_ACCEPTANCE: Duration = Duration::from_secs(10);
 const NO_LOG: &str = "Without Alertmanager's notification log, tocsin cannot see";
 
 /// What the log shows of an integration's resolves.
@@ -93,8 +95,8 @@ impl Sentences<'_> {
         format!("Alertmanager reported failed {} requests: its stderr has the error.", list(&kinds))
     }
 
-    /// What the counters showed before the state became unknown, as in an outage.
-    pub(super) fn counted_before(&self) -> String {
+    /// What was known before the state became unknown, as in an outage.
+    pub(super) fn last_known(&self) -> String {
         let mut states = self.verdict.unconfirmed.iter();
         let Some(unknown) = states.find(|one| matches!(one.state, State::Unknown(_))) else {
             return String::new();
@@ -102,9 +104,33 @@ impl Sentences<'_> {
         let mut past = self.evidence.past.upstream.states.iter().map(|(_, one)| one);
         let last = past
             .find(|one| one.subject == unknown.subject && !matches!(one.state, State::Unknown(_)));
-        match last.and_then(|one| one.requests) {
-            Some(requests) => counted(requests, &unknown.subject.to_string()),
-            None => String::new(),
+        match last {
+            Some(Confirmation { state: State::Muted(mute), .. }) => {
+                format!("In Alertmanager, it was last seen {}.", muted(self.evidence, mute))
+            }
+            Some(Confirmation { requests: Some(requests), subject, .. }) => {
+                counted(*requests, &subject.to_string())
+            }
+            _ => String::new(),
+        }
+    }
+
+    /// Names the notified integrations whose resolve should be in the log by now.
+    pub(super) fn missing_resolves(&self) -> String {
+        let confirmations = &self.evidence.confirmations;
+        let (Some(end), Some(read_at)) = (self.evidence.ended(), confirmations.read_at) else {
+            return String::new();
+        };
+        let notified =
+            confirmations.notified.iter().map(|(id, _)| Subject::Integration(id.clone()));
+        let open = notified.filter(|to| self.resolve(to) != Some(Resolve::Sent));
+        let open = Vec::from_iter(open.map(|to| to.to_string()));
+        match confirmations.timers() {
+            Some((_, interval)) if !open.is_empty() && read_at > end + interval => format!(
+                "tocsin has seen no resolve for {}, so the incident there may still be open.",
+                list(&open)
+            ),
+            _ => String::new(),
         }
     }
 
@@ -148,6 +174,8 @@ impl Sentences<'_> {
         }
         let accepted = if accepted_at.is_zero() {
             "before tocsin started".to_owned()
+        } else if accepted_at.since(self.evidence.began) > LATE_ACCEPTANCE {
+            format!("from tocsin at {}", self.time(*accepted_at))
         } else {
             format!("at {}", self.time(*accepted_at))
         };
@@ -280,6 +308,8 @@ impl Sentences<'_> {
             state
         } else if deadline < self.evidence.at {
             format!("{state} The deadline was {time}, so the next read decides.")
+        } else if one.is_uncertain && !one.requests.is_some_and(CountedRequests::has_failure) {
+            format!("{state} It becomes overdue only if a notification fails.")
         } else {
             format!("{state} The deadline {is} {time}.")
         }
@@ -289,40 +319,45 @@ impl Sentences<'_> {
     fn ended_waiting(
         &self,
         one: &Confirmation,
+        resolve: Option<Resolve>,
         [end, deadline]: [Timestamp; 2],
         to: &str,
     ) -> String {
         let lasted = end.since(self.evidence.began);
         let before = if end < deadline { "the deadline" } else { "tocsin could find it overdue" };
-        let ended = format!("The alert ended after {}, before {before}.", seconds(lasted));
-        if one.is_failing() {
-            format!("{ended} Alertmanager was failing to notify {to}.")
+        let state = if one.is_failing() && resolve == Some(Resolve::Sent) {
+            format!(
+                "Alertmanager was failing to notify {to}. A retry may have arrived after the end."
+            )
+        } else if one.is_failing() {
+            format!("Alertmanager was failing to notify {to}.")
         } else if one.ended_unsent {
-            format!("{ended} Alertmanager had not notified {to}. {}", self.timers(lasted))
+            format!("Alertmanager had not notified {to}. {}", self.timers(lasted))
+        } else if resolve == Some(Resolve::Sent) {
+            format!(
+                "It is unknown whether Alertmanager notified {to} by then. Its log shows only the \
+                 resolve, which it sends either way."
+            )
         } else if let Some(requests) = one.requests {
-            format!("{ended} {}", counted(requests, to))
+            counted(requests, to)
         } else if one.is_uncertain {
-            format!("{ended} {NO_LOG} whether it notified {to}.")
+            format!("{NO_LOG} whether it notified {to}.")
         } else {
-            let timers = self.timers(lasted);
-            format!("{ended} Alertmanager's log showed no notification to {to}. {timers}")
+            format!("Alertmanager's log showed no notification to {to}. {}", self.timers(lasted))
+        };
+        if self.evidence.confirmations.overdue_at.is_some() {
+            // It did miss another integration's deadline.
+            return state;
         }
+        format!("The alert ended after {}, before {before}. {state}", seconds(lasted))
     }
 
     fn state(&self, one: &Confirmation, resolve: Option<Resolve>, to: &str) -> String {
         let is_now = self.verdict.is_firing_now;
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
         match (&one.state, self.evidence.ended()) {
-            (State::Waiting { .. }, Some(_))
-                if resolve == Some(Resolve::Sent) && !one.requests_failed && !one.ended_unsent =>
-            {
-                format!(
-                    "It is unknown whether Alertmanager notified {to} while the alert fired. Its log \
-                     shows only the resolve, which it sends either way."
-                )
-            }
             (State::Waiting { deadline, .. }, Some(end)) => {
-                self.ended_waiting(one, [end, *deadline], to)
+                self.ended_waiting(one, resolve, [end, *deadline], to)
             }
             (State::Waiting { deadline, .. }, None) => self.still_waiting(one, *deadline, to),
             (State::NoFailureSeen { .. }, _) if let Some(requests) = one.requests => {
@@ -369,6 +404,7 @@ impl Sentences<'_> {
                 let is_idle = self.evidence.config.routing.mode == Mode::Fallback
                     && self.verdict.local.is_none()
                     && self.spared().is_none()
+                    && self.evidence.alertmanagers.outages.is_empty()
                     && matches!(self.verdict.cause, Cause::Upstream(_));
                 let so = if is_idle { ", so the fallback does not page" } else { "" };
                 let cause = sentence(&format!("The cause: {reason}"));
@@ -391,6 +427,7 @@ fn counted(requests: CountedRequests, to: &str) -> String {
         }
         CountedRequests::AllSucceeded => "succeeded",
         CountedRequests::Recovered => "failed at first, and then succeeded",
+        CountedRequests::FailedLater => "succeeded at first, and failed only later",
         CountedRequests::SomeFailed => "had failures",
     };
     format!(
@@ -515,6 +552,11 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
             (State::Confirmed { at }, Subject::Integration(id)) if *at < evidence.began => {
                 notified(*at, id, &one.url, "", None)
             }
+            (State::Waiting { .. }, _)
+                if follows_mute(&upstream.states, *seen_at, &one.subject) =>
+            {
+                state("ended", "No longer muted", "its deadline starts again")
+            }
             (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
             (State::NoFailureSeen { .. }, _) => state("sent", "No failure seen", "by its counters"),
             (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
@@ -544,6 +586,12 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
         (at, event)
     };
     sent.chain(states).map(with_url).collect()
+}
+
+/// Returns true if the subject's last state before `at` is a mute. `states` are newest first.
+fn follows_mute(states: &[(Timestamp, Confirmation)], at: Timestamp, subject: &Subject) -> bool {
+    let last = states.iter().find(|(seen_at, one)| *seen_at < at && one.subject == *subject);
+    last.is_some_and(|(_, one)| matches!(one.state, State::Muted(_)))
 }
 
 fn state_name(state: &State) -> &'static str {

@@ -83,7 +83,7 @@ impl Sentences<'_> {
             parts.extend(doubt);
         }
         parts.extend(caveats.iter().map(|caveat| self.caveat(caveat)));
-        parts.push(self.counted_before());
+        parts.extend([self.last_known(), self.missing_resolves()]);
         parts.extend([self.failed_requests(), self.why_waiting(), self.deadlines()]);
         parts.extend([self.before_interruption(), self.period()]);
         parts.retain(|part| !part.is_empty());

@@ -30,6 +30,7 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
         Kind::Muted => "MUTED",
         Kind::Failed if matches!(cause, Some(Cause::Failed)) && is_waiting => "RETRYING",
         Kind::Failed => "FAILED",
+        Kind::Pending if verdict.is_some_and(Verdict::has_only_successes) => "NO FAILURE SEEN",
         Kind::Pending => "PENDING",
         Kind::Forwarded if verdict.is_some_and(Verdict::has_mixed_requests) => "UNCONFIRMED",
         Kind::Forwarded if verdict.is_some_and(Verdict::is_no_failure_seen) => "NO FAILURE SEEN",

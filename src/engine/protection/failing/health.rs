@@ -91,6 +91,9 @@ impl IntegrationHealth {
             (false, true) => CountedRequests::AllSucceeded,
             (true, false) if !self.is_sharing => CountedRequests::AllFailed,
             (true, true) if !self.is_sharing && has_recovered => CountedRequests::Recovered,
+            (true, true) if !self.is_sharing && self.succeeded_at < self.request_failed_at => {
+                CountedRequests::FailedLater
+            }
             (true, _) => CountedRequests::SomeFailed,
         })
     }

@@ -85,3 +85,15 @@ fn a_repair_is_not_reported_as_another_missed_deadline() {
     assert!(world.is_overdue("a"));
     assert!(matches!(end(&mut world, "a").state, ConfirmationState::Unknown(_)));
 }
+
+#[test]
+fn a_request_from_before_the_startup_is_not_denied() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
+    world.fire("a");
+    wait(&mut world, 45);
+    world.start_without_data();
+    world.confirm();
+    world.run(3);
+    let last = end(&mut world, "a");
+    assert_eq!((last.requests, last.ended_unsent), (None, false));
+}

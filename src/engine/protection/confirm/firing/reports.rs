@@ -24,7 +24,7 @@ impl ForwardedFiring {
         stage: &Stage<'_>,
     ) -> Confirmation {
         let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
-        let requests = counted(health, tracked.deadline.waiting_since, &stage.round);
+        let requests = self.counted(health, tracked.deadline.waiting_since, &stage.round);
         if matches!(new.state, NoFailureSeen { .. }) {
             // Later requests are for other alerts.
             let mut known =
@@ -102,7 +102,7 @@ impl ForwardedFiring {
         if tracked.is_confirmed(round) {
             return None;
         }
-        let requests = counted(health, accepted_at, round);
+        let requests = self.counted(health, accepted_at, round);
         let requests_failed = requests == Some(CountedRequests::AllFailed)
             || (health.is_failing() && health.delivered_at <= accepted_at);
         let shows_no_page = if round.by_counters {
@@ -113,11 +113,33 @@ impl ForwardedFiring {
             // Alertmanager logs a resolve whether or not it has paged, and that replaces the page.
             tracked.resolved_at() < Some(self.seen_firing_at)
         };
-        // A restart may have lost the evidence of a page.
-        let ended_unsent =
-            shows_no_page && round.running_since <= accepted_at && round.reads().are_complete;
+        let ended_unsent = shows_no_page && self.was_watched(round) && round.reads().are_complete;
         let is_uncertain = round.by_counters && !requests_failed && !ended_unsent;
         Some(Confirmation { requests_failed, is_uncertain, ended_unsent, requests, ..old.clone() })
+    }
+
+    fn counted(
+        &self,
+        health: &IntegrationHealth,
+        since: Timestamp,
+        round: &Round<'_>,
+    ) -> Option<CountedRequests> {
+        match health.requests_since(since)? {
+            CountedRequests::AllFailed => Some(CountedRequests::AllFailed),
+            // The log is better evidence of a delivery.
+            _ if !round.by_counters => None,
+            CountedRequests::Nothing if !self.was_watched(round) => None,
+            // A request may have come just before tocsin noticed the alert, or the end of its mute.
+            CountedRequests::Nothing => health
+                .requests_since(self.forwarded.alert.starts_at)
+                .filter(|it| *it == CountedRequests::Nothing),
+            requests => Some(requests),
+        }
+    }
+
+    /// Returns false if a restart may have lost the evidence of a request.
+    fn was_watched(&self, round: &Round<'_>) -> bool {
+        round.running_since <= self.fired_at.min(self.forwarded.alert.starts_at)
     }
 
     fn report(&self, mut changed: Vec<Confirmation>, decision: &mut Decision) -> bool {
@@ -160,21 +182,6 @@ impl ForwardedFiring {
         }
         let kinds = Vec::from_iter(failing).join(" and ");
         format!("Alertmanager {has_not} notified {names}, and reports failed {kinds} requests")
-    }
-}
-
-fn counted(
-    health: &IntegrationHealth,
-    since: Timestamp,
-    round: &Round<'_>,
-) -> Option<CountedRequests> {
-    match health.requests_since(since)? {
-        CountedRequests::AllFailed => Some(CountedRequests::AllFailed),
-        // The log is better evidence of a delivery.
-        _ if !round.by_counters => None,
-        // A restart loses what was counted after the last read.
-        CountedRequests::Nothing if round.running_since > since => None,
-        requests => Some(requests),
     }
 }
 
