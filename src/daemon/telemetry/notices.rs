@@ -57,7 +57,7 @@ pub(crate) fn log(notice: &Notice) {
 
 /// Logs that the fallback has started or ended.
 pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
-    let (delivery, status) = (engine.delivery(), engine.fallback_status());
+    let delivery = engine.delivery();
     if is_active {
         let cause = if delivery.is_fallback_forced() {
             "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
@@ -67,10 +67,12 @@ pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
         tracing::warn!(
             component = "delivery",
             stranded = delivery.stranded(),
-            status,
+            status = engine.fallback_status(),
             "Fallback started: {cause}"
         );
     } else {
+        // An outage's end is recorded only after the acceptances that end the fallback.
+        let status = engine.pager_status();
         tracing::info!(component = "delivery", status, "Fallback ended: no alert is stranded");
     }
 }
@@ -108,7 +110,7 @@ pub(crate) fn log_unsent(reports: &[Report]) {
         alert = &*truncate_for_display(alert.name()),
         num_alerts = 1 + unsent.count(),
         receiver = %state.subject,
-        "An alert ended before its deadline, and Alertmanager had failed to send it. See `tocsin explain`"
+        "An alert ended unsent at a failing receiver, before its deadline. See `tocsin explain`"
     );
 }
 

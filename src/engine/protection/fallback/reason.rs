@@ -89,10 +89,13 @@ impl Engine {
     /// Describes an outage of the Alertmanagers, or else their failing pagers.
     #[must_use]
     pub fn fallback_status(&self) -> Option<String> {
+        self.outage().or_else(|| self.pager_status())
+    }
+
+    /// Names the failing pagers, if there are any.
+    #[must_use]
+    pub fn pager_status(&self) -> Option<String> {
         let coverage = self.delivery.coverage.as_ref()?;
-        if let Some(outage) = self.outage() {
-            return Some(outage);
-        }
         let failing = coverage.evidence.failing.values().flatten().take(MAX_LISTED);
         let failing =
             failing.map(|it| ConfirmationSubject::Integration(it.pager.clone()).to_string());
@@ -100,7 +103,7 @@ impl Engine {
         if failing.is_empty() {
             return None;
         }
-        Some(format!("Alertmanager is still failing to notify {failing}"))
+        Some(format!("At the last check, Alertmanager was failing to notify {failing}"))
     }
 
     /// Describes the outage, if every Alertmanager is down.
