@@ -8,7 +8,7 @@ use super::absence::dropped_sentence;
 use super::caveats::warning;
 use super::sentences::Sentences;
 use super::text::{add_rule, gap_notes, list, route_name, seconds, verdict_text};
-use super::{confirmation, period, timeline};
+use super::{period, timeline, upstream_events};
 use crate::explain::evidence::{
     AlertEvidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
 };
@@ -60,7 +60,7 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Value {
     });
     let states = &evidence.confirmations.states;
     if !states.is_empty() {
-        response["confirmations"] = states.iter().map(confirmation::to_json).collect();
+        response["confirmations"] = states.iter().map(upstream_events::to_json).collect();
     }
     let routes = alertmanager_routes(evidence);
     if !routes.is_empty() {

@@ -10,6 +10,7 @@ mod sentences;
 mod spared;
 mod text;
 mod timeline;
+mod upstream_events;
 mod waits;
 
 pub(crate) use absence::render_absence;

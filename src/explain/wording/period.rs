@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::confirmation::why_sent;
 use super::reasons;
 use super::sentences::Sentences;
 use super::text::{Event, event, host, list, seconds, sentence};
+use super::upstream_events::why_sent;
 use crate::explain::evidence::{AlertEvidence, NearMiss};
 use crate::explain::verdict::Cause;
 use crate::history::{Outage, Page, RecordedFiring, Zone, one_per_page};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::text::{Event, add_rule, capitalize, event, host, list, seconds};
-use super::{confirmation, period, reasons};
+use super::{period, reasons, upstream_events};
 use crate::engine::NotifyStatus;
 use crate::explain::evidence::{AlertEvidence, Mode, Routing};
 use crate::history::{
@@ -29,7 +29,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Value> {
     let silences: BTreeMap<_, _> =
         upstream.chain(&evidence.silences).map(|it| (&it.id, it)).collect();
     events.extend(silences.values().flat_map(|silence| silence_events(evidence, silence)));
-    events.extend(confirmation::events(evidence, zone));
+    events.extend(upstream_events::events(evidence, zone));
     events.extend(reasons::held_events(evidence));
     events.extend(evidence.alertmanagers.outages.iter().flat_map(period::outage_events));
     events.extend(reloads(evidence));

@@ -1,0 +1,169 @@
+//! The Alertmanagers' notifications and states, for the timeline and as JSON.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::confirmation::muted;
+use super::text::{Event, capitalize, event, host};
+use crate::explain::evidence::{AlertEvidence, receiver_of};
+use crate::history::Zone;
+use crate::model::{
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, IntegrationId,
+    Timestamp, UpstreamMute,
+};
+
+/// Says why the Alertmanagers sent the firing alert in the notification at this index, as far as
+/// their logs show.
+pub(super) fn why_sent(evidence: &AlertEvidence, index: usize) -> Option<&'static str> {
+    let (record, older) = evidence.past.upstream.notifications.get(index..)?.split_first()?;
+    if !record.firing {
+        return None;
+    }
+    let previous = older.iter().find(|other| other.integration == record.integration);
+    let Some(previous) = previous else { return Some("first notification") };
+    if !previous.firing {
+        return Some("again, after Alertmanager had sent a resolve");
+    }
+    let mut routes = evidence.confirmations.routes();
+    let route = routes.find(|route| route.receiver == record.integration.receiver);
+    let gap = record.at.since(previous.at);
+    let mut outages = evidence.alertmanagers.outages.iter();
+    Some(match record.new_alerts? {
+        1.. => "alerts joined its group",
+        0 if record.sent_resolves == Some(true) => "other alerts of its group resolved",
+        0 if gap >= route?.repeat_interval => "repeat_interval elapsed",
+        0 if gap < route?.group_interval / 2 => "a duplicate, as when two Alertmanagers both send",
+        0 if outages.any(|outage| (previous.at..record.at).contains(&outage.since)) => {
+            "after an outage of Alertmanager, in which it may have lost its log"
+        }
+        0 => "before repeat_interval: other alerts of its group changed, or the log was lost",
+    })
+}
+
+/// Returns the Alertmanagers' notifications and each change of a state.
+pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
+    let upstream = &evidence.past.upstream;
+    let is_wanted = |name: &str| evidence.is_asked_about(name);
+    let notified = |at, id: &IntegrationId, url: &str, what: &str, why: Option<&str>| {
+        let text = format!("Alertmanager notified {}{what}", id.receiver);
+        let why = why.map(|why| format!("; {why}")).unwrap_or_default();
+        let detail = format!("{}: in the log of {}{why}", id.short_name(), host(url));
+        event(at, "notified", &text, &detail)
+    };
+    let logged = upstream.notifications.iter().enumerate();
+    let sent = logged.filter(|(_, one)| one.firing || one.sent_resolves != Some(false));
+    let sent = sent.filter(|(_, one)| is_wanted(&one.integration.receiver)).map(|(index, one)| {
+        let what = if one.firing { "" } else { " of the resolve" };
+        (notified(one.at, &one.integration, &one.url, what, why_sent(evidence, index)), &one.url)
+    });
+    let states = upstream.states.iter().filter_map(|(seen_at, one)| {
+        let (to, at) = (one.subject.to_string(), host(&one.url));
+        let state = |kind: &str, text: &str, detail: &str| {
+            let detail = if receiver_of(&one.subject).is_none() {
+                detail.to_owned()
+            } else {
+                format!("{to}: {detail}")
+            };
+            let at = if at.is_empty() { "Alertmanager" } else { at };
+            event(*seen_at, kind, &format!("{text} at {at}"), &detail)
+        };
+        let event = match (&one.state, &one.subject) {
+            _ if !receiver_of(&one.subject).is_none_or(is_wanted) => return None,
+            // A later log entry is among the notifications.
+            (State::Confirmed { at }, Subject::Integration(id)) if *at < evidence.began => {
+                notified(*at, id, &one.url, "", None)
+            }
+            (State::Waiting { .. }, _)
+                if follows_mute(&upstream.states, *seen_at, &one.subject) =>
+            {
+                state("ended", "No longer muted", "its deadline starts again")
+            }
+            (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
+            (State::NoFailureSeen { .. }, _) => state("sent", "No failure seen", "by its counters"),
+            (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
+                let by = if deadline.is_zero() {
+                    "its deadline".to_owned()
+                } else {
+                    zone.time_from(*deadline, *seen_at)
+                };
+                let why = if one.requests_failed { "; requests of its type failed" } else { "" };
+                let not = if one.is_uncertain { "possibly not" } else { "not" };
+                state("failed", "Overdue", &format!("{not} notified by {by}{why}"))
+            }
+            (State::Misrouted { .. }, _) => {
+                state("failed", "Misrouted", "no route leads to a pager")
+            }
+            (State::Muted(mute), _) => {
+                let kind = state_name(&one.state);
+                state(kind, &capitalize(kind), &muted(evidence, mute))
+            }
+            (State::NoIntegrations, _) => state("dropped", "Not notified", "no integrations"),
+            (State::Unknown(reason), _) => state("unknown", "Unconfirmed", reason),
+        };
+        Some((event, &one.url))
+    });
+    let with_url = |((at, mut event), url): (Event, &Arc<str>)| {
+        event["alertmanager"] = json!(url);
+        (at, event)
+    };
+    sent.chain(states).map(with_url).collect()
+}
+
+/// Returns true if the subject's last state before `at` is a mute. `states` are newest first.
+fn follows_mute(states: &[(Timestamp, Confirmation)], at: Timestamp, subject: &Subject) -> bool {
+    let last = states.iter().find(|(seen_at, one)| *seen_at < at && one.subject == *subject);
+    last.is_some_and(|(_, one)| matches!(one.state, State::Muted(_)))
+}
+
+fn state_name(state: &State) -> &'static str {
+    match state {
+        State::Waiting { .. } => "waiting",
+        State::Confirmed { .. } => "confirmed",
+        State::Overdue { .. } => "overdue",
+        State::Excluded { .. } => "excluded",
+        State::Misrouted { .. } => "misrouted",
+        State::Muted(UpstreamMute::Silence(_)) => "silenced",
+        State::Muted(UpstreamMute::Inhibition(_)) => "inhibited",
+        State::Muted(UpstreamMute::Time(_)) => "muted",
+        State::NoIntegrations => "no_integrations",
+        State::NoFailureSeen { .. } => "no_failure_seen",
+        State::Unknown(_) => "unknown",
+    }
+}
+
+/// Returns an item of the JSON field `confirmations`.
+pub(super) fn to_json(confirmation: &Confirmation) -> Value {
+    let Confirmation { url, subject, state, requests_failed, is_uncertain, .. } = confirmation;
+    let mut json = json!({ "alertmanager": url, "state": state_name(state) });
+    if *requests_failed {
+        json["requestsFailed"] = json!(true);
+    }
+    if *is_uncertain {
+        json["uncertain"] = json!(true);
+    }
+    if let Some(receiver) = receiver_of(subject) {
+        json["receiver"] = json!(receiver);
+    }
+    if let Subject::Integration(id) = subject {
+        json["integration"] = json!(id.short_name());
+    }
+    match state {
+        State::Waiting { accepted_at, deadline }
+        | State::Overdue { accepted_at, deadline }
+        | State::Misrouted { accepted_at, deadline }
+        | State::NoFailureSeen { accepted_at, deadline }
+        | State::Excluded { accepted_at, deadline } => {
+            json["acceptedAt"] =
+                json!((!accepted_at.is_zero()).then(|| accepted_at.to_rfc3339_millis()));
+            json["deadline"] = json!((!deadline.is_zero()).then(|| deadline.to_rfc3339_millis()));
+        }
+        State::Confirmed { at } => json["notifiedAt"] = json!(at.to_rfc3339_millis()),
+        State::Muted(
+            UpstreamMute::Silence(by) | UpstreamMute::Inhibition(by) | UpstreamMute::Time(by),
+        ) => json["mutedBy"] = json!(by.as_str()),
+        State::Unknown(reason) => json["reason"] = json!(reason),
+        State::NoIntegrations => {}
+    }
+    json
+}
