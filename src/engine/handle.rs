@@ -88,8 +88,8 @@ impl Engine {
             Event::Attempted { destination, accepted } => {
                 if accepted {
                     self.last_accepted_at = Some(now);
-                    self.acceptances.record_request(now, &destination);
                 }
+                self.acceptances.record_request(now, &destination, accepted);
                 let changed = self.track_attempt(now, &destination, accepted);
                 let record = changed.then(|| record::attempted(now, &destination, accepted));
                 Handled { record, ..Handled::default() }

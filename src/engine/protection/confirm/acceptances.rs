@@ -1,6 +1,6 @@
 //! When the Alertmanagers first accepted each firing, and when each last accepted a request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::engine::protection::fallback::overdue::EntryHash;
@@ -13,6 +13,10 @@ use crate::model::{Change, Destination, Outcome, Sequence, Timestamp};
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Acceptances {
     pub(super) entries: BTreeMap<EntryHash, EntryAcceptances>,
+    /// The Alertmanagers whose last request failed.
+    failing: BTreeSet<Destination>,
+    /// When one of those last accepted a request again.
+    pub(super) returned_at: Timestamp,
 }
 
 #[derive(Debug)]
@@ -76,13 +80,26 @@ impl Acceptances {
         }
     }
 
-    pub(in crate::engine) fn record_request(&mut self, now: Timestamp, by: &Destination) {
+    pub(in crate::engine) fn record_request(
+        &mut self,
+        now: Timestamp,
+        by: &Destination,
+        accepted: bool,
+    ) {
+        if !accepted {
+            self.failing.insert(by.clone());
+            return;
+        }
+        if self.failing.remove(by) {
+            self.returned_at = now;
+        }
         if let Some(entry) = self.entries.get_mut(&by.set) {
             entry.requests.insert(Arc::clone(&by.url), now);
         }
     }
 
     pub(in crate::engine) fn retain(&mut self, active: &[Destination]) {
+        self.failing.retain(|it| active.contains(it));
         for entry in self.entries.values_mut() {
             entry.requests.retain(|url, _| active.iter().any(|active| active.url == *url));
         }

@@ -86,9 +86,13 @@ impl Engine {
         }
     }
 
-    /// Returns true if an Alertmanager has accepted a new firing after `at`, and routes it to a pager.
+    /// Returns true if, since the read `at` this time, an Alertmanager has returned or has accepted
+    /// a new page. A read before that page's flush keeps an earlier reload from excusing its failure.
     #[must_use]
-    pub fn has_new_page(&self, at: Timestamp, paging: &Paging) -> bool {
+    pub fn needs_read(&self, at: Timestamp, paging: &Paging) -> bool {
+        if self.acceptances.returned_at > at {
+            return true;
+        }
         let new = self.alerts.slots().filter(|(slot, stored)| {
             self.acceptances.entries.values().any(|it| it.accepted_at(*slot, stored) > Some(at))
         });

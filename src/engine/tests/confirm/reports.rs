@@ -97,3 +97,14 @@ fn a_request_from_before_the_startup_is_not_denied() {
     let last = end(&mut world, "a");
     assert_eq!((last.requests, last.ended_unsent), (None, false));
 }
+
+#[test]
+fn an_alertmanager_is_read_soon_after_it_returns() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+    world.alertmanagers[0].started_at = None;
+    world.run(1);
+    assert!(world.confirmer.health().by_counters.is_empty());
+    world.alertmanagers[0].restart(world.sidecar.now);
+    wait(&mut world, 15);
+    assert_eq!(world.confirmer.health().by_counters.len(), 1);
+}

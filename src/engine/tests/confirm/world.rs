@@ -370,7 +370,7 @@ impl World {
             self.forward();
         }
         let is_urgent = self.confirmer.urgent_from().is_some_and(|at| at <= self.sidecar.now)
-            || self.sidecar.engine.has_new_page(self.read_at, &self.confirmer.paging());
+            || self.sidecar.engine.needs_read(self.read_at, &self.confirmer.paging());
         let since_read =
             (self.elapsed() + MINUTE).checked_sub(self.read_phase).map(|it| it % MINUTE);
         if since_read.is_some_and(|it| it == 0 || (is_urgent && it % URGENT_INTERVAL < STEP)) {

@@ -119,12 +119,11 @@ impl ConfirmTask {
         }
     }
 
-    /// A read before a new alert's flush keeps an earlier reload from excusing that flush's failure.
     async fn is_urgent(&self, from: Option<Timestamp>) -> bool {
         let last = Arc::clone(&self.summary.borrow());
         let is_urgent = self.engine.read(move |state| {
             from.is_some_and(|at| at <= state.now)
-                || last.read_at.is_some_and(|at| state.engine.has_new_page(at, &last.paging))
+                || last.read_at.is_some_and(|at| state.engine.needs_read(at, &last.paging))
         });
         is_urgent.await == Some(true)
     }
