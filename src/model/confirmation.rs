@@ -42,6 +42,8 @@ pub enum CountedRequests {
     Recovered,
     /// Likewise, but a failure has followed the last success.
     FailedLater,
+    /// Requests have only failed, but the series is shared, so they may be another integration's.
+    NoneSucceeded,
     SomeFailed,
 }
 

@@ -269,6 +269,11 @@ impl<'a> Firing<'a> {
                     describe(pager.requests),
                 )
             }
+            Some(pager)
+                if pager.ended_unsent && pager.requests == Some(CountedRequests::NoneSucceeded) =>
+            {
+                (Got::NoOne, describe(pager.requests))
+            }
             Some(pager) if pager.ended_unsent => {
                 (Got::NoOne, "It ended before Alertmanager paged, and before the deadline")
             }
@@ -288,7 +293,9 @@ const fn describe(requests: Option<CountedRequests>) -> &'static str {
         Some(CountedRequests::FailedLater) => {
             "A request to the pager succeeded, and a later one failed"
         }
-        Some(CountedRequests::AllFailed) => "Requests to the pager were being retried",
+        Some(CountedRequests::AllFailed | CountedRequests::NoneSucceeded) => {
+            "All requests of the pager's type failed"
+        }
         Some(CountedRequests::SomeFailed) => {
             "Requests of the pager's type failed, possibly for other alerts"
         }

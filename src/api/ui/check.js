@@ -71,12 +71,13 @@ function warningSentence({ pagers, links }) {
 /** @param {Check} check */
 function protectedLine({ lastPage, links }) {
   const warnings = links.filter(link => link.status === 'warning').length;
+  const doubt = links.find(link => link.id === 'confirmation' && link.status === 'warning')?.findings[0]?.message;
   const what = lastPage?.by === 'tocsin' ? "tocsin's last notification" : "Alertmanager's last page";
   return html`
     <p class="protected faint">
       ${icon('notified')}
       <span>
-        <a href="#/delivery">Protected${warnings > 0 && `, with ${plural(warnings, 'warning')}`}</a>.
+        <a href="#/delivery">Protected${warnings > 0 && `, with ${plural(warnings, 'warning')}`}</a>${doubt && `: ${doubt}`}.
         ${lastPage && html`${what} reached ${lastPage.name} ${distance(lastPage.at, 1)} ago.`}
       </span>
     </p>

@@ -126,7 +126,7 @@ function pagerTable(pagers) {
 function pagerRow({ name, receiver, lastPageAt, missedAt }) {
   const link = `#/${hasHistory ? 'history' : 'alerts'}?receiver=${encodeURIComponent(receiver)}`;
   const missed = missedAt && html`Failing for ${distance(missedAt, 1)}`;
-  const fine = lastPageAt ? html`Delivered its last page` : 'Not known to fail';
+  const fine = lastPageAt ? html`Delivered its last page` : 'No page confirmed';
   return html`
     <tr>
       <th scope="row"><a href=${link}>${name}</a></th>

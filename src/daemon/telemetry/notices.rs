@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use crate::engine::{Engine, Notice, Report};
-use crate::model::{MatcherMistake, Notification, Silence, truncate_for_display};
+use crate::model::{
+    Confirmation, CountedRequests, MatcherMistake, Notification, Silence, truncate_for_display,
+};
 
 pub(crate) fn log(notice: &Notice) {
     match notice {
@@ -100,9 +102,12 @@ pub(crate) fn log_fallback_page(page: &Notification) {
 
 /// Logs the alerts that one read found to have ended at a failing integration.
 pub(crate) fn log_unsent(reports: &[Report]) {
+    let has_failures = |it: &Confirmation| {
+        it.requests_failed || it.requests.is_some_and(CountedRequests::has_failure)
+    };
     let mut unsent = reports.iter().filter_map(|report| {
         let Report::Confirmations { alert, changed } = report else { return None };
-        Some((alert, changed.iter().find(|it| it.ended_unsent && it.requests_failed)?))
+        Some((alert, changed.iter().find(|it| it.ended_unsent && has_failures(it))?))
     });
     let Some((alert, state)) = unsent.next() else { return };
     tracing::warn!(
@@ -110,7 +115,7 @@ pub(crate) fn log_unsent(reports: &[Report]) {
         alert = &*truncate_for_display(alert.name()),
         num_alerts = 1 + unsent.count(),
         receiver = %state.subject,
-        "An alert ended unsent at a failing receiver, before its deadline. See `tocsin explain`"
+        "An alert ended unsent before its deadline, while requests were failing. See `tocsin explain`"
     );
 }
 

@@ -1,6 +1,6 @@
 //! The verdicts and the report at a failing pager, and without the notification log.
 
-use super::confirmation::{of, overdue, set, sidecar, waiting};
+use super::confirmation::{notify, of, overdue, set, sidecar, waiting};
 use super::instance::at;
 use super::should_page::rows;
 use crate::engine::Report;
@@ -86,4 +86,15 @@ fn an_overdue_alert_shows_the_end_of_its_mute_and_only_one_deadline() {
     let text = tocsin.explain("Disk").to_string();
     assert_eq!(text.matches("No longer muted").count(), 1, "{text}");
     assert!(!text.contains("before the deadline"), "{text}");
+}
+
+#[test]
+fn a_failed_read_after_a_restart_does_not_cast_doubt_on_a_page() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(40));
+    notify(&mut tocsin, &alert, "oncall", 30);
+    tocsin.run_until(at(60));
+    set(&mut tocsin, &alert, "", State::Unknown("connection refused".into()));
+    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
+    assert!(text.contains("notified oncall") && !text.contains("unknown"), "{text}");
 }

@@ -16,6 +16,11 @@ pub(super) fn unconfirmed(evidence: &AlertEvidence) -> Vec<&Confirmation> {
         ConfirmationSubject::Integration(id) => {
             all.notified.iter().any(|(other, at)| other == id && *at >= since)
         }
+        // After a restart, a paged alert's receivers are unknown until the first read.
+        ConfirmationSubject::Alert => all
+            .notified
+            .iter()
+            .any(|(id, _)| evidence.following.pagers.contains(&id.receiver, &id.kind)),
         _ => false,
     };
     let states = all.states.iter().filter(|one| match one.state {

@@ -106,6 +106,9 @@ impl Sentences<'_> {
             Some(Confirmation { state: State::Muted(mute), .. }) => {
                 format!("In Alertmanager, it was last seen {}.", muted(self.evidence, mute))
             }
+            Some(one) if one.is_failing() && !one.is_uncertain => {
+                format!("Before that, Alertmanager was failing to notify {}.", one.subject)
+            }
             Some(Confirmation { requests: Some(requests), subject, .. }) => {
                 counted(*requests, &subject.to_string())
             }
@@ -291,8 +294,17 @@ impl Sentences<'_> {
 
     fn still_waiting(&self, one: &Confirmation, deadline: Timestamp, to: &str) -> String {
         let [is, has] = if self.verdict.is_firing_now { ["is", "has"] } else { ["was", "had"] };
+        let waited = self.evidence.at.since(self.evidence.began);
         let state = if one.is_failing() {
             format!("Alertmanager {is} failing to notify {to}.")
+        } else if one.is_uncertain
+            && let Some((wait, _)) = self.evidence.confirmations.timers()
+            && waited < wait
+        {
+            format!(
+                "Alertmanager's group_wait ({}) for {to} {has} not passed.",
+                format_duration(wait)
+            )
         } else if let Some(requests) = one.requests {
             counted(requests, to)
         } else if one.is_uncertain {
@@ -308,6 +320,10 @@ impl Sentences<'_> {
             format!("{state} The deadline was {time}, so the next read decides.")
         } else if one.is_uncertain && !one.requests.is_some_and(CountedRequests::has_failure) {
             format!("{state} It becomes overdue only if a notification fails.")
+        } else if one.is_failing() && !one.requests_failed && self.verdict.awaits_pager {
+            format!(
+                "{state} The deadline {is} {time}, or as soon as its retries outlast --delivery.fallback-after."
+            )
         } else {
             format!("{state} The deadline {is} {time}.")
         }
@@ -329,7 +345,7 @@ impl Sentences<'_> {
             )
         } else if one.is_failing() {
             format!("Alertmanager was failing to notify {to}.")
-        } else if one.ended_unsent {
+        } else if one.ended_unsent && !one.requests.is_some_and(CountedRequests::has_failure) {
             format!("Alertmanager had not notified {to}. {}", self.timers(lasted))
         } else if resolve == Some(Resolve::Sent) {
             format!(
@@ -423,6 +439,11 @@ fn counted(requests: CountedRequests, to: &str) -> String {
                 "While the alert waited, all of Alertmanager's requests to {to} failed."
             );
         }
+        CountedRequests::NoneSucceeded => {
+            return format!(
+                "Nothing reached {to} while the alert waited: all of Alertmanager's requests of that type failed."
+            );
+        }
         CountedRequests::AllSucceeded => "succeeded",
         CountedRequests::Recovered => "failed at first, and then succeeded",
         CountedRequests::FailedLater => "succeeded at first, and failed only later",
@@ -436,9 +457,7 @@ fn counted(requests: CountedRequests, to: &str) -> String {
 
 fn may_have_missed(one: &Confirmation, to: &str) -> String {
     if one.is_recovering() {
-        format!(
-            "Alertmanager was failing to notify {to}, and delivers again. {NO_LOG} which alerts."
-        )
+        format!("Alertmanager may have missed {to}, which was failing and works again.")
     } else {
         format!(
             "Alertmanager may have missed the notification to {to}: its counters do not show whose requests failed."

@@ -29,12 +29,13 @@ pub(crate) const BY_COUNTERS: &str = "failure counters";
 pub(crate) const ENDED_UNSENT: &str = "ended unsent";
 
 /// The column `cause` of any other state with [`Confirmation::requests`].
-const REQUESTS: [(CountedRequests, &str); 6] = [
+const REQUESTS: [(CountedRequests, &str); 7] = [
     (CountedRequests::Nothing, "no requests"),
     (CountedRequests::AllSucceeded, "all requests succeeded"),
     (CountedRequests::AllFailed, "all requests failed"),
     (CountedRequests::Recovered, "requests recovered"),
     (CountedRequests::FailedLater, "later requests failed"),
+    (CountedRequests::NoneSucceeded, "no request succeeded"),
     (CountedRequests::SomeFailed, "some requests failed"),
 ];
 

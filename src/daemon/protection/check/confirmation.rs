@@ -78,6 +78,7 @@ impl Confirmation {
                 format!("Alertmanager {has_not} paged for {overdue} of the firing alerts");
             findings.push(Finding::warning(message, "See `tocsin history --failed`."));
         }
+        findings.extend(failing::retrying(summary));
         findings.extend(failing::findings(&summary.health, facts));
         findings.extend(routes.slow(options.fallback_after));
         findings.extend(self.restarting(summary, facts.now));

@@ -90,11 +90,12 @@ impl IntegrationHealth {
             (false, false) => CountedRequests::Nothing,
             (false, true) => CountedRequests::AllSucceeded,
             (true, false) if !self.is_sharing => CountedRequests::AllFailed,
+            (true, false) => CountedRequests::NoneSucceeded,
             (true, true) if !self.is_sharing && has_recovered => CountedRequests::Recovered,
             (true, true) if !self.is_sharing && self.succeeded_at < self.request_failed_at => {
                 CountedRequests::FailedLater
             }
-            (true, _) => CountedRequests::SomeFailed,
+            (true, true) => CountedRequests::SomeFailed,
         })
     }
 

@@ -65,7 +65,7 @@ fn without_the_log_the_counted_requests_are_reported() {
         ("slack", Answer::Ok, CountedRequests::AllSucceeded, false),
         ("slack", Answer::Never, CountedRequests::Nothing, true),
         ("slack", Answer::Retry, CountedRequests::AllFailed, true),
-        ("webhook", Answer::Refuse, CountedRequests::SomeFailed, false),
+        ("webhook", Answer::Refuse, CountedRequests::NoneSucceeded, true),
     ] {
         let mut world = site(Setup::Counters, &config(chat), answer);
         world.fire("a");

@@ -85,8 +85,15 @@ impl Summary {
         !matches!(self.health.by_counters.get(url), Some(NoLog::ClusteringOff(_)))
     }
 
-    pub(super) fn is_failing(&self, pager: &IntegrationId) -> bool {
+    pub(crate) fn is_failing(&self, pager: &IntegrationId) -> bool {
         self.health.failing.iter().any(|failing| failing.pager == *pager)
+    }
+
+    fn is_routed(&self, pager: &IntegrationId) -> bool {
+        self.alertmanagers.iter().any(|one| {
+            let routes = 0..one.plan.routes.iter().len();
+            routes.flat_map(|route| one.plan.integrations_of(route)).any(|id| id == pager)
+        })
     }
 
     fn flag_problem(&self) -> Option<&'static str> {
@@ -182,7 +189,7 @@ impl Summary {
             );
         }
         for was in before.health.failing.iter().filter(|it| !self.is_failing(&it.pager)) {
-            if self.paging.pagers().contains(&was.pager) {
+            if self.paging.is_pager(&was.pager) && self.is_routed(&was.pager) {
                 tracing::info!(
                     component = "confirmation",
                     pager = was.pager.name(),

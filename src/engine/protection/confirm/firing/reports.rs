@@ -108,7 +108,12 @@ impl ForwardedFiring {
         let shows_no_page = if round.by_counters {
             // The page of a firing just before this one would still stand.
             let is_first = tracked.in_group_since == accepted_at;
-            requests_failed || (is_first && requests == Some(CountedRequests::Nothing))
+            requests_failed
+                || (is_first
+                    && matches!(
+                        requests,
+                        Some(CountedRequests::Nothing | CountedRequests::NoneSucceeded)
+                    ))
         } else {
             // Alertmanager logs a resolve whether or not it has paged, and that replaces the page.
             tracked.resolved_at() < Some(self.seen_firing_at)
