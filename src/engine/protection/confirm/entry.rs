@@ -23,7 +23,7 @@ use crate::engine::protection::fallback::evidence::Ends;
 use crate::engine::report::Report;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::routing::plan::Plan;
-use crate::model::{AlertId, ConfirmationSubject, IntegrationId, Timestamp, UpstreamNotification};
+use crate::model::{AlertId, IntegrationId, Timestamp, UpstreamNotification};
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -296,9 +296,10 @@ impl Entry {
     }
 
     fn note_overdue(&mut self) {
-        for known in self.alerts.values().filter(|it| it.is_firing()).flat_map(|it| &*it.states) {
-            if let ConfirmationSubject::Integration(pager) = &known.subject
-                && known.state.strands()
+        for tracked in self.alerts.values().filter(|it| it.is_firing()).flat_map(|it| &it.subjects)
+        {
+            if let Some(pager) = tracked.expected.integration()
+                && tracked.suggests_failure()
             {
                 self.health.note_overdue(pager);
             }

@@ -150,6 +150,11 @@ impl LogEvidence {
         }
     }
 
+    /// Returns true if Alertmanager takes the firing for one that it has already notified.
+    pub(super) fn is_taken_for_repeat(&self) -> bool {
+        self.kind() == Some(Kind::Outdated)
+    }
+
     fn kind(&self) -> Option<Kind> {
         self.newest.as_ref().map(|newest| newest.kind)
     }

@@ -35,6 +35,10 @@ impl Presence {
         self.listed_at = is_listed.then_some(round.began_at);
     }
 
+    pub(super) const fn is_listed(&self) -> bool {
+        self.listed_at.is_some()
+    }
+
     /// `resolved_at` is when a log listed the alert as resolved.
     pub(super) fn liveness(
         &self,
@@ -43,7 +47,7 @@ impl Presence {
         deadline_starts_at: Timestamp,
     ) -> Liveness {
         let pushed_at = forwarded.alert.updated_at;
-        let is_listed = self.listed_at.is_some();
+        let is_listed = self.is_listed();
         // A restarted Alertmanager is not sent a direct alert again, so only a later push shows that
         // it should have the alert.
         let missing_since = if forwarded.is_direct {

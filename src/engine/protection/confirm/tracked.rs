@@ -194,6 +194,14 @@ impl Tracked {
         self.is_asking && self.mute.is_none() && self.missed.is_none()
     }
 
+    /// Returns true if it has missed a deadline at this integration, and Alertmanager must have tried
+    /// to send it. Any other overdue alert says nothing about the integration.
+    pub(super) fn suggests_failure(&self) -> bool {
+        self.missed.is_some_and(|at| !at.is_zero())
+            && self.presence.is_listed()
+            && !self.evidence.is_taken_for_repeat()
+    }
+
     /// When a read could first show that its notification has failed. `None` unless it still waits
     /// for its deadline.
     pub(super) fn due_at(&self, round: &Round<'_>) -> Option<Timestamp> {
