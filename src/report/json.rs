@@ -52,7 +52,12 @@ pub(super) fn render(
         add_pages(&mut report["paging"], request, activity, &sent, &pages);
     }
     if let Some(paging) = &request.scope.paging {
-        add_should_have_paged(&mut report, activity, &should_page::find(activity, paging), &alerts);
+        add_should_have_paged(
+            &mut report,
+            activity,
+            &should_page::find(activity, paging, request.until),
+            &alerts,
+        );
     }
     add_problems(&mut report, request, activity, &pages);
     add_outages(&mut report, request, outages);

@@ -48,12 +48,16 @@ struct Firing<'a> {
 /// The firings of each alert that may have had to page, oldest first.
 struct Firings<'a>(HashedMap<Vec<Firing<'a>>>);
 
-pub(super) fn find<'a>(activity: &'a Activity, paging: &Paging) -> Vec<Paged<'a>> {
+pub(super) fn find<'a>(
+    activity: &'a Activity,
+    paging: &Paging,
+    until: Timestamp,
+) -> Vec<Paged<'a>> {
     let mut found = Vec::new();
     for (alert, firings) in Firings::of(activity).0 {
         let is_exempt = activity.labels.get(&alert).is_some_and(|labels| paging.is_exempt(labels));
         for firing in firings.iter().filter(|firing| !is_exempt || !firing.own.is_empty()) {
-            let result = firing.delivered().or_else(|| firing.undelivered(activity, alert));
+            let result = firing.delivered().or_else(|| firing.undelivered(activity, alert, until));
             let Some((got, why)) = result else { continue };
             let at = match got {
                 Got::Pager => firing.pages().next().map(|page| page.at),
@@ -179,7 +183,12 @@ impl<'a> Firing<'a> {
     }
 
     /// Returns `None` if no page was due, or none is due yet.
-    fn undelivered(&self, activity: &Activity, alert: u64) -> Option<(Got, &'a str)> {
+    fn undelivered(
+        &self,
+        activity: &Activity,
+        alert: u64,
+        until: Timestamp,
+    ) -> Option<(Got, &'a str)> {
         if !self.own.is_empty() {
             return Some((Got::NoOne, "The backup failed too"));
         }
@@ -208,8 +217,8 @@ impl<'a> Firing<'a> {
             }
             _ => group_wait.is_some(),
         };
-        let lasted = self.times.resolved_at.map(|end| end.since(self.times.began()));
-        if !pages || lasted.is_some_and(|lasted| lasted <= group_wait.unwrap_or_default()) {
+        let lasted = self.times.resolved_at.unwrap_or(until).since(self.times.began());
+        if !pages || lasted <= group_wait.unwrap_or_default() {
             return None;
         }
         self.unconfirmed(state)

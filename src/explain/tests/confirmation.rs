@@ -363,6 +363,17 @@ fn timers_are_blamed_only_if_the_alert_did_not_outlast_them() {
 }
 
 #[test]
+fn the_wait_after_a_mute_is_not_called_a_failure() {
+    let (mut tocsin, alert) = sidecar();
+    set(&mut tocsin, &alert, "pager", State::Muted(UpstreamMute::Silence("id".into())));
+    tocsin.run_until(at(60));
+    set(&mut tocsin, &alert, "pager", waiting());
+    tocsin.run_until(at(200));
+    tocsin.resolve("Disk", 0);
+    assert_verdict(&explain_under(&tocsin, "{receiver: pager}"), "forwarded", 3, "after a mute");
+}
+
+#[test]
 fn a_wait_has_the_age_of_the_last_read_and_the_date_of_a_later_deadline() {
     let (mut tocsin, alert) = sidecar();
     let tomorrow = State::Waiting { accepted_at: at(0), deadline: at(13 * 3600) };

@@ -246,6 +246,11 @@ impl Sentences<'_> {
 
     /// Says whether the route's timers explain why a firing of this length was not notified.
     pub(super) fn timers(&self, lasted: Duration) -> String {
+        let mut states = self.evidence.past.upstream.states.iter();
+        if states.any(|(_, one)| matches!(one.state, State::Muted(_))) {
+            return "It was muted for a time, and after a mute an alert waits for group_interval."
+                .to_owned();
+        }
         match self.evidence.confirmations.timers() {
             Some((wait, _)) if lasted <= wait => {
                 format!("It did not outlast group_wait ({}).", format_duration(wait))

@@ -6,6 +6,7 @@ use super::text::{list, subject};
 use crate::engine::DecisionReason;
 use crate::explain::evidence::{Mode, Mute};
 use crate::explain::verdict::Wait;
+use crate::model::format_duration;
 
 impl Sentences<'_> {
     pub(super) fn waiting(
@@ -74,6 +75,15 @@ impl Sentences<'_> {
             let (reason, until) = (&mute.reason, self.zone.time(until));
             return format!(
                 ": the alert was {reason} until {until}, and its group had not flushed since."
+            );
+        }
+        if let (Some((wait, _)), Some(end)) = (evidence.confirmations.timers(), evidence.ended())
+            && evidence.following.is_enabled
+            && end.since(evidence.began) <= wait
+        {
+            return format!(
+                ": it did not outlast Alertmanager's group_wait ({}).",
+                format_duration(wait)
             );
         }
         let routes = evidence.routes().iter();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::engine::Engine;
-use crate::engine::protection::pagers::paging::Pages;
+use crate::engine::protection::pagers::paging::{NoPage, Pages};
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
     Alert, ConfirmationSubject, Fingerprint, LabelSetBuilder, Notification, Timestamp,
@@ -75,11 +75,18 @@ impl Engine {
     /// Says whether the Alertmanagers could page if these alerts fired again.
     fn status_after(&self, alerts: &[Arc<Alert>]) -> Option<String> {
         self.delivery.coverage.as_ref()?;
-        let is_misrouted = self.followed.as_ref().is_some_and(|followed| {
-            alerts.iter().any(|alert| followed.paging.of(&alert.labels) == Pages::Misrouted)
+        let has_no_pager = self.followed.as_ref().is_some_and(|followed| {
+            let paging = &followed.paging;
+            paging.matches_nothing()
+                || alerts.iter().any(|alert| {
+                    matches!(
+                        paging.of(&alert.labels),
+                        Pages::Misrouted | Pages::No(NoPage::NoPager | NoPage::Discarded)
+                    )
+                })
         });
-        let otherwise = if is_misrouted {
-            "Alertmanager still has no route to a pager for this alert"
+        let otherwise = if has_no_pager {
+            "Alertmanager has no route to a pager for this alert"
         } else {
             "Alertmanager is up, and no pager is known to be failing"
         };

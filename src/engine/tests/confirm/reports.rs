@@ -1,6 +1,7 @@
 //! What the history is told about a firing that no log entry confirms.
 
 use super::failing_pagers::{SETUPS, Setup, config, site, wait};
+use super::must_page::routing;
 use super::world::World;
 use crate::engine::Report;
 use crate::engine::tests::sim::Answer;
@@ -107,4 +108,16 @@ fn an_alertmanager_is_read_soon_after_it_returns() {
     world.alertmanagers[0].restart(world.sidecar.now);
     wait(&mut world, 15);
     assert_eq!(world.confirmer.health().by_counters.len(), 1);
+}
+
+#[test]
+fn the_resolve_gives_no_all_clear_when_the_pager_has_only_lost_its_route() {
+    let mut world = site(Setup::Log, &config("slack"), Answer::Refuse);
+    world.fire("a");
+    world.run(2);
+    world.reload(&routing("null", vec![]));
+    world.run(5);
+    end(&mut world, "a");
+    let resolve = &world.sidecar.sent.last().unwrap().notification.alerts[0];
+    assert!(resolve.annotations.get("fallback_status").unwrap().contains("no route to a pager"));
 }
