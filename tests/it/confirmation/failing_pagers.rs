@@ -182,7 +182,11 @@ async fn a_storm_of_inhibited_alerts_hides_no_page() {
     let site = start(Release::Newest, Clustering::On).await;
     let tocsin = site.sidecar(BACKUP_TIMERS, &FLAGS).await;
     site.set_reply(REVOKED, Reply::Status(400));
-    let mut alerts = vec![WORKS.alert("Source"), REVOKED.alert("Storm")];
+    send(&tocsin, WORKS.alert("Source")).await;
+    send(&tocsin, REVOKED.alert("Storm")).await;
+    // The group's only flush must have this alert, and not just inhibited ones.
+    site.wait_for_requests(REVOKED, 2).await;
+    let mut alerts = Vec::new();
     for number in 0..1001 {
         let mut alert = REVOKED.alert("Storm");
         alert["labels"]["inhibited"] = "yes".into();
