@@ -205,7 +205,7 @@ before_readme() { before_getting_started; }
 
 after_readme() {
   after_getting_started
-  retry shows alertmanager-1:9093/api/v2/alerts BackupFailed
+  retry grep -q BackupFailed "$work/webhook.log"
 }
 
 # A host with the package and the Prometheus of the first guide, and the Compose example with short timers.
