@@ -59,7 +59,7 @@ pub(in crate::engine) struct IntegrationHealth {
     pub(super) counted_since: Option<Timestamp>,
     is_pager: bool,
     /// Whether another routed integration has the same series.
-    is_sharing: bool,
+    pub(in crate::engine) is_sharing: bool,
     /// The last reads that showed a success of the series, a failed request, and a failure.
     pub(super) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,

@@ -121,3 +121,15 @@ fn the_resolve_gives_no_all_clear_when_the_pager_has_only_lost_its_route() {
     let resolve = &world.sidecar.sent.last().unwrap().notification.alerts[0];
     assert!(resolve.annotations.get("fallback_status").unwrap().contains("no route to a pager"));
 }
+
+#[test]
+fn another_receivers_success_after_a_restart_is_no_repair() {
+    let mut world = site(Setup::Counters, &config("webhook"), Answer::Refuse);
+    world.fire("a");
+    world.run(11);
+    world.kill_sidecar();
+    world.confirm();
+    world.fire("noise");
+    world.run(13);
+    assert!(end(&mut world, "a").state.strands());
+}

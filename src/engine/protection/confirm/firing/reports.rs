@@ -46,7 +46,8 @@ impl ForwardedFiring {
             } else {
                 !stage.round.has_logs() && known.is_some_and(|known| known.is_uncertain)
             };
-            new.requests = requests.filter(|_| new.is_uncertain);
+            // Another receiver's success is no sign of a repair.
+            new.requests = requests.filter(|_| new.is_uncertain && !health.is_sharing);
         }
         new
     }
