@@ -16,12 +16,11 @@ use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, Timestamp};
 /// What the logs show about the groups, as last read.
 #[derive(Debug, Default)]
 pub(super) struct LogActivity {
-    /// By group key: the receiver and the timestamp of each current entry that lists a firing alert.
+    /// By group key: the receiver and the timestamp of each entry that lists a firing alert.
     open_groups: HashMap<Arc<str>, Vec<(Arc<str>, Timestamp)>>,
 }
 
 impl LogActivity {
-    /// Takes the newest entry of a group and integration.
     pub(super) fn add(&mut self, key: &LogKey, entry: &LogEntry) {
         if !entry.firing.is_empty() {
             let open = self.open_groups.entry(Arc::clone(&key.group_key)).or_default();

@@ -24,6 +24,8 @@ pub(super) struct Presence {
     listed_at: Option<Timestamp>,
     /// The last round in which they had all stopped listing it.
     vanished_at: Timestamp,
+    /// The last round in which none listed it.
+    pub(super) missing_at: Timestamp,
 }
 
 impl Presence {
@@ -32,11 +34,10 @@ impl Presence {
         if !is_listed && self.listed_at >= Some(round.running_since) {
             self.vanished_at = round.began_at;
         }
+        if !is_listed {
+            self.missing_at = round.began_at;
+        }
         self.listed_at = is_listed.then_some(round.began_at);
-    }
-
-    pub(super) const fn is_listed(&self) -> bool {
-        self.listed_at.is_some()
     }
 
     /// `resolved_at` is when a log listed the alert as resolved.
@@ -47,7 +48,7 @@ impl Presence {
         deadline_starts_at: Timestamp,
     ) -> Liveness {
         let pushed_at = forwarded.alert.updated_at;
-        let is_listed = self.is_listed();
+        let is_listed = self.listed_at.is_some();
         // A restarted Alertmanager is not sent a direct alert again, so only a later push shows that
         // it should have the alert.
         let missing_since = if forwarded.is_direct {

@@ -98,9 +98,8 @@ impl Logs {
         self.deliveries.clear();
         self.activity = LogActivity::default();
         for ((key, at), (_, entry)) in &read {
-            if self.newest.get(key) == Some(at) {
-                self.activity.add(key, entry);
-            }
+            // An Alertmanager acts on its own entry, even if a peer had a newer one.
+            self.activity.add(key, entry);
             // Without `send_resolved`, Alertmanager logs a resolve and sends nothing.
             if !entry.firing.is_empty() || sends_resolved(plans, &key.integration) {
                 let last = self.deliveries.entry(key.integration.clone()).or_default();

@@ -197,8 +197,9 @@ impl Tracked {
     /// Returns true if it has missed a deadline at this integration, and Alertmanager must have tried
     /// to send it. Any other overdue alert says nothing about the integration.
     pub(super) fn suggests_failure(&self) -> bool {
-        self.missed.is_some_and(|at| !at.is_zero())
-            && self.presence.is_listed()
+        // An alert that Alertmanager had lost for a while need not have met a flush since.
+        let flushed_by = self.presence.missing_at + self.expected.flush_within;
+        self.missed.is_some_and(|at| !at.is_zero() && at >= flushed_by)
             && !self.evidence.is_taken_for_repeat()
     }
 

@@ -154,8 +154,11 @@ fn an_alert_is_paged_early_only_if_the_pager_fails() {
 #[test]
 fn another_receivers_failures_add_no_page() {
     // In seed 751, the log with the group's last notification cannot be read. In seed 5872, an alert
-    // arrives just as its group is flushed. In seeds 572 and 1143, one is overdue without a request.
-    simulate(Setting::OnlyAnotherReceiverFails, seeds::up_to(20).chain([572, 751, 1143, 5872]));
+    // arrives just as its group is flushed. In the others, one is overdue without a request.
+    simulate(
+        Setting::OnlyAnotherReceiverFails,
+        seeds::up_to(20).chain([751, 5872, 572, 1143, 3631, 6190, 6272]),
+    );
 }
 
 #[test]
