@@ -80,14 +80,23 @@ fn resolved_at(alertmanager: &Alertmanager, name: &str) -> Option<Timestamp> {
 }
 
 /// Returns true if the Alertmanager resolved the alert, crashed before a read could show that, and
-/// has returned with an older log. That log may confirm a firing that follows a short pause.
-fn has_lost_resolve(alertmanager: &Alertmanager, watched: &Watched, name: &str) -> bool {
+/// it or a peer has returned with an older log. That may confirm a firing after a short pause.
+fn has_lost_resolve(
+    world: &World,
+    alertmanager: &Alertmanager,
+    watched: &Watched,
+    name: &str,
+) -> bool {
     let Some(at) = resolved_at(alertmanager, name) else { return false };
     let hash = alert_hash(&labels_of(name));
-    let log = alertmanager.sim.engine.delivery().nflog().sorted();
-    let has_older_log =
-        log.iter().any(|(_, entry)| entry.timestamp < at && entry.firing.contains(&hash));
-    has_older_log && watched.read_resolve_at < Some(at) && watched.pause <= secs(DEADLINE)
+    let has_crashed = alertmanager.started_at.is_none_or(|started_at| started_at >= at);
+    let running = world.alertmanagers.iter().filter(|it| it.started_at.is_some());
+    let mut logs = running.flat_map(|it| it.sim.engine.delivery().nflog().sorted());
+    let has_older_log = logs.any(|(_, entry)| entry.timestamp < at && entry.firing.contains(&hash));
+    has_crashed
+        && has_older_log
+        && watched.read_resolve_at < Some(at)
+        && watched.pause <= secs(DEADLINE)
 }
 
 /// Returns true if an Alertmanager has the alert with a `startsAt` no later than `at`.
@@ -196,7 +205,7 @@ impl OutageChecker {
         let stands = |at| at >= watched.renewed_at || fires_upstream_since(world, name, at);
         if firing.any(|sent| sent.at >= watched.fired_at)
             || open_since(upstream, name).is_some_and(stands)
-            || world.alertmanagers.iter().any(|it| has_lost_resolve(it, watched, name))
+            || world.alertmanagers.iter().any(|it| has_lost_resolve(world, it, watched, name))
         {
             return Ok(());
         }
