@@ -53,6 +53,8 @@ struct Watched {
     confirmed_at: Option<Timestamp>,
     /// The last resolve that a read could show.
     read_resolve_at: Option<Timestamp>,
+    /// Whether a source would have inhibited it in the last step in which it did not fire.
+    had_source: bool,
     was_demanded: bool,
     /// Whether the fallback's last message says that it fires.
     is_open: bool,
@@ -253,6 +255,7 @@ fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str)
     let stored = engine.alerts().get(&labels).filter(|stored| stored.is_firing_at(now));
     let Some(stored) = stored else {
         watched.is_firing = false;
+        watched.had_source = !engine.delivery().status(&labels, now).inhibited_by.is_empty();
         watched.confirmed_at = None;
         watched.excused_until = watched.excused_until.max(now);
         return;
@@ -273,9 +276,11 @@ fn watch(watched: &mut Watched, world: &World, model: &Alertmanager, name: &str)
 
     let status = engine.delivery().status(&labels, now);
     let is_time_muted = name == "page-night" && now < START + secs(60 * MINUTE);
-    if is_time_muted || !status.inhibited_by.is_empty() {
+    // It may have fired just before its source resolved, with a read in between.
+    if std::mem::take(&mut watched.had_source) || is_time_muted || !status.inhibited_by.is_empty() {
         watched.excused_until = now + secs(MUTE_RECHECK);
-    } else if status.silenced_by.is_empty() {
+    }
+    if !is_time_muted && status.inhibited_by.is_empty() && status.silenced_by.is_empty() {
         watched.unmuted_at = now;
     }
     if !status.silenced_by.is_empty() || stored.alert.updated_at + secs(VALIDITY) <= now {
