@@ -133,6 +133,12 @@ fn has_alert(alertmanager: &Alertmanager, name: &str) -> bool {
     stored.zip(alertmanager.started_at).is_some_and(|(it, _)| it.is_firing_at(alertmanager.sim.now))
 }
 
+/// It may have died since, within the same step.
+fn has_just_accepted(alertmanager: &Alertmanager, name: &str, now: Timestamp) -> bool {
+    let stored = alertmanager.sim.engine.alerts().get(&labels_of(name));
+    stored.is_some_and(|it| it.is_firing_at(now) && it.alert.updated_at + secs(STEP) >= now)
+}
+
 /// The receiver of an alert at the Alertmanagers.
 fn receiver(world: &World, name: &str) -> String {
     let plan = world.alertmanagers[0].sim.engine.delivery().plan().unwrap();
@@ -168,7 +174,9 @@ impl Checker {
             let mut result = Ok(());
             // To the Alertmanagers, a pause lasts until the alert can reach them.
             let is_paused = watched.fired_until + secs(STEP) < now;
-            let can_have = |it: &Alertmanager| it.has(Link::Push) || has_alert(it, name);
+            let can_have = |it: &Alertmanager| {
+                it.has(Link::Push) || has_alert(it, name) || has_just_accepted(it, name, now)
+            };
             if stored.is_some_and(|stored| stored.is_firing_at(now))
                 && (!is_paused || world.alertmanagers.iter().any(can_have))
             {

@@ -148,7 +148,8 @@ fn only_undelivered_alerts_are_overdue_and_they_are_paged() {
 
 #[test]
 fn an_alert_is_paged_early_only_if_the_pager_fails() {
-    assert!(simulate(Setting::Metrics, seeds::up_to(20)) > 0 || seeds::is_sample());
+    // In the last seeds, an Alertmanager dies just after it has accepted an alert.
+    assert!(simulate(Setting::Metrics, seeds::up_to(20).chain([4166, 4826, 4970, 7064])) > 0);
 }
 
 #[test]
