@@ -42,7 +42,7 @@ pub enum CountedRequests {
     Recovered,
     /// Likewise, but a failure has followed the last success.
     FailedLater,
-    /// Requests have only failed, but the series is shared, so they may be another integration's.
+    /// Requests have only failed, but they may be another integration's, or interrupted by a reload.
     NoneSucceeded,
     SomeFailed,
 }

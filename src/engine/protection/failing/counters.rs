@@ -68,6 +68,8 @@ pub(super) struct SeriesHistory {
     retried: Option<Increase>,
     /// Whether the last increase was put down to a reload, and no request has succeeded since.
     was_excused: bool,
+    /// The last read that showed such an increase.
+    pub(super) excused_at: Timestamp,
 }
 
 impl SeriesHistory {
@@ -93,6 +95,7 @@ impl SeriesHistory {
         // A reload fails the requests in flight. But frequent reloads must not hide a broken pager.
         if has_reloaded && !self.was_excused {
             self.was_excused = !has_succeeded;
+            self.excused_at = when.seen_at;
             return;
         }
         self.was_excused &= has_reloaded;

@@ -64,6 +64,8 @@ pub(in crate::engine) struct IntegrationHealth {
     pub(super) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
     pub(super) failed_at: Timestamp,
+    /// The last read that showed a failed request beside a reload. Only the views use it.
+    excused_at: Timestamp,
     /// The first success of the series since its last failure.
     pub(super) recovered_at: Option<Timestamp>,
     /// The first failure of the series since its last success.
@@ -86,6 +88,8 @@ impl IntegrationHealth {
         let has_recovered =
             self.succeeded_at >= self.request_failed_at && self.succeeded_at > self.failed_at;
         Some(match (has_failed, self.succeeded_at > at) {
+            (false, false) if self.excused_at > at => CountedRequests::NoneSucceeded,
+            (false, true) if self.excused_at > at => CountedRequests::SomeFailed,
             (false, false) if self.counted_since? > at => return None,
             (false, false) => CountedRequests::Nothing,
             (false, true) => CountedRequests::AllSucceeded,
@@ -116,6 +120,7 @@ impl IntegrationHealth {
             self.counted_since.get_or_insert(reads.now);
             self.succeeded_at = self.succeeded_at.max(history.succeeded_at);
             self.request_failed_at = self.request_failed_at.max(history.request_failed_at);
+            self.excused_at = self.excused_at.max(history.excused_at);
         }
         if let Some(failure) = reads.failure(id, self.succeeded_at, routed.deadline)
             && failure.when.seen_at > self.failed_at

@@ -77,6 +77,16 @@ fn without_the_log_the_counted_requests_are_reported() {
 }
 
 #[test]
+fn a_failure_that_is_put_down_to_a_reload_is_still_reported() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
+    world.fire("a");
+    wait(&mut world, 25);
+    world.reload(&config("slack"));
+    world.run(2);
+    assert_eq!(end(&mut world, "a").requests, Some(CountedRequests::NoneSucceeded));
+}
+
+#[test]
 fn a_repair_is_not_reported_as_another_missed_deadline() {
     let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
     world.fire("a");
