@@ -61,12 +61,14 @@ pub(super) fn find<'a>(
             let Some((got, why)) = result else { continue };
             let at = match got {
                 Got::Pager => firing.pages().next().map(|page| page.at),
-                _ => firing.backup_pages().next().map(|page| page.at),
+                _ => firing.backup_pages().filter_map(|page| page.delivered_at).min(),
             };
             let at = at.unwrap_or(firing.times.accepted_at);
             let pagers = Vec::from_iter(firing.receivers(Got::Pager));
             let why = if got == Got::Backup && !pagers.is_empty() {
                 format!("{why}. Alertmanager also paged {}", pagers.join(", "))
+            } else if firing.had_success_before_backup() {
+                format!("{why}. The pager may have got it before that")
             } else {
                 why.to_owned()
             };
@@ -152,8 +154,12 @@ impl<'a> Firing<'a> {
         self.at_pagers().rev().find_map(|one| one.pager.as_ref()?.requests)
     }
 
-    fn had_success_by(&self, at: Timestamp) -> bool {
-        let earlier = self.at_pagers().filter(|one| one.at < at);
+    fn had_success_before_backup(&self) -> bool {
+        let Some(backup) = self.backup_pages().next() else { return false };
+        if self.overdue().is_some() || self.pages().next().is_some() {
+            return false;
+        }
+        let earlier = self.at_pagers().filter(|one| one.at < backup.at);
         earlier.filter_map(|one| one.pager.as_ref()?.requests).any(CountedRequests::ends_in_success)
     }
 
@@ -172,9 +178,6 @@ impl<'a> Firing<'a> {
             (None, None) => return None,
             (Some(page), Some(backup)) if page.at < backup.at && !was_overdue => {
                 (Got::Pager, "The backup repeated it in an outage")
-            }
-            (None, Some(backup)) if !was_overdue && self.had_success_by(backup.at) => {
-                (Got::Backup, "Alertmanager became unreachable, and may have paged before that")
             }
             (_, Some(backup)) => (Got::Backup, &*backup.fallback_reason),
             (Some(_), None) if was_overdue => (Got::Pager, "A pager missed its deadline"),

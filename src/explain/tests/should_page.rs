@@ -9,7 +9,9 @@ use super::fallback::fallback;
 use super::instance::{Instance, Reply, at};
 use super::report::{log, matchers, report_with};
 use crate::engine::{DecisionReason, FiringDecision, Report};
-use crate::model::{Confirmation, ConfirmationState as State, UpstreamMute, hash_labels};
+use crate::model::{
+    Confirmation, ConfirmationState as State, CountedRequests, UpstreamMute, hash_labels,
+};
 
 /// No configuration of an Alertmanager is known, so every alert may page.
 fn report(tocsin: &Instance) -> Value {
@@ -44,6 +46,22 @@ fn a_failed_backup_reached_no_one() {
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.run_until(at(600));
     assert_eq!(report(&tocsin)["shouldHavePaged"][0]["why"], "The backup failed too");
+}
+
+#[test]
+fn a_backup_page_has_its_own_reason_and_the_time_of_its_delivery() {
+    let (mut tocsin, alert) = fallback();
+    let requests = Some(CountedRequests::AllSucceeded);
+    let changed = vec![Confirmation { requests, is_uncertain: true, ..of("oncall", waiting()) }];
+    tocsin.note(Report::Confirmations { alert, changed });
+    tocsin.replies.insert(("pager", 0), Reply::Unavailable);
+    tocsin.run_until(at(200));
+    tocsin.replies.clear();
+    tocsin.run_until(at(600));
+    let row = report(&tocsin)["shouldHavePaged"][0].take();
+    assert!(row["firstAt"].as_str().unwrap() >= at(200).to_rfc3339_millis().as_str(), "{row}");
+    let why = "Alertmanager is down or unreachable. The pager may have got it before that";
+    assert_eq!(row["why"], why);
 }
 
 #[test]
