@@ -32,6 +32,16 @@ fn an_unreadable_log_explains_a_quiet_fallback() {
 }
 
 #[test]
+fn a_failed_backup_comes_before_what_is_unknown() {
+    let (mut tocsin, alert) = fallback();
+    tocsin.replies.insert(("pager", 0), Reply::BadRequest);
+    set(&mut tocsin, &alert, "", State::Unknown("connection refused".into()));
+    tocsin.run_until(at(200));
+    let text = tocsin.explain("Disk")["verdict"]["text"].take();
+    assert!(text.as_str().unwrap().starts_with("The fallback has not notified."), "{text}");
+}
+
+#[test]
 fn without_a_recorded_reason_being_overdue_explains_only_a_later_page() {
     for (overdue_at, text) in [
         (100, "Alertmanager did not page in time. pager was"),

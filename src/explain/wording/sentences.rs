@@ -6,7 +6,7 @@ use super::confirmation::{Upstream, muted};
 use super::text::{host, list, seconds, sentence, subject, ui_url};
 use crate::explain::evidence::{AlertEvidence, Mode, Mute};
 use crate::explain::verdict::{
-    Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, NotEscalated, Verdict,
+    Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated, Verdict,
 };
 use crate::history::{NotificationRecord, Zone};
 use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display};
@@ -92,10 +92,11 @@ impl Sentences<'_> {
 
     fn local_place(&self, upstream: &Upstream) -> LocalPlace {
         let is_upstream = matches!(self.verdict.cause, Cause::Upstream(_));
+        let is_unknown = matches!(self.verdict.cause, Cause::Upstream(Kind::Unknown));
         let has_failed = matches!(self.verdict.local, Some(Cause::Failed));
         if self.evidence.config.routing.mode == Mode::Shadow {
             LocalPlace::Last
-        } else if self.evidence.is_stranded() && !is_upstream {
+        } else if (self.evidence.is_stranded() && !is_upstream) || (is_unknown && has_failed) {
             LocalPlace::First
         } else if is_upstream && has_failed && !upstream.missed.is_empty() {
             LocalPlace::AfterMissedPages
