@@ -28,7 +28,7 @@ fn an_unreadable_log_explains_a_quiet_fallback() {
     let (mut tocsin, _) = fallback();
     forward(&mut tocsin, "Disk");
     let response = explain_with(&tocsin, vec![of("", State::Unknown("clustering is off".into()))]);
-    assert_verdict(&response, "unknown", 3, "anyone, so the fallback does not page.");
+    assert_verdict(&response, "unknown", 3, "anyone, so the fallback has not paged.");
 }
 
 #[test]

@@ -425,7 +425,7 @@ impl Sentences<'_> {
                     && self.spared().is_none()
                     && self.evidence.alertmanagers.outages.is_empty()
                     && matches!(self.verdict.cause, Cause::Upstream(_));
-                let so = if is_idle { ", so the fallback does not page" } else { "" };
+                let so = if is_idle { ", so the fallback has not paged" } else { "" };
                 let cause = sentence(&format!("The cause: {reason}"));
                 format!("It is unknown whether Alertmanager notified {to}{so}. {cause}")
             }
