@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use crate::engine::{Engine, Notice, Report};
 use crate::model::{
-    Confirmation, CountedRequests, MatcherMistake, Notification, Silence, truncate_for_display,
+    Confirmation, CountedRequests, MatcherMistake, Notification, Outcome, Silence, Timestamp,
+    truncate_for_display,
 };
 
 pub(crate) fn log(notice: &Notice) {
@@ -63,6 +64,8 @@ pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
     if is_active {
         let cause = if delivery.is_fallback_forced() {
             "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
+        } else if delivery.stranded() == 0 {
+            "no Alertmanager is up, and no alert is due for the backup yet"
         } else {
             "tocsin notifies the alerts that no Alertmanager accepts, or that are overdue"
         };
@@ -119,16 +122,44 @@ pub(crate) fn log_unsent(reports: &[Report]) {
     );
 }
 
+/// Logs the firings that an outage has hidden from an entry's Alertmanagers.
+pub(crate) fn log_unnoticed(report: &Report) {
+    let Report::Forwarded { to, outcomes } = report else { return };
+    let mut unnoticed = outcomes.iter().filter(|(.., outcome)| *outcome == Outcome::Unnoticed);
+    let Some((alert, ..)) = unnoticed.next() else { return };
+    tracing::warn!(
+        component = "notifier",
+        alertmanager = %to.url,
+        alert = &*truncate_for_display(alert.name()),
+        num_alerts = 1 + unnoticed.count(),
+        "An alert ended before Alertmanager accepted it from tocsin. `tocsin report` shows whether anyone was paged"
+    );
+}
+
+/// Logs that a user has stopped the fallback's pages, or has allowed them again.
+pub(crate) fn log_fallback_silence(silence: &Silence, now: Timestamp) {
+    let kind = if silence.is_acknowledgement() { "Acknowledgement" } else { "Silence" };
+    let change = if silence.ends_at > now { "set" } else { "expired" };
+    tracing::info!(
+        component = "delivery",
+        id = %silence.id,
+        created_by = &*truncate_for_display(&silence.created_by),
+        matchers = &*truncate_for_display(&matchers_of(silence)),
+        "{kind} {change} at the fallback"
+    );
+}
+
+fn matchers_of(silence: &Silence) -> String {
+    let matchers = silence.matcher_sets.iter().flatten();
+    Vec::from_iter(matchers.map(|it| format!("{} {} {}", it.name, it.kind, it.value))).join(",")
+}
+
 /// Logs each new version of a silence (`--log.silences`). When an update replaces a silence, the
 /// old one is logged as expired.
 pub(crate) fn log_silences(message: &str, changed: &[Arc<Silence>]) {
     let last = changed.len().saturating_sub(1);
     for (index, silence) in changed.iter().enumerate() {
         let message = if index == last { message } else { "expire silence" };
-        let matchers = silence.matcher_sets.iter().flatten();
-        let matchers: Vec<String> = matchers
-            .map(|matcher| format!("{} {} {}", matcher.name, matcher.kind, matcher.value))
-            .collect();
         tracing::info!(
             component = "silences",
             Id = %silence.id,
@@ -136,7 +167,7 @@ pub(crate) fn log_silences(message: &str, changed: &[Arc<Silence>]) {
             Comment = silence.comment,
             StartsAt = %silence.starts_at.to_rfc3339_millis(),
             EndsAt = %silence.ends_at.to_rfc3339_millis(),
-            Matchers = matchers.join(","),
+            Matchers = matchers_of(silence),
             "{message}"
         );
     }

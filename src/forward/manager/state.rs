@@ -57,6 +57,10 @@ impl Recipient {
         let status = self.entry.client.status(url, self.entry.config.timeout).await?;
         self.observed.record(&self.destination.url, status);
         let Api::V2 { started_at } = status.api else { return Ok(None) };
+        if self.started_at.is_some_and(|known| started_at > known) {
+            let alertmanager = &*self.destination.url;
+            tracing::info!(component = "notifier", alertmanager, "Alertmanager has restarted");
+        }
         Ok(self.started_at.is_none_or(|known| started_at > known).then_some(started_at))
     }
 

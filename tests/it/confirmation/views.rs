@@ -57,6 +57,7 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     let text = other["verdict"]["text"].as_str().expect("a verdict");
     assert!(text.starts_with("Alertmanager routes the alert to works, not to dead."), "{text}");
 
+    tocsin.wait_for_log(&["has not notified broken", "tocsin paged oncall instead"]).await;
     let report = tocsin.printed(&["report"]).await;
     let row = |name: &str| report.lines().find(|line| line.starts_with(name)).expect(name);
     assert!(row("Broken").contains("the backup (oncall)  Alertmanager has not"), "{report}");

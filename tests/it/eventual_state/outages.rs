@@ -88,6 +88,25 @@ async fn a_restarted_alertmanager_receives_firing_alerts_first() {
     tocsin.assert_balance().await;
 }
 
+#[tokio::test]
+async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
+    let address = free_addr().to_string();
+    let alertmanager = Server::start_at(&address, 0.0).await;
+    let tocsin = sidecar(&address).start().await;
+    push(&tocsin, &[fires("shop", "Long", 3600.0)]).await;
+    wait_for_alert(&alertmanager, "Long firing").await;
+    tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
+    assert!(!tocsin.log().contains("has restarted"));
+    alertmanager.set_handler(|_| Reply::Close);
+    push(&tocsin, &[fires("shop", "Short", 3600.0)]).await;
+    push(&tocsin, &[resolved("shop", "Short")]).await;
+    drop(alertmanager);
+    push(&tocsin, &[resolved("shop", "Long")]).await;
+    let _alertmanager = Server::start_at(&address, 0.0).await;
+    tocsin.wait_for_log(&["Alertmanager has restarted"]).await;
+    tocsin.wait_for_log(&["ended before", "alert=Short", "num_alerts=1"]).await;
+}
+
 /// The pod moves and keeps its notification log. An alert resolves while no Alertmanager is
 /// discovered.
 #[tokio::test]

@@ -155,6 +155,8 @@ async fn stopping_works_from_the_first_second_of_an_outage() {
     fire(&tocsin, &["Acknowledged", "Silenced"]).await;
     silence(&tocsin, "Silenced").await;
     assert!(tocsin.printed(&["ack", "Acknowledged"]).await.starts_with("1 alert acknowledged"));
+    tocsin.wait_for_log(&["Silence set", "Silenced"]).await;
+    tocsin.wait_for_log(&["Acknowledgement set", "Acknowledged"]).await;
     assert_eq!(tocsin.json("/api/v1/preview/silence?filter=a=b").await["elsewhere"], json!([]));
     fire(&tocsin, &["Trigger"]).await;
     assert_eq!(pager.wait_for(FALLBACK, 1).await, ["+Trigger"]);

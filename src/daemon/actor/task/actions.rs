@@ -82,6 +82,7 @@ impl EngineTask {
                 receipts.extract_if(.., |(delivery, _)| report.is_response_to(*delivery)).next();
             let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
             debug_log::decided(at, &report, receipt.as_deref());
+            notices::log_unnoticed(&report);
             let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();
             HistoryEvent { receipt, push, ..HistoryEvent::new(at, report, &self.rule_positions) }
         });

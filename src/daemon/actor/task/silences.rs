@@ -115,9 +115,13 @@ impl EngineTask {
         let change = handled.silence.unwrap_or(Err(SilenceError::NotFound));
         if let Ok(change) = &change
             && let Some(silence) = self.silence(&change.id)
-            && silence.ends_at > now
         {
-            notices::log_matcher_mistakes(&silence);
+            if silence.ends_at > now {
+                notices::log_matcher_mistakes(&silence);
+            }
+            if self.hands_over_silences() {
+                notices::log_fallback_silence(&silence, now);
+            }
         }
         if self.deps.log_silences
             && let Ok(change) = &change

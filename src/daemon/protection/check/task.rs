@@ -116,6 +116,7 @@ impl CheckTask {
         let mut waiting = Vec::new();
         let mut was_protected = false;
         let mut unmatched = Vec::new();
+        let mut lapse = None;
         let mut checked_at = Instant::now();
         loop {
             let Some((verdict, returned)) = self.compute(&daemon, checker).await else {
@@ -125,6 +126,7 @@ impl CheckTask {
             daemon.check.gauge.set(verdict.protected.into());
             log_unmatched(&mut unmatched, &verdict);
             log_change(was_protected, &verdict);
+            log_lapse(&mut lapse, &verdict);
             was_protected = verdict.protected;
             match &mut self.heartbeat {
                 Some(heartbeat) if verdict.keeps_heartbeat() => {
@@ -184,6 +186,16 @@ fn log_change(was_protected: bool, verdict: &Verdict) {
     } else if was_protected && !verdict.protected {
         tracing::warn!(component = "check", reason = verdict.summary, "Not protected");
     }
+}
+
+/// Logs the web UI's banner whenever it changes.
+fn log_lapse(logged: &mut Option<String>, verdict: &Verdict) {
+    if verdict.lapse != *logged
+        && let Some(status) = &verdict.lapse
+    {
+        tracing::warn!(component = "check", status, "Paging is degraded");
+    }
+    logged.clone_from(&verdict.lapse);
 }
 
 /// Logs an item once each time that it stops matching.
