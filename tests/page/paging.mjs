@@ -71,7 +71,7 @@ export async function testPaging(browser, { address }, folder, report) {
     await banner.getByText(/has not notified oncall \(webhook\).*; tocsin paged backup instead/).waitFor();
     await hasLine('ShopDown', 'oncall overdue');
     assert.equal(await row('ShopDown').getByLabel('Acknowledge').count(), 1);
-    await row('ShopDown').getByRole('img', { name: /1 page, .* 1 missed page/ }).waitFor();
+    await row('ShopDown').getByRole('img', { name: /1 page, .* 1 overdue or failed page/ }).waitFor();
     await look('overdue');
 
     await banner.click();

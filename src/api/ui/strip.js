@@ -31,7 +31,7 @@ const LEGEND = {
   'Fired again': { firing: [1, 1], started: [2, 1] },
   Muted: { firing: [1, 1], muted: [1, 1] },
   Page: { pages: [1] },
-  'Missed page': { missed: [1] },
+  'Overdue or failed': { missed: [1] },
 };
 
 /** It has its own slow timer, and a late response never holds up the list or marks it as stale. */
@@ -182,7 +182,7 @@ function describe({ firing, started, muted, pages, missed }, timeline) {
   if (peak > 1) sentences.push(`Up to ${number(peak)} alerts, first ${during(firing.indexOf(peak))}.`);
   if (total(muted)) sentences.push(`Last muted ${during(muted.findLastIndex(Boolean))}.`);
   sentences.push(total(pages) ? `${plural(total(pages), 'page')}, ${last(pages)}.` : 'No page recorded.');
-  if (total(missed)) sentences.push(`${plural(total(missed), 'missed page')}, ${last(missed)}.`);
+  if (total(missed)) sentences.push(`${plural(total(missed), 'overdue or failed page')}, ${last(missed)}.`);
   if (firstRecordedSlot(timeline) > 0) sentences.push(`Unknown before ${clock(timeline.recordedSince, { seconds: false })}.`);
   return sentences.join(' ');
 }
