@@ -29,7 +29,7 @@ const ICONS = { ok: 'notified', warning: 'warning', unknown: 'info', failed: 'fa
  */
 
 /**
- * One sentence, however much is wrong, and a quiet line if all is well.
+ * One banner, however much is wrong, and a quiet line if all is well.
  * @param {Groups} groups
  * @param {Check} [check]
  */
@@ -38,11 +38,11 @@ export function pagingBanner(groups, check) {
   const isShadow = groups.notifies === 'shadow';
   const isUnprotected = check?.protected === false && !isShadow;
   const failing = failingSentence(groups, check?.protected === true);
-  if (check?.lapse) return banner(html`<b>${check.lapse}</b>`, true);
-  if (failing) return banner(failing, isUnprotected);
-  if (isUnprotected) return banner(html`<b>Not protected.</b> ${check.summary}`, true);
+  const gap = isUnprotected && check.summary !== check.lapse && html`<b>Not protected.</b> ${check.summary}`;
+  if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap}`, true);
+  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap}`, isUnprotected);
   if (!check || isShadow) return null;
-  const warning = warningSentence(check);
+  const warning = pagerSentence(check) ?? configurationSentence(check);
   return warning ? banner(warning, false) : protectedLine(check);
 }
 
@@ -58,13 +58,14 @@ function banner(sentence, isRed) {
   `;
 }
 
-/**
- * The warnings that should not wait for a visit to Delivery: a pager that may still be broken, and the configuration.
- * @param {Check} check
- */
-function warningSentence({ pagers, links }) {
+/** @param {Check} check */
+function pagerSentence({ pagers }) {
   const missed = pagers.filter(pager => pager.missedAt).map(pager => pager.name);
-  if (missed.length) return html`Alertmanager is failing to page <b>${nameList(missed, NAMES_SHOWN)}</b>.`;
+  return missed.length ? html`Alertmanager is failing to page <b>${nameList(missed, NAMES_SHOWN)}</b>.` : null;
+}
+
+/** @param {Check} check */
+function configurationSentence({ links }) {
   return links.find(link => ['configuration', 'pagers'].includes(link.id) && link.status !== 'ok')?.findings[0]?.message;
 }
 
@@ -110,9 +111,10 @@ function failingSentence({ problems, durable }, isProtected) {
   if (!problems.length) return null;
   const pending = problems.reduce((sum, one) => sum + one.pending, 0);
   const names = problems.map(one => (one.alertmanager ? `Alertmanager ${one.name}` : one.name));
+  const [state, unit] = problems.every(one => one.alertmanager) ? ['not accepting alerts', 'alert'] : ['failing', 'notification'];
   const place = durable ? 'saved on disk.' : html`<b>not saved on disk.</b>`;
   return html`
-    <b>${nameList(names, NAMES_SHOWN)}</b> ${problems.length === 1 ? 'is' : 'are'} failing.
-    ${isProtected ? 'You are still protected.' : pending > 0 && html`${plural(pending, 'notification')} pending, ${place}`}
+    <b>${nameList(names, NAMES_SHOWN)}</b> ${problems.length === 1 ? 'is' : 'are'} ${state}.
+    ${isProtected ? 'You are still protected.' : pending > 0 && html`${plural(pending, unit)} pending, ${place}`}
   `;
 }
