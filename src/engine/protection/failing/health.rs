@@ -4,7 +4,7 @@
 //! series is *suspect* until it delivers. It is *failing* if the failure is evidently its own: it
 //! has the series to itself, or the log shows that an alert is overdue at it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::counters::{CounterHistory, Series, SeriesFailure};
@@ -60,6 +60,8 @@ pub(in crate::engine) struct IntegrationHealth {
     is_pager: bool,
     /// Whether another routed integration has the same series.
     pub(in crate::engine) is_sharing: bool,
+    /// The last round whose counts may be another integration's.
+    shared_at: Timestamp,
     /// The last reads that showed a success of the series, a failed request, and a failure.
     pub(super) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
@@ -85,6 +87,7 @@ impl IntegrationHealth {
     /// `None` if nothing was counted after `at`, but the counters were not read by then.
     pub(in crate::engine) fn requests_since(&self, at: Timestamp) -> Option<CountedRequests> {
         let has_failed = self.request_failed_at.max(self.failed_at) > at;
+        let is_own = !self.is_sharing && self.shared_at <= at;
         let has_recovered =
             self.succeeded_at >= self.request_failed_at && self.succeeded_at > self.failed_at;
         Some(match (has_failed, self.succeeded_at > at) {
@@ -93,10 +96,10 @@ impl IntegrationHealth {
             (false, false) if self.counted_since? > at => return None,
             (false, false) => CountedRequests::Nothing,
             (false, true) => CountedRequests::AllSucceeded,
-            (true, false) if !self.is_sharing => CountedRequests::AllFailed,
+            (true, false) if is_own => CountedRequests::AllFailed,
             (true, false) => CountedRequests::NoneSucceeded,
-            (true, true) if !self.is_sharing && has_recovered => CountedRequests::Recovered,
-            (true, true) if !self.is_sharing && self.succeeded_at < self.request_failed_at => {
+            (true, true) if is_own && has_recovered => CountedRequests::Recovered,
+            (true, true) if is_own && self.succeeded_at < self.request_failed_at => {
                 CountedRequests::FailedLater
             }
             (true, true) => CountedRequests::SomeFailed,
@@ -149,7 +152,7 @@ impl IntegrationHealth {
             let failure = reads.failure(id, delivered_at, routed.deadline);
             self.suspicion = failure.filter(|failure| delivered_at <= failure.when.after);
         }
-        if !self.is_sharing {
+        if self.suspected_at() > Some(self.shared_at) && !self.is_sharing {
             self.blame(id);
         }
     }
@@ -185,7 +188,8 @@ impl EntryHealth {
         routed: &BTreeMap<&IntegrationId, Routed>,
         reads: &Reads<'_>,
     ) {
-        self.0.retain(|id, _| routed.contains_key(id));
+        let removed = self.0.extract_if(.., |id, _| !routed.contains_key(id));
+        let left: BTreeSet<Series> = removed.filter_map(|(_, health)| health.series).collect();
         let mut sizes: BTreeMap<Series, usize> = BTreeMap::new();
         for (&id, routed) in routed {
             let health = self.0.entry(id.clone()).or_default();
@@ -198,6 +202,9 @@ impl EntryHealth {
             let size = health.series.as_ref().and_then(|series| sizes.get(series));
             health.is_pager = routed.is_pager;
             health.is_sharing = size > Some(&1);
+            if health.is_sharing || health.series.as_ref().is_some_and(|it| left.contains(it)) {
+                health.shared_at = reads.now;
+            }
             health.update_pager(id, routed, reads);
         }
     }

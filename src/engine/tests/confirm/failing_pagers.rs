@@ -294,6 +294,22 @@ fn a_reload_before_an_alert_does_not_excuse_its_failure() {
 }
 
 #[test]
+fn a_pager_does_not_inherit_the_failure_of_a_removed_receiver() {
+    for setup in SETUPS {
+        let mut world = site(setup, &config("webhook"), Answer::Ok);
+        world.answer("chat", Answer::Refuse);
+        world.fire_elsewhere("noise");
+        world.run(2);
+        world.reload(&routing("team", vec![route("name=noise", "null")]));
+        world.run(4);
+        assert_eq!(warnings(&world), ["webhook"]);
+        world.answer("team", Answer::Refuse);
+        world.fire("a");
+        assert_paged_within(&mut world, "a", 90);
+    }
+}
+
+#[test]
 fn constant_reloads_do_not_hide_a_broken_pager() {
     let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
     world.fire("a");
