@@ -149,7 +149,7 @@ impl Tracked {
         self.tally.update(health, self.deadline.waiting_since, length, round.began_at);
         if self.missed.is_some()
             && round.sources.iter().all(|(_, source)| source.error.is_none())
-            && self.tally.is_repaired(health, length, round.began_at)
+            && self.tally.is_repaired(health, self.deadline.waiting_since, length, round.began_at)
         {
             self.missed = None;
             self.tally.is_settled = true;

@@ -39,9 +39,13 @@ impl Tally {
     pub(in crate::engine) fn is_repaired(
         self,
         health: &IntegrationHealth,
+        waiting_since: Timestamp,
         deadline: Duration,
         now: Timestamp,
     ) -> bool {
-        self.has_success && health.recovered_at.is_some_and(|at| at + deadline <= now)
+        // A reload flushes at once, so one read can show both the alert's new route and its page.
+        let has_success = self.has_success
+            || (health.succeeded_at == waiting_since && waiting_since + deadline <= now);
+        has_success && health.recovered_at.is_some_and(|at| at + deadline <= now)
     }
 }

@@ -310,6 +310,24 @@ fn a_pager_does_not_inherit_the_failure_of_a_removed_receiver() {
 }
 
 #[test]
+fn the_page_that_a_repaired_route_causes_ends_the_fallback() {
+    for (answer, is_overdue) in [(Answer::Ok, false), (Answer::Refuse, true)] {
+        let mut world = site(Setup::Counters, &routing("chat", vec![]), answer);
+        world.pagers = Some(Regex::matcher(".*/webhook").unwrap());
+        world.start();
+        world.confirm();
+        world.answer("chat", Answer::Refuse);
+        world.fire("a");
+        wait(&mut world, 190);
+        world.reload(&routing("team", vec![]));
+        world.run(8);
+        assert!(world.is_overdue("a"));
+        world.run(14);
+        assert_eq!(world.is_overdue("a"), is_overdue);
+    }
+}
+
+#[test]
 fn constant_reloads_do_not_hide_a_broken_pager() {
     let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
     world.fire("a");
