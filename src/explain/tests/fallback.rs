@@ -232,3 +232,15 @@ fn the_pages_reason_comes_before_a_later_silence() {
     let start = format!("The page said: \"{reason}\". pager was notified by the fallback");
     assert!(verdict["text"].as_str().unwrap().starts_with(&start), "{verdict:#}");
 }
+
+#[test]
+fn a_new_route_keeps_the_pages_reason_and_is_no_restart() {
+    let (mut tocsin, alert) = fallback();
+    tocsin.run_until(at(100));
+    set(&mut tocsin, &alert, "db", overdue());
+    tocsin.run_until(at(200));
+    let state = State::Overdue { accepted_at: at(0), deadline: Default::default() };
+    let response = explain_with(&tocsin, vec![of("oncall", state)]);
+    assert_verdict(&response, "notified", 0, "The page said");
+    assert_verdict(&response, "notified", 0, "A new route");
+}

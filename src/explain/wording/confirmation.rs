@@ -170,6 +170,9 @@ impl Sentences<'_> {
         else {
             return self.why_it_was_overdue().to_owned();
         };
+        if deadline.is_zero() && !accepted_at.is_zero() {
+            return "The alert was already overdue or misrouted. A new route or a restart does not end that, but evidence of a page does.".to_owned();
+        }
         if deadline.is_zero() {
             return "The deadline had passed before tocsin restarted.".to_owned();
         }

@@ -130,8 +130,10 @@ impl Sentences<'_> {
         };
         let Upstream { missed, others } = upstream;
         let Some(first) = delivery.first else { return [missed, own, others].concat() };
-        // The page's reason still holds.
-        if !missed.is_empty() && self.was_overdue_at(first) {
+        // The page's reason still holds, unless the state was carried over, as to another pager.
+        let mut states = self.verdict.unconfirmed.iter();
+        let is_carried_over = states.any(|it| it.state.missed_deadline() == Some(Timestamp::ZERO));
+        if !missed.is_empty() && !is_carried_over && self.was_overdue_at(first) {
             return [missed, own, others].concat();
         }
         let mut parts = [Vec::from_iter(self.fallback_cause(first)), own, missed, others].concat();
