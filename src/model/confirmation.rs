@@ -21,7 +21,7 @@ pub struct Confirmation {
     /// whether an Alertmanager reports failed requests of this integration's type.
     pub requests_failed: bool,
     /// Whether a waiting or overdue alert may have been delivered all the same, because there is no
-    /// log and the pager is not known to fail.
+    /// log and the pager is not known to fail. For a muted one: whether a request succeeded before.
     pub is_uncertain: bool,
     /// Whether a waiting alert has ended, and a read since then has shown that it was never sent.
     pub ended_unsent: bool,

@@ -210,6 +210,13 @@ impl<'a> Firing<'a> {
         }
         let state = self.state();
         if let Some(why) = self.mute(state) {
+            if state.is_some_and(|it| it.is_by_counters() && it.outcome != Outcome::UpstreamWaiting)
+            {
+                return Some((
+                    Got::NoFailureSeen,
+                    "Requests of the pager's type succeeded before it was muted",
+                ));
+            }
             return activity.must_page.contains(&alert).then_some((Got::NoOne, why));
         }
         // The routes of that time count if they were recorded, and otherwise the present ones.

@@ -98,3 +98,10 @@ fn a_failed_read_after_a_restart_does_not_cast_doubt_on_a_page() {
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
     assert!(text.contains("notified oncall") && !text.contains("unknown"), "{text}");
 }
+
+#[test]
+fn a_silence_after_a_success_is_not_called_unnotified() {
+    let silenced = of("oncall", State::Muted(UpstreamMute::Silence("id".into())));
+    let state = Confirmation { is_uncertain: true, ..silenced };
+    assert_views(state, ["SILENCED", "may have been sent before"], "SILENCED", "no_failure_seen");
+}

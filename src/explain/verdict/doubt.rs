@@ -23,6 +23,11 @@ pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Optio
         | Cause::Upstream(Kind::Notified) => None,
         Cause::Upstream(kind) if !is_conclusive(*kind) => Some(Doubt::Unlogged),
         Cause::Upstream(Kind::Overdue) if is_miss_uncertain(evidence) => Some(Doubt::Unlogged),
+        Cause::Upstream(Kind::Silenced | Kind::Inhibited | Kind::Muted)
+            if evidence.confirmations.states.iter().any(|one| one.is_uncertain) =>
+        {
+            Some(Doubt::Unlogged)
+        }
         // The logs decide for a firing alert, unless tocsin notifies too.
         Cause::Upstream(_) if evidence.current.is_some() && !notifies => None,
         Cause::Upstream(_) => local_doubt(evidence, cause),

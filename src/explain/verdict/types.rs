@@ -438,6 +438,9 @@ impl Verdict<'_> {
             {
                 kind
             }
+            (kind @ (Kind::Silenced | Kind::Inhibited | Kind::Muted), Some(Doubt::Unlogged)) => {
+                kind
+            }
             (Kind::Pending, Some(Doubt::InFlight | Doubt::Unlogged)) => Kind::Pending,
             (_, Some(_)) => Kind::Unknown,
             (Kind::Failed, None) if matches!(self.cause, Cause::Failed) && is_truncated() => {

@@ -17,6 +17,8 @@ use crate::model::{
 const MAX_SENTENCES: usize = 4;
 /// After this, Alertmanager has probably had the alert from Prometheus first.
 const LATE_ACCEPTANCE: Duration = Duration::from_secs(10);
+const MAY_PRECEDE_MUTE: &str =
+    " It may have been sent before that: a request of that type succeeded while it fired.";
 const NO_LOG: &str = "Without Alertmanager's notification log, tocsin cannot see";
 
 /// What the log shows of an integration's resolves.
@@ -409,7 +411,11 @@ impl Sentences<'_> {
             ),
             (State::Muted(mute), _) => {
                 let to = if to.is_empty() { String::new() } else { format!(" for {to}") };
-                format!("In Alertmanager, the alert {is} {}{to}.", muted(self.evidence, mute))
+                let before = if one.is_uncertain { MAY_PRECEDE_MUTE } else { "" };
+                format!(
+                    "In Alertmanager, the alert {is} {}{to}.{before}",
+                    muted(self.evidence, mute)
+                )
             }
             (State::NoIntegrations, _) => {
                 let states = &self.evidence.confirmations.states;

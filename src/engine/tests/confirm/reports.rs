@@ -143,3 +143,19 @@ fn another_receivers_success_after_a_restart_is_no_repair() {
     world.run(13);
     assert!(end(&mut world, "a").state.strands());
 }
+
+#[test]
+fn without_the_log_a_mute_does_not_deny_an_earlier_page() {
+    for (after, is_uncertain) in [(0, false), (60, true)] {
+        let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+        world.fire("a");
+        wait(&mut world, after);
+        world.silence("a", 3600);
+        world.run(2);
+        world.fire("apart");
+        world.run(4);
+        let last = end(&mut world, "a");
+        assert!(matches!(last.state, ConfirmationState::Muted(_)), "{last:?}");
+        assert_eq!(last.is_uncertain, is_uncertain);
+    }
+}

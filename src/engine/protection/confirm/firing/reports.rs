@@ -9,7 +9,7 @@ use crate::engine::protection::confirm::round::Round;
 use crate::engine::protection::confirm::tracked::Tracked;
 use crate::engine::protection::failing::health::IntegrationHealth;
 use crate::engine::report::Report;
-use crate::model::ConfirmationState::{Confirmed, NoFailureSeen, Unknown, Waiting};
+use crate::model::ConfirmationState::{Confirmed, Muted, NoFailureSeen, Unknown, Waiting};
 use crate::model::{Confirmation, ConfirmationSubject, CountedRequests, Timestamp};
 
 const RECOVERING: &str =
@@ -35,6 +35,13 @@ impl ForwardedFiring {
             new.requests = requests;
             new.requests_failed = tracked.has_failing_pager();
             new.is_uncertain = stage.round.by_counters && !new.requests_failed;
+        } else if matches!(new.state, Muted(_)) {
+            let due_at = self.forwarded.alert.starts_at + tracked.expected.group_wait;
+            let mut muted = self.states.iter().filter(|it| matches!(it.state, Muted(_)));
+            new.is_uncertain = match muted.find(|it| it.subject == new.subject) {
+                Some(known) => known.is_uncertain,
+                None => stage.round.by_counters && health.delivered_at >= due_at,
+            };
         } else if new.state.missed_deadline().is_some() {
             let mut missed = self.states.iter().filter(|it| it.state.missed_deadline().is_some());
             let known = missed.find(|known| known.subject == new.subject);
