@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::engine::{Engine, Notice, Report};
 use crate::model::{
-    Confirmation, CountedRequests, MatcherMistake, Notification, Outcome, Silence, Timestamp,
-    truncate_for_display,
+    Confirmation, CountedRequests, MatcherMistake, Notification, NotificationReason, Outcome,
+    Silence, Timestamp, truncate_for_display,
 };
 
 pub(crate) fn log(notice: &Notice) {
@@ -89,6 +89,12 @@ pub(crate) fn log_fallback_page(page: &Notification) {
     }
     let Some(alert) = page.leading_alert() else { return };
     let kind = if page.is_resolved(alert) { "resolve" } else { "page" };
+    let trigger = match page.reason {
+        NotificationReason::NewAlertsAdded => {
+            "alerts are new, or their mute or acknowledgement ended"
+        }
+        reason => reason.as_str(),
+    };
     tracing::info!(
         component = "delivery",
         receiver = %page.integration.receiver,
@@ -96,7 +102,7 @@ pub(crate) fn log_fallback_page(page: &Notification) {
         alert = &*truncate_for_display(alert.name()),
         summary = &*truncate_for_display(alert.summary()),
         num_alerts = page.alerts.len(),
-        trigger = page.reason.as_str(),
+        trigger,
         reason = alert.annotations.get(Notification::FALLBACK_REASON),
         status = alert.annotations.get(Notification::FALLBACK_STATUS),
         "Sending a fallback {kind}"

@@ -244,3 +244,11 @@ fn a_new_route_keeps_the_pages_reason_and_is_no_restart() {
     assert_verdict(&response, "notified", 0, "The page said");
     assert_verdict(&response, "notified", 0, "A new route");
 }
+
+#[test]
+fn the_next_page_follows_the_end_of_an_acknowledgement() {
+    let (mut tocsin, _) = fallback();
+    tocsin.run_until(at(150));
+    tocsin.acknowledge("Disk", Duration::from_mins(1));
+    assert_eq!(tocsin.explain("Disk")["next"][0]["at"], at(210).to_rfc3339_millis());
+}

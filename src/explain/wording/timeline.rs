@@ -56,6 +56,13 @@ pub(super) fn next(evidence: &AlertEvidence) -> Vec<Value> {
     for found in &current.statuses {
         let name = &found.receiver;
         let (at, text) = match found.status {
+            NotifyStatus::Notified { .. }
+                if evidence.is_stranded()
+                    && let Some(acknowledgement) = &current.acknowledgement =>
+            {
+                let text = format!("The acknowledgement ends: notify {name} at the next flush");
+                (Some(acknowledgement.ends_at), text)
+            }
             NotifyStatus::Notified { next, .. } | NotifyStatus::NotifiedBefore { next, .. } => {
                 (next, format!("Notify {name} again if still firing"))
             }
