@@ -511,7 +511,7 @@ fn a_late_page_and_each_repeat_have_their_cause() {
     assert_verdict(&response, "notified", 0, "Before that, the alert was muted outside of office.");
     assert_verdict(&response, "notified", 0, "The last went to pager at 12:16:40 UTC: before");
     let events = response["events"].as_array().unwrap().iter().rev();
-    let reasons = events.filter_map(|event| event["detail"].as_str()?.split_once("log of am; "));
+    let reasons = events.filter_map(|event| event["detail"].as_str()?.split_once("read from am; "));
     let reasons = Vec::from_iter(reasons.filter_map(|(_, why)| why.split([':', ',']).next()));
     assert_eq!(
         reasons,

@@ -16,6 +16,9 @@ use crate::history::{
 };
 use crate::model::{EscalateWhen, Escalation, Outcome, Silence, Suppression, Timestamp, quote};
 
+/// Until a resolve arrives, tocsin may page for the alert.
+const LATE_RESOLVE: Duration = Duration::from_secs(5);
+
 /// If more integrations than this have the same outcome in one flush, they share one event.
 const MAX_SEPARATE_TARGETS: usize = 5;
 /// A shorter delay in forwarding is not worth a mention.
@@ -174,6 +177,9 @@ fn end(evidence: &AlertEvidence, firing: &RecordedFiring, at: Timestamp) -> Even
             "No longer firing",
             "The history does not record when or how it ended",
         )
+    } else if firing.received_at[1].since(at) > LATE_RESOLVE {
+        let delay = seconds(firing.received_at[1].since(at));
+        event(at, "resolved", "Resolved", &format!("tocsin received the resolve {delay} later"))
     } else {
         event(at, "resolved", "Resolved", "")
     }

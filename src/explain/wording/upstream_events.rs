@@ -48,7 +48,8 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
     let notified = |at, id: &IntegrationId, url: &str, what: &str, why: Option<&str>| {
         let text = format!("Alertmanager notified {}{what}", id.receiver);
         let why = why.map(|why| format!("; {why}")).unwrap_or_default();
-        let detail = format!("{}: in the log of {}{why}", id.short_name(), host(url));
+        let detail =
+            format!("{}: in the cluster's log, read from {}{why}", id.short_name(), host(url));
         event(at, "notified", &text, &detail)
     };
     let logged = upstream.notifications.iter().enumerate();
