@@ -53,7 +53,7 @@ async fn a_receiver_must_deliver_with_its_present_settings() {
     let gap = "can end at the fallback's root route";
     wait_for_check(&tocsin, 1, &["✗ Coverage", gap, "✓ Receivers"]).await;
 
-    let changed = ["? Receivers      pager (webhook) has not delivered with its present settings"];
+    let changed = ["? Receivers      pager (webhook) is not yet proven with its present settings"];
     let url = |path: &str| format!("http://{}{path}", site.sink.address());
     reload(usual.replace(&format!("url: '{}'", url("/fallback")), "url_file: secret")).await;
     wait_for_check(&tocsin, 1, &["✗ Receivers", "is unusable", "secret: No such file"]).await;

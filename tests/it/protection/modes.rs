@@ -95,7 +95,7 @@ async fn a_drill_is_no_evidence_for_another_key() {
         wait_for_check(&tocsin, 1, &["✓ Receivers"]).await;
         tocsin.set_file("am.yml", &config("new"));
         assert_eq!(tocsin.reload().await.0, 200);
-        wait_for_check(&tocsin, 1, &["has not delivered with its present settings"]).await;
+        wait_for_check(&tocsin, 1, &["is not yet proven with its present settings"]).await;
     }
 }
 

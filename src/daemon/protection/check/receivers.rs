@@ -138,7 +138,7 @@ impl Receivers<'_> {
             return if self.was_protected { finding.keeping_heartbeat() } else { finding };
         };
         if !versions.get(&id.name()).is_some_and(|version| version.has_delivered_at(at)) {
-            let message = format!("{name} has not delivered with its present settings");
+            let message = format!("{name} is not yet proven with its present settings");
             return Finding::unknown(message, DRILL).keeping_heartbeat();
         }
         failure.unwrap_or_else(|| delivered(at))

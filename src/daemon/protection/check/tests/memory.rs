@@ -76,7 +76,7 @@ fn new_settings_need_a_drill_but_keep_the_heartbeat_even_if_the_clock_is_set_bac
     assert_shows(&mut world, true, "");
     world.now = world.now - MINUTE * 60;
     world.key = "second";
-    assert_shows(&mut world, false, "has not delivered with its present settings");
+    assert_shows(&mut world, false, "is not yet proven with its present settings");
     assert!(world.verdict().keeps_heartbeat());
     world.drill();
     assert_shows(&mut world, true, "");
