@@ -105,3 +105,10 @@ fn a_silence_after_a_success_is_not_called_unnotified() {
     let state = Confirmation { is_uncertain: true, ..silenced };
     assert_views(state, ["SILENCED", "may have been sent before"], "SILENCED", "no_failure_seen");
 }
+
+#[test]
+fn a_repaired_route_is_no_failed_request() {
+    let carried_over = State::Overdue { accepted_at: at(0), deadline: Default::default() };
+    let state = Confirmation { is_uncertain: true, ..of("oncall", carried_over) };
+    assert_views(state, ["OVERDUE", "with no new failure"], "OVERDUE", "unknown");
+}

@@ -173,7 +173,8 @@ impl Sentences<'_> {
             return self.why_it_was_overdue().to_owned();
         };
         if deadline.is_zero() && !accepted_at.is_zero() {
-            return "The alert was already overdue or misrouted. A new route or a restart does not end that, but evidence of a page does.".to_owned();
+            return "The alert was already overdue or misrouted. A new route does not end that until \
+                    one of --delivery.pagers is seen to work.".to_owned();
         }
         if deadline.is_zero() {
             return "The deadline had passed before tocsin restarted.".to_owned();
@@ -472,6 +473,8 @@ fn counted(requests: CountedRequests, to: &str) -> String {
 fn may_have_missed(one: &Confirmation, to: &str) -> String {
     if one.is_recovering() {
         format!("Alertmanager may have missed {to}, which was failing and works again.")
+    } else if !one.requests_failed && one.state.missed_deadline() == Some(Timestamp::ZERO) {
+        format!("Alertmanager routes it to {to}, with no new failure. {NO_LOG} whether it arrived.")
     } else {
         format!(
             "Alertmanager may have missed the notification to {to}: its counters do not show whose requests failed."

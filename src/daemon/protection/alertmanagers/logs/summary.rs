@@ -230,9 +230,13 @@ impl Summary {
                 "Alertmanager routes alerts that must page to no pager. Check \
                  their labels and its routes, and see `tocsin explain`"
             );
+        } else if self.counts.misrouted == 0 && before.counts.misrouted > 0 {
+            tracing::info!(component = "confirmation", "No alert is misrouted");
         }
         let overdue = self.counts.overdue;
-        if overdue > before.counts.overdue {
+        // A repaired route turns misrouted alerts into overdue ones.
+        let rerouted = before.counts.misrouted.saturating_sub(self.counts.misrouted);
+        if overdue > before.counts.overdue + rerouted {
             let has_not =
                 if self.health.by_counters.is_empty() { "has not" } else { "may not have" };
             tracing::warn!(
