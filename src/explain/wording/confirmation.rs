@@ -19,6 +19,8 @@ const MAX_SENTENCES: usize = 4;
 const LATE_ACCEPTANCE: Duration = Duration::from_secs(10);
 const MAY_PRECEDE_MUTE: &str =
     " It may have been sent before that: a request of that type succeeded while it fired.";
+const LOST_SILENCE: &str =
+    " tocsin cannot find that silence, so Alertmanager may have lost it in its outage.";
 const NO_LOG: &str = "Without Alertmanager's notification log, tocsin cannot see";
 
 /// What the log shows of an integration's resolves.
@@ -231,7 +233,13 @@ impl Sentences<'_> {
             if let State::Muted(mute) = &one.state
                 && receiver_of(&one.subject).is_none_or(|name| *name == *id.receiver)
             {
-                return Some(format!("Before that, the alert was {}.", muted(self.evidence, mute)));
+                let is_gone = matches!(mute, UpstreamMute::Silence(id) if self.evidence.author_of(id).is_none());
+                let has_outage = !self.evidence.alertmanagers.outages.is_empty();
+                let lost = if is_gone && has_outage { LOST_SILENCE } else { "" };
+                return Some(format!(
+                    "Before that, the alert was {}.{lost}",
+                    muted(self.evidence, mute)
+                ));
             }
         }
         if confirmations.overdue_at.is_some() {
@@ -370,8 +378,9 @@ impl Sentences<'_> {
         } else {
             format!("Alertmanager's log showed no notification to {to}. {}", self.timers(lasted))
         };
-        if self.evidence.confirmations.overdue_at.is_some() {
-            // It did miss another integration's deadline.
+        let was_quiet = end >= deadline && one.requests == Some(CountedRequests::AllSucceeded);
+        if was_quiet || self.evidence.confirmations.overdue_at.is_some() {
+            // Its end did not save it from a deadline.
             return state;
         }
         format!("The alert ended after {}, before {before}. {state}", seconds(lasted))
@@ -465,7 +474,7 @@ fn counted(requests: CountedRequests, to: &str) -> String {
         CountedRequests::SomeFailed => "had failures",
     };
     format!(
-        "Alertmanager routes it to {to}, and requests of that type {what} while it waited. {NO_LOG} \
+        "Alertmanager routed it to {to}, and requests of that type {what} while it waited. {NO_LOG} \
          which alerts and receivers they were for."
     )
 }
