@@ -272,6 +272,10 @@ fn add_receiver(
             (LineState::Pending, None, next, None)
         }
         NotifyStatus::Notified { at, next } => (LineState::Notified, at, next, None),
+        // The fallback's incident is still open, and nothing more is due.
+        NotifyStatus::NotifiedBefore { at, .. } if alert.is_covered => {
+            (LineState::Notified, Some(at), None, None)
+        }
         NotifyStatus::NotifiedBefore { next, .. } => (LineState::Pending, None, next, None),
         NotifyStatus::Withheld { at, next } => (LineState::Withheld, at, next, None),
         NotifyStatus::Forwarded => (LineState::Sent, None, None, None),
