@@ -98,7 +98,7 @@ export async function testPaging(browser, { address }, folder, report) {
 
     await tocsin.push([{ ...down, endsAt: new Date() }]);
     await page.goto(`${tocsin.url}#/alerts?receiver=db`);
-    await page.locator('.problems', { hasText: /is failing to page oncall/ }).waitFor();
+    await page.locator('.problems', { hasText: /last attempt to page oncall.* failed/ }).waitFor();
     await row('ReplicationLag').waitFor();
     await look('resolved');
     assert.deepEqual(errors, []);

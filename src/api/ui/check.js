@@ -38,12 +38,13 @@ export function pagingBanner(groups, check) {
   const isShadow = groups.notifies === 'shadow';
   const isUnprotected = check?.protected === false && !isShadow;
   const failing = failingSentence(groups, check?.protected === true);
-  const gap = isUnprotected && check.summary !== check.lapse && html`<b>Not protected.</b> ${check.summary}`;
-  if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap}`, true);
-  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap}`, isUnprotected);
+  const gap = isUnprotected && check.summary !== check.lapse && html`<b>Not protected.</b> ${check.summary.replace(/\.?$/, '.')}`;
+  const backup = check && !isShadow && backupSentence(check);
+  if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap} ${backup}`, true);
+  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap} ${gap && backup}`, isUnprotected);
   if (!check || isShadow) return null;
   const warning = pagerSentence(check) ?? configurationSentence(check);
-  return warning ? banner(warning, false) : protectedLine(check);
+  return warning || backup ? banner(html`${warning} ${backup}`, false) : protectedLine(check);
 }
 
 /**
@@ -61,7 +62,18 @@ function banner(sentence, isRed) {
 /** @param {Check} check */
 function pagerSentence({ pagers }) {
   const missed = pagers.filter(pager => pager.missedAt).map(pager => pager.name);
-  return missed.length ? html`Alertmanager is failing to page <b>${nameList(missed, NAMES_SHOWN)}</b>.` : null;
+  if (!missed.length) return null;
+  return html`Alertmanager's last attempt to page <b>${nameList(missed, NAMES_SHOWN)}</b> failed. After a repair, send it a test alert.`;
+}
+
+/**
+ * What is wrong with tocsin's own receivers, unless the summary has that, and what to do.
+ * @param {Check} check
+ */
+function backupSentence({ links, summary }) {
+  const finding = links.find(link => link.id === 'receivers' && link.status !== 'ok')?.findings[0];
+  if (!finding) return null;
+  return summary.includes(finding.message) ? finding.fix : `${finding.message}. ${finding.fix}`;
 }
 
 /** @param {Check} check */

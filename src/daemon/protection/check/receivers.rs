@@ -149,7 +149,9 @@ impl Receivers<'_> {
         let (when, error) = (ago(self.now, failure.at), &failure.error);
         if failure.is_rejected_resolve() {
             let message = format!("{name} rejected a resolve {when}: {error}");
-            return Finding::warning(message, "Close its incident by hand, if it is still open.");
+            let fix = "Close its incident by hand, if it is still open. `tocsin check --drill` \
+                       shows whether it still accepts pages.";
+            return Finding::warning(message, fix);
         }
         if failure.is_permanent || failure.reason == FailureReason::AuthError {
             return Finding::failed(
