@@ -62,7 +62,8 @@ const NOTIFICATIONS = {
 /** Who was notified, or why nobody was, what went wrong first: a line for each, or for each state if there are many. */
 export function notificationList(notifications) {
   const isPaged = ({ receiver }) => notifications.some(one => one.upstream && one.state === 'notified' && one.receiver === receiver);
-  const named = notifications.map(one => (one.integration && isPaged(one) ? { ...one, receiver: `${one.receiver} (${one.integration})` } : one));
+  const integration = one => (one.index ? `${one.integration}[${one.index}]` : one.integration);
+  const named = notifications.map(one => (one.integration && isPaged(one) ? { ...one, receiver: `${one.receiver} (${integration(one)})` } : one));
   const lines = Object.keys(NOTIFICATIONS).flatMap(state => {
     const same = named.filter(one => one.state === state);
     // Who was paged in place of the Alertmanagers must stay visible.

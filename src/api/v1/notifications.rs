@@ -69,6 +69,9 @@ struct Summary {
     /// The kind of integration that is overdue.
     #[serde(skip_serializing_if = "Option::is_none")]
     integration: Option<String>,
+    /// Its position among the receiver's integrations of that kind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    index: Option<u32>,
     /// The earliest acceptance of an alert that is overdue or misrouted.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "millis")]
     since: Option<Timestamp>,
@@ -171,6 +174,7 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
                 summary.since = summary.since.into_iter().chain(accepted_at).min();
                 if let ConfirmationSubject::Integration(id) = subject {
                     summary.integration = Some(id.kind.to_string());
+                    summary.index = Some(id.index);
                 }
             }
             _ => {}

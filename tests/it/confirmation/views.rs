@@ -41,6 +41,7 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     let groups = wait_for_row(&tocsin, "Delivered", &["notified works"]).await;
     assert_eq!(lines(&groups["undelivered"]), ["overdue broken", "notified oncall"]);
     assert_eq!(groups["undelivered"][0]["integration"], "webhook");
+    assert_eq!(groups["undelivered"][0]["index"], 0);
     assert_eq!(groups["groups"][0]["covered"], true);
 
     let explain = async |receiver: &str| {
