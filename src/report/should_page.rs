@@ -275,8 +275,13 @@ impl<'a> Firing<'a> {
         if self.observed.last().is_some_and(|one| one.outcome == Outcome::UpstreamUnknown) {
             return Some((Got::Unknown, "tocsin could not read what Alertmanager did"));
         }
-        self.times.resolved_at?;
-        Some(match state.and_then(|state| state.pager.as_ref()) {
+        let pager = state.and_then(|state| state.pager.as_ref());
+        if self.times.resolved_at.is_none()
+            && pager?.requests != Some(CountedRequests::AllSucceeded)
+        {
+            return None;
+        }
+        Some(match pager {
             Some(pager) if pager.requests_failed => {
                 (Got::NoOne, "It ended before the deadline, at a failing pager")
             }

@@ -17,6 +17,9 @@ fn assert_views(state: Confirmation, [firing, text]: [&str; 2], ended: &str, got
     assert_eq!(verdict["label"], firing);
     assert!(verdict["text"].to_string().contains(text), "{verdict:#}");
     assert_eq!([&verdict["notified"], &verdict["known"]], [false; 2]);
+    if firing == "NO FAILURE SEEN" {
+        assert_eq!(rows(&tocsin), ["no_failure_seen Disk 1"]);
+    }
     tocsin.resolve("Disk", 0);
     assert_eq!(tocsin.explain("Disk")["verdict"]["label"], ended);
     assert_eq!(rows(&tocsin), [format!("{got} Disk 1")]);
