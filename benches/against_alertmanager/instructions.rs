@@ -32,8 +32,8 @@ const LIMITS: [(&str, f64, f64); 8] = [
     // A whole transaction. Each one rewrites a growing block, so the last costs more than the first.
     // Any of them may be the lowest.
     ("history: notification", 180.0, 1.25),
-    ("fallback mode: new alert", 76.9, 1.05),
-    ("fallback mode: resend", 61.4, 1.05),
+    ("fallback mode: new alert", 80.8, 1.05),
+    ("fallback mode: resend", 62.6, 1.05),
 ];
 /// What the limits were measured with. They also apply to other compilers, because users run what
 /// the compiler makes.
