@@ -37,6 +37,7 @@ async fn differences(setup: Setup, operation: impl AsyncFn(&mut Site)) -> Vec<St
     received.retain(|(_, alert), _| Some(alert.as_str()) != setup.failure_alert);
     let mut differences = Vec::new();
     if received != expected {
+        println!("{}", with_tocsin.tocsin.as_ref().expect("a tocsin").log());
         differences.push(format!("{received:?} instead of {expected:?}"));
     }
     for ((what, usual), (_, wait)) in plain.waits.iter().zip(&with_tocsin.waits) {

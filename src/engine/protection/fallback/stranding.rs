@@ -97,13 +97,17 @@ impl Stranding<'_> {
             return None;
         }
         if !self.coverage.is_stranded(stored.id) {
-            if self.policy.confirms && self.has_ended(stored) {
-                return Some(Spared::Ended);
-            }
             let (path, policy) = (self.direct, self.policy);
             let direct =
                 direct::reason_to_spare(path, policy, self.coverage, stored, bystanders, self.now);
-            if let Some(wait) = direct.or_else(|| self.wait(stored)) {
+            // This precedes `Ended`, because a starting Prometheus may fire an expired alert again.
+            if direct.is_some() {
+                return direct;
+            }
+            if self.policy.confirms && self.has_ended(stored) {
+                return Some(Spared::Ended);
+            }
+            if let Some(wait) = self.wait(stored) {
                 return Some(wait);
             }
         }

@@ -27,10 +27,14 @@ fn destination(url: &str) -> Destination {
 
 impl Sidecar {
     fn new(alertmanagers: &[&'static str]) -> Self {
+        Self::with_options(alertmanagers, Options::default())
+    }
+
+    fn with_options(alertmanagers: &[&'static str], options: Options) -> Self {
         let options = Options {
             fallback_after: Some(secs(120)),
             fallback_name: Some("eu".into()),
-            ..Options::default()
+            ..options
         };
         let mut sidecar = Self {
             sim: Sim::new(PlanDefinition { options, ..plan(vec![root(&["name"])]) }),
@@ -224,6 +228,28 @@ fn an_accepted_alert_waits_while_prometheus_starts_and_for_its_new_list() {
             sidecar.list(&["b"]);
         }
         sidecar.run(310);
+        assert_eq!(sidecar.sim.take_sent(), pages);
+    }
+}
+
+#[test]
+fn a_restored_alert_that_expired_while_prometheus_started_also_waits_for_the_new_list() {
+    for (has_moved, pages) in [(true, vec![]), (false, vec![sent(420, &["rule"])])] {
+        let options = Options { confirms: true, ..Options::default() };
+        let mut sidecar = Sidecar::with_options(&["a"], options);
+        sidecar.push(&["rule"]);
+        sidecar.run(60);
+        sidecar.down.insert("a");
+        sidecar.sim.kill();
+        sidecar.poll(|path| path.is_ready = false);
+        sidecar.run(300);
+        sidecar.poll(|path| path.is_ready = true);
+        sidecar.push(&["rule"]);
+        sidecar.run(340);
+        if has_moved {
+            sidecar.list(&["b"]);
+        }
+        sidecar.run(430);
         assert_eq!(sidecar.sim.take_sent(), pages);
     }
 }
