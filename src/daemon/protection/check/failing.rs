@@ -42,6 +42,14 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
             "Alertmanager's log names the receiver. The next success clears this warning.",
         ));
     }
+    for (url, series) in &health.failing_replicas {
+        let (what, url) = (notifications_of(series), url.trim_end_matches("/api/v2/alerts"));
+        findings.push(Finding::warning(
+            format!("{what} are failing at {url}, so pages depend on the other Alertmanagers"),
+            "See its log, and compare its keys and network with theirs. Its next success clears \
+             this warning.",
+        ));
+    }
     if !health.sharing.is_empty() {
         let pagers = list(health.sharing.iter().map(integration_name).collect::<BTreeSet<_>>());
         findings.push(Finding::warning(

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::unknown::{NoLog, UnknownReason};
 use crate::engine::event::DeliveryEvent;
+use crate::engine::protection::failing::counters::Series;
 use crate::engine::protection::failing::summary::{FailingPager, FailingSeries};
 use crate::engine::protection::pagers::reports_missed_pages;
 use crate::engine::report::Report;
@@ -32,6 +33,8 @@ pub struct PagerHealth {
     pub failing: Vec<FailingPager>,
     /// The other series with a failure and no later success.
     pub failing_series: Vec<FailingSeries>,
+    /// The pagers' series that fail at only some Alertmanagers, with their push URLs.
+    pub failing_replicas: BTreeSet<(Arc<str>, Series)>,
     /// By push URL: the Alertmanagers whose counters were read in place of their log.
     pub by_counters: BTreeMap<Arc<str>, NoLog>,
     /// Their pagers that share a series with another routed integration.

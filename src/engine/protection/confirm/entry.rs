@@ -315,7 +315,13 @@ impl Entry {
                 all.by_counters.insert(Arc::clone(url), no_log.clone());
             }
         }
-        if Round::new(&self.sources, clock).by_counters {
+        let round = Round::new(&self.sources, clock);
+        for (url, source) in &round.sources {
+            for series in self.health.failing_only_at(&source.counters) {
+                all.failing_replicas.insert((Arc::clone(url), series));
+            }
+        }
+        if round.by_counters {
             all.sharing.extend(self.health.sharing().cloned());
         }
     }

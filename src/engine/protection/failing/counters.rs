@@ -181,6 +181,13 @@ impl CounterHistory {
         self.last.is_some_and(|last| last.at == now)
     }
 
+    /// The read before an integration's last failure, unless a success or a restart has followed.
+    pub(super) fn failing_after(&self, id: &IntegrationId) -> Option<Timestamp> {
+        let (_, history) = self.of(id)?;
+        let when = history.failure(history.succeeded_at)?.when;
+        (when.seen_at > history.succeeded_at.max(self.last?.started_at)).then_some(when.after)
+    }
+
     /// The series that counts an integration.
     pub(super) fn of(&self, id: &IntegrationId) -> Option<(&Series, &SeriesHistory)> {
         let named = Series { kind: (*id.kind).into(), receiver: Some(Arc::clone(&id.receiver)) };

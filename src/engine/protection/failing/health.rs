@@ -239,6 +239,19 @@ impl EntryHealth {
         found.into_values().collect()
     }
 
+    /// The pagers' series that fail at one Alertmanager, but not at all of them.
+    pub(in crate::engine) fn failing_only_at(&self, counters: &CounterHistory) -> Vec<Series> {
+        let mut found = Vec::new();
+        for (id, health) in self.0.iter().filter(|(_, health)| health.is_pager) {
+            let Some(after) = counters.failing_after(id) else { continue };
+            // After a common failure, only the first peer gets to show the repair.
+            if health.failed_at.is_zero() || health.recovered_at.is_some_and(|at| at <= after) {
+                found.extend(health.series.clone());
+            }
+        }
+        found
+    }
+
     /// The pagers that share a series with another routed integration.
     pub(in crate::engine) fn sharing(&self) -> impl Iterator<Item = &IntegrationId> {
         self.0.iter().filter(|(_, health)| health.is_pager && health.is_sharing).map(|(id, _)| id)

@@ -220,6 +220,25 @@ fn one_replica_that_cannot_reach_the_pager_is_no_failure() {
 }
 
 #[test]
+fn a_replica_is_named_while_it_alone_fails() {
+    let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
+    for (alert, answers, named) in [
+        ("a", [Answer::Refuse, Answer::Ok], 1),
+        ("b", [Answer::Refuse, Answer::Refuse], 0),
+        ("c", [Answer::Ok, Answer::Ok], 0),
+        ("d", [Answer::Refuse, Answer::Ok], 1),
+        ("e", [Answer::Ok, Answer::Ok], 0),
+    ] {
+        for (alertmanager, answer) in world.alertmanagers.iter_mut().zip(answers) {
+            alertmanager.sim.answers.insert("team".to_owned(), answer);
+        }
+        world.fire(alert);
+        wait(&mut world, 600);
+        assert_eq!(world.confirmer.health().failing_replicas.len(), named, "{alert}");
+    }
+}
+
+#[test]
 fn another_receivers_failures_page_only_if_nothing_tells_the_two_apart() {
     for (setup, names_receivers, pages) in
         [(Setup::Log, false, 0), (Setup::Counters, true, 0), (Setup::Counters, false, 2)]

@@ -208,6 +208,17 @@ impl Summary {
                 );
             }
         }
+        for (url, series) in
+            self.health.failing_replicas.difference(&before.health.failing_replicas)
+        {
+            tracing::warn!(
+                component = "confirmation",
+                alertmanager = %url,
+                integration = &*series.kind,
+                receiver = series.receiver.as_deref(),
+                "One Alertmanager reports failed notifications. Another may still deliver"
+            );
+        }
     }
 
     pub(super) fn log_changes(&self, before: &Self) {
