@@ -148,10 +148,11 @@ fn another_receivers_success_after_a_restart_is_no_repair() {
 fn without_the_log_a_mute_does_not_deny_an_earlier_page() {
     for (after, is_uncertain) in [(0, false), (60, true)] {
         let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+        // An alert causes an early read only if it is later than the last one.
+        world.step();
         world.fire("a");
         wait(&mut world, after);
         world.silence("a", 3600);
-        world.run(2);
         world.fire("apart");
         world.run(4);
         let last = end(&mut world, "a");
