@@ -114,9 +114,7 @@ impl CheckTask {
         let interval = self.options.prometheus_interval.min(self.options.confirm_interval);
         let interval = interval.clamp(MIN_INTERVAL, MAX_INTERVAL);
         let mut waiting = Vec::new();
-        let mut was_protected = false;
-        let mut unmatched = Vec::new();
-        let mut lapse = None;
+        let mut previous: Option<Arc<Verdict>> = None;
         let mut checked_at = Instant::now();
         loop {
             let Some((verdict, returned)) = self.compute(&daemon, checker).await else {
@@ -124,10 +122,7 @@ impl CheckTask {
             };
             checker = returned;
             daemon.check.gauge.set(verdict.protected.into());
-            log_unmatched(&mut unmatched, &verdict);
-            log_change(was_protected, &verdict);
-            log_lapse(&mut lapse, &verdict);
-            was_protected = verdict.protected;
+            log_changes(previous.as_deref(), &verdict);
             match &mut self.heartbeat {
                 Some(heartbeat) if verdict.keeps_heartbeat() => {
                     heartbeat.beat(&daemon.prepared.borrow())
@@ -149,6 +144,7 @@ impl CheckTask {
             for reply in waiting.drain(..) {
                 drop(oneshot::Sender::send(reply, Arc::clone(&verdict)));
             }
+            previous = Some(verdict);
             drop(timeout(interval, self.requests.recv_many(&mut waiting, MAX_WAITING)).await);
         }
     }
@@ -180,32 +176,26 @@ impl CheckTask {
     }
 }
 
-fn log_change(was_protected: bool, verdict: &Verdict) {
+fn log_changes(previous: Option<&Verdict>, verdict: &Verdict) {
+    for item in &verdict.unmatched_pagers {
+        if previous.is_none_or(|it| !it.unmatched_pagers.contains(item)) {
+            tracing::warn!(
+                component = "check",
+                item,
+                "An item of --delivery.pagers matches no routed integration; run `tocsin check`"
+            );
+        }
+    }
+    let was_protected = previous.is_some_and(|it| it.protected);
     if verdict.protected && !was_protected {
         tracing::info!(component = "check", "Protected");
     } else if was_protected && !verdict.protected {
         tracing::warn!(component = "check", reason = verdict.summary, "Not protected");
     }
-}
-
-/// Logs the web UI's banner whenever it changes.
-fn log_lapse(logged: &mut Option<String>, verdict: &Verdict) {
-    if verdict.lapse != *logged
-        && let Some(status) = &verdict.lapse
-    {
-        tracing::warn!(component = "check", status, "Paging is degraded");
+    if verdict.lapse.as_ref() != previous.and_then(|it| it.lapse.as_ref()) {
+        match &verdict.lapse {
+            Some(status) => tracing::warn!(component = "check", status, "Paging is degraded"),
+            None => tracing::info!(component = "check", "No firing alert needs the backup"),
+        }
     }
-    logged.clone_from(&verdict.lapse);
-}
-
-/// Logs an item once each time that it stops matching.
-fn log_unmatched(logged: &mut Vec<String>, verdict: &Verdict) {
-    for item in verdict.unmatched_pagers.iter().filter(|item| !logged.contains(item)) {
-        tracing::warn!(
-            component = "check",
-            item,
-            "An item of --delivery.pagers matches no routed integration; run `tocsin check`"
-        );
-    }
-    logged.clone_from(&verdict.unmatched_pagers);
 }
