@@ -41,7 +41,7 @@ export function pagingBanner(groups, check) {
   const gap = isUnprotected && check.summary !== check.lapse && html`<b>Not protected.</b> ${check.summary.replace(/\.?$/, '.')}`;
   const backup = check && !isShadow && backupSentence(check);
   if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap} ${backup}`, true);
-  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap} ${gap && backup}`, isUnprotected);
+  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap} ${(gap || groups.problems.every(one => one.alertmanager)) && backup}`, isUnprotected);
   if (!check || isShadow) return null;
   const warning = pagerSentence(check) ?? configurationSentence(check);
   return warning || backup ? banner(html`${warning} ${backup}`, false) : protectedLine(check);

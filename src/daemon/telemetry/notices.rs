@@ -93,6 +93,7 @@ pub(crate) fn log_fallback_page(page: &Notification) {
         NotificationReason::NewAlertsAdded => {
             "alerts are new, or their mute or acknowledgement ended"
         }
+        NotificationReason::RepeatIntervalElapsed => "a repeat, or an outage's one reminder",
         reason => reason.as_str(),
     };
     tracing::info!(

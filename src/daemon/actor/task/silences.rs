@@ -119,7 +119,7 @@ impl EngineTask {
             if silence.ends_at > now {
                 notices::log_matcher_mistakes(&silence);
             }
-            if self.hands_over_silences() {
+            if self.hands_over_silences() && !self.deps.log_silences {
                 notices::log_fallback_silence(&silence, now);
             }
         }
