@@ -145,6 +145,7 @@ impl Format {
     fn paged(self, report: &Value, row: &Value) -> Vec<String> {
         let receivers = Vec::from_iter(list(&row["receivers"]).map(|it| self.quote(text(it))));
         let who = match text(&row["got"]) {
+            "backup" if receivers.is_empty() => "the backup".to_owned(),
             got @ ("pager" | "backup") => format!("the {got} ({})", receivers.join(", ")),
             got => got.replace('_', " "),
         };

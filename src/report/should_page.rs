@@ -43,6 +43,8 @@ struct Firing<'a> {
     /// When the fallback last found it muted.
     muted_at: Option<Timestamp>,
     is_acknowledged: bool,
+    /// Whether the backup's incident from an earlier firing was still open.
+    has_open_incident: bool,
 }
 
 /// The firings of each alert that may have had to page, oldest first.
@@ -111,6 +113,9 @@ impl<'a> Firings<'a> {
         }
         for &(alert, at) in &activity.muted {
             all.update(alert, at, |firing| firing.muted_at = firing.muted_at.max(Some(at)));
+        }
+        for &(alert, at) in &activity.already_notified {
+            all.update(alert, at, |firing| firing.has_open_incident = true);
         }
         for &(alert, _, at) in &activity.acknowledgements {
             all.update(alert, at, |firing| firing.is_acknowledged = true);
@@ -192,6 +197,9 @@ impl<'a> Firing<'a> {
         alert: u64,
         until: Timestamp,
     ) -> Option<(Got, &'a str)> {
+        if self.has_open_incident && (self.overdue().is_some() || !self.is_forwarded) {
+            return Some((Got::Backup, "No new page: an earlier firing's incident was still open"));
+        }
         if !self.own.is_empty() {
             return Some((Got::NoOne, "The backup failed too"));
         }

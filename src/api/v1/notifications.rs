@@ -246,7 +246,9 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
             count(summaries, LineState::Acknowledged, acknowledgement.created_by.as_str());
         summary.at = summary.at.max(Some(acknowledgement.starts_at));
     }
-    let mut is_forwarded = table.live.delivery.is_none() || alert.is_covered;
+    let delivery = table.live.delivery.as_ref();
+    let is_fallback = delivery.is_some_and(|it| it.plan().options().fallback_after.is_some());
+    let mut is_forwarded = delivery.is_none() || alert.is_covered;
     for (group, member, muted) in table.groups(entry) {
         if let Some(muted) = muted.filter(|_| !alert.is_covered) {
             let summary = count(summaries, LineState::Muted, muted.names.as_str());
@@ -255,7 +257,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         } else if !group.has_integrations() && !alert.is_covered {
             count(summaries, LineState::Nobody, Arc::clone(&group.options.receiver));
         } else {
-            is_forwarded |= add_receiver(summaries, group, alert, member);
+            is_forwarded |= add_receiver(summaries, group, alert, member, is_fallback);
         }
     }
     is_forwarded
@@ -268,6 +270,7 @@ fn add_receiver(
     group: &LiveGroup,
     alert: &LiveAlert,
     member: LiveMember,
+    is_fallback: bool,
 ) -> bool {
     let statuses = group.statuses(alert, member).map(|(_, status)| match status {
         NotifyStatus::Failed { next, error, .. } => (LineState::Failed, None, next, error),
@@ -276,8 +279,8 @@ fn add_receiver(
             (LineState::Pending, None, next, None)
         }
         NotifyStatus::Notified { at, next } => (LineState::Notified, at, next, None),
-        // The fallback's incident is still open, and nothing more is due.
-        NotifyStatus::NotifiedBefore { at, .. } if alert.is_covered => {
+        // The fallback's incident is still open.
+        NotifyStatus::NotifiedBefore { at, .. } if is_fallback => {
             (LineState::Notified, Some(at), None, None)
         }
         NotifyStatus::NotifiedBefore { next, .. } => (LineState::Pending, None, next, None),

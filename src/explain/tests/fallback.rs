@@ -242,7 +242,7 @@ fn a_new_route_keeps_the_pages_reason_and_is_no_restart() {
     let state = State::Overdue { accepted_at: at(0), deadline: Default::default() };
     let response = explain_with(&tocsin, vec![of("oncall", state)]);
     assert_verdict(&response, "notified", 0, "The page said");
-    assert_verdict(&response, "notified", 0, "A new route");
+    assert_verdict(&response, "notified", 0, "on an earlier route");
 }
 
 #[test]

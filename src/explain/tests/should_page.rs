@@ -41,6 +41,22 @@ fn a_short_firing_in_an_outage_reached_no_one_and_a_long_one_the_backup() {
 }
 
 #[test]
+fn a_firing_under_the_backups_open_incident_was_not_missed() {
+    let (mut tocsin, _) = fallback();
+    tocsin.run_until(at(160));
+    tocsin.resolve("Disk", 0);
+    tocsin.run_until(at(161));
+    let alert = tocsin.fire("Disk").alert;
+    set(&mut tocsin, &alert, "oncall", overdue());
+    tocsin.run_until(at(200));
+    tocsin.resolve("Disk", 0);
+    tocsin.run_until(at(900));
+    assert_eq!(rows(&tocsin), ["backup Disk 1", "backup Disk 1"]);
+    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
+    assert!(text.contains("pager still had an open incident"), "{text}");
+}
+
+#[test]
 fn a_failed_backup_reached_no_one() {
     let (mut tocsin, _) = fallback();
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);

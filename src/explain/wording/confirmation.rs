@@ -175,8 +175,8 @@ impl Sentences<'_> {
             return self.why_it_was_overdue().to_owned();
         };
         if deadline.is_zero() && !accepted_at.is_zero() {
-            return "The alert was already overdue or misrouted. A new route does not end that until \
-                    one of --delivery.pagers is seen to work.".to_owned();
+            return "The alert was already overdue or misrouted, in an earlier firing or on an earlier \
+                    route. That lasts until one of --delivery.pagers is seen to work.".to_owned();
         }
         if deadline.is_zero() {
             return "The deadline had passed before tocsin restarted.".to_owned();

@@ -65,7 +65,17 @@ impl Sentences<'_> {
             }
             _ => {
                 parts.push(self.cause(cause));
+                let has_missed = !upstream.missed.is_empty();
                 parts.extend(upstream.missed);
+                if has_missed
+                    && self.verdict.local.is_none()
+                    && let Some(names) = self.with_open_incident()
+                {
+                    let names = list(&names);
+                    parts.push(format!(
+                        "{names} still had an open incident from an earlier firing."
+                    ));
+                }
                 if place == LocalPlace::AfterMissedPages {
                     parts.extend(self.local(place));
                 }

@@ -78,6 +78,8 @@ pub struct Activity {
     pub group_waits: HashedMap<Duration>,
     /// The alerts that tocsin found silenced or under a copied mute at a flush, each with its time.
     pub muted: Vec<(u64, Timestamp)>,
+    /// The alerts that fired while their incident at tocsin's receiver was still open, likewise.
+    pub already_notified: Vec<(u64, Timestamp)>,
     /// An estimate of the memory that all this takes.
     bytes: usize,
 }
@@ -130,8 +132,7 @@ impl History {
         connection.execute_batch("BEGIN")?;
         let (mut activity, limit) = (Activity::default(), self.query_bytes.min(MAX_BYTES));
         if !activity.read_firings(&connection, period, scope, limit)?
-            || (scope.paging.is_some()
-                && !activity.read_copied_mutes(&connection, period, limit)?)
+            || (scope.paging.is_some() && !activity.read_decisions(&connection, period, limit)?)
             || !activity.read_notifications(&connection, period, slow, scope, limit)?
         {
             return Ok(None);
@@ -188,15 +189,22 @@ impl Activity {
     }
 
     /// Returns false if the memory exceeds `limit`.
-    fn read_copied_mutes(
+    fn read_decisions(
         &mut self,
         connection: &Connection,
         period: &RangeInclusive<Timestamp>,
         limit: usize,
     ) -> rusqlite::Result<bool> {
         lists::visit(connection, decisions::TABLE, millis(*period.start()), |item, alerts| {
-            if item.outcome == DecisionReason::CopiedMute as u8 && self.bytes <= limit {
-                self.muted.extend(alerts.iter().map(|(alert, _)| (alert, timestamp(item.at))));
+            let list = if item.outcome == DecisionReason::CopiedMute as u8 {
+                &mut self.muted
+            } else if item.outcome == DecisionReason::AlreadyNotified as u8 {
+                &mut self.already_notified
+            } else {
+                return;
+            };
+            if self.bytes <= limit {
+                list.extend(alerts.iter().map(|(alert, _)| (alert, timestamp(item.at))));
                 self.bytes += MUTE_BYTES * alerts.iter().count();
             }
         })?;
