@@ -52,7 +52,7 @@ fn result_with(entry: &Value, reason: &str) -> String {
         ("failed", 2..) => format!("{failed} {attempts}×: {reason}"),
         ("failed", _) => format!("{failed}: {reason}"),
         _ => match entry["alertmanager"].as_str().filter(|url| !url.is_empty()) {
-            Some(url) => format!("{reason} ({})", url.trim_end_matches("/api/v2/alerts")),
+            Some(url) => format!("{reason} (read from {})", url.trim_end_matches("/api/v2/alerts")),
             None => reason.to_owned(),
         },
     }];

@@ -311,7 +311,11 @@ mod tests {
         let row = row(&event);
         assert_eq!(
             [&row[2], &row[4], &row[5]],
-            ["team/slack[0]", "notified by Alertmanager", "sent by Alertmanager (http://am:9093)"]
+            [
+                "team/slack[0]",
+                "notified by Alertmanager",
+                "sent by Alertmanager (read from http://am:9093)"
+            ]
         );
     }
 

@@ -90,7 +90,7 @@ pub(crate) fn log_fallback_page(page: &Notification) {
     let Some(alert) = page.leading_alert() else { return };
     let kind = if page.is_resolved(alert) { "resolve" } else { "page" };
     let trigger = match page.reason {
-        NotificationReason::NewAlertsAdded => {
+        NotificationReason::FirstNotification | NotificationReason::NewAlertsAdded => {
             "alerts are new, or their mute or acknowledgement ended"
         }
         NotificationReason::RepeatIntervalElapsed => "a repeat, or an outage's one reminder",
@@ -146,12 +146,13 @@ pub(crate) fn log_unnoticed(report: &Report) {
 /// Logs that a user has stopped the fallback's pages, or has allowed them again.
 pub(crate) fn log_fallback_silence(silence: &Silence, now: Timestamp) {
     let kind = if silence.is_acknowledgement() { "Acknowledgement" } else { "Silence" };
-    let change = if silence.ends_at > now { "set" } else { "expired" };
+    let change = if silence.ends_at > now { "set" } else { "removed" };
     tracing::info!(
         component = "delivery",
         id = %silence.id,
         created_by = &*truncate_for_display(&silence.created_by),
         matchers = &*truncate_for_display(&matchers_of(silence)),
+        ends_at = %silence.ends_at.to_rfc3339_millis(),
         "{kind} {change} at the fallback"
     );
 }

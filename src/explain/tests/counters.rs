@@ -87,7 +87,7 @@ fn an_overdue_alert_shows_the_end_of_its_mute_and_only_one_deadline() {
     }
     tocsin.resolve("Disk", 0);
     let text = tocsin.explain("Disk").to_string();
-    assert_eq!(text.matches("No longer muted").count(), 1, "{text}");
+    assert_eq!(text.matches("Not listed as muted").count(), 1, "{text}");
     assert!(!text.contains("before the deadline"), "{text}");
 }
 

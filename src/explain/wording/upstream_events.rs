@@ -78,7 +78,8 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
             (State::Waiting { .. }, _)
                 if follows_mute(&upstream.states, *seen_at, &one.subject) =>
             {
-                state("ended", "No longer muted", "its deadline starts again")
+                let why = "the mute has ended, or Alertmanager has just restarted";
+                state("ended", "Not listed as muted", why)
             }
             (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
             (State::NoFailureSeen { .. }, _) => state("sent", "No failure seen", "by its counters"),

@@ -139,7 +139,8 @@ impl Receivers<'_> {
         };
         if !versions.get(&id.name()).is_some_and(|version| version.has_delivered_at(at)) {
             let message = format!("{name} is not yet proven with its present settings");
-            return Finding::unknown(message, DRILL).keeping_heartbeat();
+            let fix = format!("{DRILL} A delivery during the change may have used the old ones.");
+            return Finding::unknown(message, &fix).keeping_heartbeat();
         }
         failure.unwrap_or_else(|| delivered(at))
     }
