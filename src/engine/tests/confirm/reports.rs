@@ -1,5 +1,6 @@
 //! What the history is told about a firing that no log entry confirms.
 
+use super::alertmanager::Link;
 use super::failing_pagers::{SETUPS, Setup, config, site, wait};
 use super::must_page::routing;
 use super::world::World;
@@ -159,4 +160,18 @@ fn without_the_log_a_mute_does_not_deny_an_earlier_page() {
         assert!(matches!(last.state, ConfirmationState::Muted(_)), "{last:?}");
         assert_eq!(last.is_uncertain, is_uncertain);
     }
+}
+
+#[test]
+fn an_alert_that_arrives_muted_after_an_outage_was_not_paged() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+    world.silence("a", 3600);
+    world.alertmanagers[0].broken.insert(Link::Push);
+    world.fire("a");
+    world.fire_elsewhere("apart");
+    wait(&mut world, 65);
+    world.alertmanagers[0].broken.clear();
+    wait(&mut world, 120);
+    let last = end(&mut world, "a");
+    assert!(matches!(last.state, ConfirmationState::Muted(_)) && !last.is_uncertain, "{last:?}");
 }

@@ -36,7 +36,8 @@ impl ForwardedFiring {
             new.requests_failed = tracked.has_failing_pager();
             new.is_uncertain = stage.round.by_counters && !new.requests_failed;
         } else if matches!(new.state, Muted(_)) {
-            let due_at = self.forwarded.alert.starts_at + tracked.expected.group_wait;
+            let arrived_at = self.forwarded.alert.starts_at.max(self.forwarded.accepted_at);
+            let due_at = arrived_at + tracked.expected.group_wait;
             let mut muted = self.states.iter().filter(|it| matches!(it.state, Muted(_)));
             new.is_uncertain = match muted.find(|it| it.subject == new.subject) {
                 Some(known) => known.is_uncertain,
