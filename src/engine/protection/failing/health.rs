@@ -228,6 +228,10 @@ impl EntryHealth {
     pub(in crate::engine) fn failing_series(&self) -> Vec<FailingSeries> {
         let mut found = BTreeMap::new();
         for health in self.0.values() {
+            // The next flush follows a timeout at once, so one read shows both that and the repair.
+            if health.is_pager && !health.is_sharing && health.succeeded_at >= health.failed_at {
+                continue;
+            }
             if let (Some(series), Some(failure)) = (&health.series, &health.open_failure) {
                 let (since, reason) = (failure.when.seen_at, failure.reason.clone());
                 found.insert(series, FailingSeries { series: series.clone(), since, reason });

@@ -220,6 +220,18 @@ fn one_replica_that_cannot_reach_the_pager_is_no_failure() {
 }
 
 #[test]
+fn a_delivery_right_after_a_timeout_ends_every_warning() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Never);
+    world.fire("a");
+    world.run(8);
+    assert_eq!(world.confirmer.health().failing.len(), 1);
+    world.answer("team", Answer::Ok);
+    world.run(14);
+    let health = world.confirmer.health();
+    assert!(health.failing.is_empty() && health.failing_series.is_empty(), "{health:?}");
+}
+
+#[test]
 fn a_replica_is_named_while_it_alone_fails() {
     let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
     for (alert, answers, named) in [
