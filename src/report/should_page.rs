@@ -281,7 +281,8 @@ impl<'a> Firing<'a> {
             return Some((Got::NoOne, "No Alertmanager accepted it, and the backup was not paged"));
         }
         if self.observed.last().is_some_and(|one| one.outcome == Outcome::UpstreamUnknown) {
-            return Some((Got::Unknown, "tocsin could not read what Alertmanager did"));
+            let why = "tocsin could not read what Alertmanager did, and the backup was not paged";
+            return Some((Got::Unknown, why));
         }
         let pager = state.and_then(|state| state.pager.as_ref());
         if self.times.resolved_at.is_none()

@@ -252,3 +252,18 @@ fn the_next_page_follows_the_end_of_an_acknowledgement() {
     tocsin.acknowledge("Disk", Duration::from_mins(1));
     assert_eq!(tocsin.explain("Disk")["next"][0]["at"], at(210).to_rfc3339_millis());
 }
+
+#[test]
+fn a_message_to_chat_is_not_called_a_page() {
+    let (mut tocsin, alert) = fallback();
+    for second in [10, 100] {
+        tocsin.run_until(at(second));
+        notify(&mut tocsin, &alert, "oncall", second);
+    }
+    for (pagers, text) in [("oncall/.*", "Pages during"), ("db/.*", "Notifications during")] {
+        let mut evidence = tocsin.evidence("Disk");
+        evidence.following.pagers = super::report::named_pagers(pagers);
+        let verdict = rendered(&evidence)["verdict"]["text"].to_string();
+        assert!(verdict.contains(text), "{verdict}");
+    }
+}

@@ -126,7 +126,8 @@ impl Sentences<'_> {
             UnsentResolve::Held => format!(
                 "The fallback is holding back the resolve, so the incident stays open at {names}. It \
                  sends the resolve once the rule engine has pushed for three of the alert's \
-                 validities without it, or after a day."
+                 validities without it, or after a day. With --prometheus.url, a rule that is gone or \
+                 inactive for as long counts too; tocsin checks that every 5m."
             ),
             UnsentResolve::Disabled => {
                 format!("No resolve is sent to {names} (send_resolved: false).")

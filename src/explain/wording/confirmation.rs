@@ -338,7 +338,9 @@ impl Sentences<'_> {
         } else if deadline < self.evidence.at {
             format!("{state} The deadline was {time}, so the next read decides.")
         } else if one.is_uncertain && !one.requests.is_some_and(CountedRequests::has_failure) {
-            format!("{state} It becomes overdue only if a notification fails.")
+            format!(
+                "{state} It becomes overdue only if a notification fails while tocsin is running."
+            )
         } else if one.is_failing() && !one.requests_failed && self.verdict.awaits_pager {
             format!(
                 "{state} The deadline {is} {time}, or as soon as its retries outlast --delivery.fallback-after."
@@ -442,9 +444,14 @@ impl Sentences<'_> {
                 let is_idle = self.evidence.config.routing.mode == Mode::Fallback
                     && self.verdict.local.is_none()
                     && self.spared().is_none()
-                    && self.evidence.alertmanagers.outages.is_empty()
                     && matches!(self.verdict.cause, Cause::Upstream(_));
-                let so = if is_idle { ", so the fallback has not paged" } else { "" };
+                let so = if is_idle && self.evidence.alertmanagers.outages.is_empty() {
+                    ", so the fallback has not paged"
+                } else if is_idle && self.evidence.ended().is_some() {
+                    ", and the alert ended before the fallback paged"
+                } else {
+                    ""
+                };
                 let cause = sentence(&format!("The cause: {reason}"));
                 format!("It is unknown whether Alertmanager notified {to}{so}. {cause}")
             }
@@ -485,9 +492,14 @@ fn may_have_missed(one: &Confirmation, to: &str) -> String {
     } else if !one.requests_failed && one.state.missed_deadline() == Some(Timestamp::ZERO) {
         format!("Alertmanager routes it to {to}, with no new failure. {NO_LOG} whether it arrived.")
     } else {
-        format!(
-            "Alertmanager may have missed the notification to {to}: its counters do not show whose requests failed."
-        )
+        let why = match one.requests {
+            Some(CountedRequests::FailedLater) => {
+                "a request succeeded, and a later one failed, possibly a repeat"
+            }
+            Some(CountedRequests::SomeFailed) => "some requests failed, and others succeeded",
+            _ => "its counters do not show whose requests failed",
+        };
+        format!("Alertmanager may have missed the notification to {to}: {why}.")
     }
 }
 

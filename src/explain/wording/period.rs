@@ -93,7 +93,11 @@ impl Sentences<'_> {
             && matches!(self.verdict.cause, Cause::Delivered(_));
         let at_least = if is_exact { "" } else { "at least " };
         let last = self.last_page().unwrap_or_default();
-        format!("Pages during this firing: {at_least}{}.{last}", list(&repeated))
+        let mut upstream = evidence.past.upstream.notifications.iter().map(|it| &it.integration);
+        let are_pages =
+            upstream.all(|id| evidence.following.pagers.contains(&id.receiver, &id.kind));
+        let what = if are_pages { "Pages" } else { "Notifications" };
+        format!("{what} during this firing: {at_least}{}.{last}", list(&repeated))
     }
 
     /// Counts the earlier firings that paged shortly before this one.
