@@ -121,7 +121,7 @@ impl RecordedPeriod {
 /// Returns true if tocsin sends every notification itself.
 fn delivers(rules: &Rules) -> bool {
     let options = rules.plan().map(|plan| plan.options());
-    options.is_some_and(|options| !options.shadow && options.fallback_after.is_none())
+    options.is_some_and(|options| !options.shadow && !options.is_fallback())
 }
 
 /// Since when all configurations have passed `test`, if the one at the end of the period does.

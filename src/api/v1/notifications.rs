@@ -247,7 +247,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         summary.at = summary.at.max(Some(acknowledgement.starts_at));
     }
     let delivery = table.live.delivery.as_ref();
-    let is_fallback = delivery.is_some_and(|it| it.plan().options().fallback_after.is_some());
+    let is_fallback = delivery.is_some_and(|it| it.plan().options().is_fallback());
     let mut is_forwarded = delivery.is_none() || alert.is_covered;
     for (group, member, muted) in table.groups(entry) {
         if let Some(muted) = muted.filter(|_| !alert.is_covered) {

@@ -46,7 +46,7 @@ fn notifies(own: Option<&Plan>) -> &'static str {
     match own.map(Plan::options) {
         None => "alertmanagers",
         Some(options) if options.shadow => "shadow",
-        Some(options) if options.fallback_after.is_some() => "fallback",
+        Some(options) if options.is_fallback() => "fallback",
         Some(_) => "tocsin",
     }
 }

@@ -53,7 +53,7 @@ impl Handle {
         };
         if self.engine.notifying() == DeliveryRole::Inactive
             && let Some(delivery) = self.engine.delivery().await
-            && delivery.plan().options().fallback_after.is_some()
+            && delivery.plan().options().is_fallback()
             && delivery.silences().get(&id).is_some_and(belongs_upstream)
         {
             return Err(SilenceError::FallbackIdle.into());

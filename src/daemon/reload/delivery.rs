@@ -120,8 +120,7 @@ pub(crate) fn subscribe(
         let switch = Arc::clone(&switch);
         let config = Arc::clone(config);
         let forwards = config.forwards();
-        let is_fallback =
-            prepared.plan.as_ref().is_some_and(|plan| plan.options().fallback_after.is_some());
+        let is_fallback = prepared.plan.as_ref().is_some_and(|plan| plan.options().is_fallback());
         let is_trigger_ignored = !is_fallback && !options.fallback_on.is_empty();
         Ok(Box::new(move || {
             if is_trigger_ignored {
@@ -156,7 +155,7 @@ fn prepare(
 ) -> Result<PreparedDelivery, SubscriberError> {
     let mut templates = load_templates(&file.templates)
         .map_err(|error| format!("failed to parse templates: {error}"))?;
-    if definition.options.fallback_after.is_some() {
+    if definition.options.is_fallback() {
         templates = templates.with_fallback_defaults(&external_url.access)?;
     }
     let context = Arc::new(NotifyContext {
@@ -248,7 +247,7 @@ fn log_unused(config: &Config) {
 impl PreparedDelivery {
     /// See [`DeliverySwitch`].
     fn unproven(&self) -> Result<Option<Self>, SubscriberError> {
-        let is_fallback = |plan: &&Arc<Plan>| plan.options().fallback_after.is_some();
+        let is_fallback = |plan: &&Arc<Plan>| plan.options().is_fallback();
         let plan = self.plan.as_ref().filter(is_fallback).filter(|_| is_implied(&self.config));
         let Some(plan) = plan else { return Ok(None) };
         let entries = self.config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
@@ -261,7 +260,7 @@ impl PreparedDelivery {
     /// Returns true for a fallback or a shadow. Cluster peers must not wait for either.
     pub(crate) fn comes_last(&self) -> bool {
         let options = self.plan.as_ref().map(|plan| plan.options());
-        options.is_some_and(|options| options.shadow || options.fallback_after.is_some())
+        options.is_some_and(|options| options.shadow || options.is_fallback())
     }
 
     /// Returns true if notifications are only recorded, not sent.

@@ -194,6 +194,11 @@ impl Options {
     /// Revision 1 follows the timers of the copied routes, and pages for a `ProtectionLost` that no
     /// Alertmanager accepts.
     pub const PAGING_REVISION: u8 = 1;
+
+    #[must_use]
+    pub const fn is_fallback(&self) -> bool {
+        self.fallback_after.is_some()
+    }
 }
 
 impl Default for Options {

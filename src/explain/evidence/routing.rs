@@ -94,7 +94,7 @@ impl Routing {
         });
         let mode = match plan.options() {
             options if options.shadow => Mode::Shadow,
-            options if options.fallback_after.is_some() => Mode::Fallback,
+            options if options.is_fallback() => Mode::Fallback,
             _ => Mode::Always,
         };
         Self { rules: rules.clone(), mode, routes: routes.collect() }

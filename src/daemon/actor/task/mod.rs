@@ -282,7 +282,7 @@ impl EngineTask {
     fn confirmed(&mut self, now: Timestamp, reports: Vec<Report>, events: Vec<DeliveryEvent>) {
         reports.into_iter().for_each(|report| self.deps.engine.note(now, report));
         let plan = self.deps.engine.delivery().plan();
-        let is_fallback = plan.is_some_and(|plan| plan.options().fallback_after.is_some());
+        let is_fallback = plan.is_some_and(|plan| plan.options().is_fallback());
         if is_fallback {
             for event in events {
                 self.handle_at(now, Event::Delivery(event));

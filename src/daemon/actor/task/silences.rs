@@ -97,11 +97,7 @@ impl EngineTask {
     }
 
     fn hands_over_silences(&self) -> bool {
-        self.deps
-            .engine
-            .delivery()
-            .plan()
-            .is_some_and(|plan| plan.options().fallback_after.is_some())
+        self.deps.engine.delivery().plan().is_some_and(|plan| plan.options().is_fallback())
     }
 
     fn silence(&self, id: &str) -> Option<Arc<Silence>> {

@@ -179,8 +179,7 @@ impl Poller {
     /// it finds none.
     async fn find_missing(&self) -> HashSet<SmolStr> {
         let view = self.upstream.engine.delivery().await;
-        let view =
-            view.filter(|view| view.has_settled && view.plan().options().fallback_after.is_some());
+        let view = view.filter(|view| view.has_settled && view.plan().options().is_fallback());
         let now = clock::now();
         let is_missing = |silence: &Silence| {
             silence.state_at(now) != SilenceState::Expired

@@ -175,5 +175,5 @@ impl Facts {
 }
 
 pub(super) fn fallback_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
-    prepared.plan.as_ref().filter(|plan| plan.options().fallback_after.is_some())
+    prepared.plan.as_ref().filter(|plan| plan.options().is_fallback())
 }

@@ -32,7 +32,7 @@ impl LocalDelivery {
     pub fn role(&self) -> DeliveryRole {
         match self.plan.as_ref().map(|plan| plan.options()) {
             Some(options) if options.shadow => DeliveryRole::Inactive,
-            Some(options) if options.fallback_after.is_none() => DeliveryRole::Always,
+            Some(options) if !options.is_fallback() => DeliveryRole::Always,
             Some(_) if !self.is_idle() => DeliveryRole::Fallback,
             _ => DeliveryRole::Inactive,
         }
