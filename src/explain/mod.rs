@@ -15,7 +15,7 @@ pub(crate) use evidence::{
 };
 pub(crate) use mute::GroupMute;
 pub(crate) use relabel_drops::{RelabelDrop, RelabelDrops};
-pub(crate) use wording::{add_rule, gap_notes, host, render, render_absence, ui_url};
+pub(crate) use wording::{add_rule, gap_notes, host, render, render_absence};
 
 #[cfg(test)]
 mod tests;

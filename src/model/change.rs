@@ -64,6 +64,12 @@ impl fmt::Debug for Destination {
     }
 }
 
+/// Returns the URL of the web UI of the Alertmanager with this push URL.
+#[must_use]
+pub fn ui_url(url: &str) -> &str {
+    url.trim_end_matches("/api/v2/alerts")
+}
+
 /// Why a change was deliberately not sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Suppression {

@@ -13,7 +13,7 @@ use crate::engine::Pagers;
 use crate::history::{
     Activity, ActivityRecord, Outage, RecordedFiring, integration_name, one_per_page,
 };
-use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display};
+use crate::model::{HashedMap, LabelSet, Timestamp, truncate_for_display, ui_url};
 
 /// How many rows a list has, and how many a ranking of alerts.
 const MAX_ROWS: usize = 50;
@@ -198,7 +198,7 @@ fn add_outages(report: &mut Value, request: &Request, outages: &[Outage]) {
     });
     add_list(report, "outages", MAX_ROWS, rows.collect(), |outage| {
         json!({
-            "alertmanager": outage.url.trim_end_matches("/api/v2/alerts"),
+            "alertmanager": ui_url(&outage.url),
             "since": outage.since.to_rfc3339_millis(),
             "until": outage.until.map(Timestamp::to_rfc3339_millis),
             "ongoing": is_ongoing(outage),

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::cli::explain::{list, text};
 use crate::history::describe_attempts;
-use crate::model::Timestamp;
+use crate::model::{Timestamp, ui_url};
 
 /// The longest response to a delivered notification that the list shows, with its latency.
 const MAX_RESPONSE_CHARS: usize = 50;
@@ -52,7 +52,7 @@ fn result_with(entry: &Value, reason: &str) -> String {
         ("failed", 2..) => format!("{failed} {attempts}×: {reason}"),
         ("failed", _) => format!("{failed}: {reason}"),
         _ => match entry["alertmanager"].as_str().filter(|url| !url.is_empty()) {
-            Some(url) => format!("{reason} (read from {})", url.trim_end_matches("/api/v2/alerts")),
+            Some(url) => format!("{reason} (read from {})", ui_url(url)),
             None => reason.to_owned(),
         },
     }];

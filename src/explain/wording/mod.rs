@@ -15,4 +15,4 @@ mod waits;
 
 pub(crate) use absence::render_absence;
 pub(crate) use json::render;
-pub(crate) use text::{add_rule, gap_notes, host, ui_url};
+pub(crate) use text::{add_rule, gap_notes, host};

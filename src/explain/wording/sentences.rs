@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::confirmation::{Upstream, muted};
-use super::text::{host, list, seconds, sentence, subject, ui_url};
+use super::text::{host, list, seconds, sentence, subject};
 use crate::explain::evidence::{AlertEvidence, Mode, Mute};
 use crate::explain::verdict::{
     Attempts, Cause, Delivery, Doubt, Failure, Hold, Impact, Kind, NotEscalated, Verdict,
 };
 use crate::history::{NotificationRecord, Zone};
-use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display};
+use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display, ui_url};
 
 /// Further failures are only counted.
 const MAX_FAILURES: usize = 3;

@@ -129,11 +129,6 @@ pub(crate) fn host(url: &str) -> &str {
     rest.split(['/', '?']).next().unwrap_or(rest)
 }
 
-/// Returns the URL of the web UI of the Alertmanager with this push URL.
-pub(crate) fn ui_url(url: &str) -> &str {
-    url.trim_end_matches("/api/v2/alerts")
-}
-
 /// Formats a duration in whole seconds.
 pub(super) fn seconds(duration: Duration) -> String {
     format_duration(Duration::from_secs(duration.as_secs()))

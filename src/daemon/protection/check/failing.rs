@@ -9,7 +9,7 @@ use crate::daemon::protection::alertmanagers::logs::Summary;
 use crate::engine::{NoLog, PagerHealth, Plan, Series};
 use crate::model::{
     ConfirmationState, ConfirmationSubject, CountedRequests, IntegrationId, LabelSet,
-    LabelSetBuilder, Timestamp,
+    LabelSetBuilder, Timestamp, ui_url,
 };
 
 const TEST_ALERT: &str = "PagerTest";
@@ -43,7 +43,7 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         ));
     }
     for (url, series) in &health.failing_replicas {
-        let (what, url) = (notifications_of(series), url.trim_end_matches("/api/v2/alerts"));
+        let (what, url) = (notifications_of(series), ui_url(url));
         findings.push(Finding::warning(
             format!("{what} are failing at {url}, so pages depend on the other Alertmanagers"),
             "See its log, and compare its keys and network with theirs. Its next success clears \
