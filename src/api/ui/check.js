@@ -41,7 +41,9 @@ export function pagingBanner(groups, check) {
   const gap = isUnprotected && check.summary !== check.lapse && html`<b>Not protected.</b> ${check.summary.replace(/\.?$/, '.')}`;
   const backup = check && !isShadow && backupSentence(check);
   if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap} ${backup}`, true);
-  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap} ${(gap || groups.problems.every(one => one.alertmanager)) && backup}`, isUnprotected);
+  // Otherwise `failing` already names the backup.
+  const needsBackup = gap || groups.problems.every(one => one.alertmanager);
+  if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap} ${needsBackup && backup}`, isUnprotected);
   if (!check || isShadow) return null;
   const warning = pagerSentence(check) ?? configurationSentence(check);
   return warning || backup ? banner(html`${warning} ${backup}`, false) : protectedLine(check);

@@ -388,6 +388,23 @@ impl Sentences<'_> {
         format!("The alert ended after {}, before {before}. {state}", seconds(lasted))
     }
 
+    fn unknown(&self, reason: &str, to: &str) -> String {
+        let to = if to.is_empty() { "anyone" } else { to };
+        let is_idle = self.evidence.config.routing.mode == Mode::Fallback
+            && self.verdict.local.is_none()
+            && self.spared().is_none()
+            && matches!(self.verdict.cause, Cause::Upstream(_));
+        let so = if is_idle && self.evidence.alertmanagers.outages.is_empty() {
+            ", so the fallback has not paged"
+        } else if is_idle && self.evidence.ended().is_some() {
+            ", and the alert ended before the fallback paged"
+        } else {
+            ""
+        };
+        let cause = sentence(&format!("The cause: {reason}"));
+        format!("It is unknown whether Alertmanager notified {to}{so}. {cause}")
+    }
+
     fn state(&self, one: &Confirmation, resolve: Option<Resolve>, to: &str) -> String {
         let is_now = self.verdict.is_firing_now;
         let [is, has] = if is_now { ["is", "has"] } else { ["was", "had"] };
@@ -439,22 +456,7 @@ impl Sentences<'_> {
                     if is_deliberate { " The fallback takes that as deliberate." } else { "" }
                 )
             }
-            (State::Unknown(reason), _) => {
-                let to = if to.is_empty() { "anyone" } else { to };
-                let is_idle = self.evidence.config.routing.mode == Mode::Fallback
-                    && self.verdict.local.is_none()
-                    && self.spared().is_none()
-                    && matches!(self.verdict.cause, Cause::Upstream(_));
-                let so = if is_idle && self.evidence.alertmanagers.outages.is_empty() {
-                    ", so the fallback has not paged"
-                } else if is_idle && self.evidence.ended().is_some() {
-                    ", and the alert ended before the fallback paged"
-                } else {
-                    ""
-                };
-                let cause = sentence(&format!("The cause: {reason}"));
-                format!("It is unknown whether Alertmanager notified {to}{so}. {cause}")
-            }
+            (State::Unknown(reason), _) => self.unknown(reason, to),
             (State::Confirmed { .. }, _) => String::new(),
         }
     }
