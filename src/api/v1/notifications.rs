@@ -66,7 +66,7 @@ pub(super) struct Notification {
 struct Summary {
     #[serde(skip)]
     alerts: usize,
-    /// The kind of integration that is overdue.
+    /// The kind of integration, if it is overdue or its receiver has a second line.
     #[serde(skip_serializing_if = "Option::is_none")]
     integration: Option<String>,
     /// Its position among the receiver's integrations of that kind.
@@ -161,8 +161,15 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
     lines.dedup_by(|((state, name), _), ((kept, other), _)| {
         name == other && (*state != LineState::Notified || state == kept)
     });
-    for ((state, name), Confirmation { subject, state: found, is_uncertain, .. }) in lines {
+    for &((state, name), Confirmation { subject, state: found, is_uncertain, .. }) in &lines {
         let summary = count(summaries, state, name);
+        let is_split = lines.iter().any(|((other, same), _)| *same == name && *other != state);
+        if let ConfirmationSubject::Integration(id) = subject
+            && (is_split || state == LineState::Overdue)
+        {
+            summary.integration = Some(id.kind.to_string());
+            summary.index = Some(id.index);
+        }
         match found {
             ConfirmationState::Confirmed { at } => summary.at = summary.at.max(Some(*at)),
             ConfirmationState::Unknown(reason) => summary.error = Some(Arc::clone(reason)),
@@ -172,10 +179,6 @@ fn add_confirmations(summaries: &mut Summaries, confirmations: &[Confirmation]) 
                 summary.uncertain = *is_uncertain && (summary.alerts == 1 || summary.uncertain);
                 let accepted_at = Some(*accepted_at).filter(|at| !at.is_zero());
                 summary.since = summary.since.into_iter().chain(accepted_at).min();
-                if let ConfirmationSubject::Integration(id) = subject {
-                    summary.integration = Some(id.kind.to_string());
-                    summary.index = Some(id.index);
-                }
             }
             _ => {}
         }

@@ -72,3 +72,14 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     assert!(printed.contains("Broken") && printed.contains("Delivered"), "{printed}");
     assert!(printed.contains("This stops only the fallback."), "{printed}");
 }
+
+#[tokio::test]
+async fn a_row_names_the_integrations_of_a_receiver_that_is_only_partly_notified() {
+    let receivers = Receivers::start().await;
+    let (_alertmanager, tocsin) = start(&receivers).await;
+    fire(&tocsin, &["HalfBroken"]).await;
+    let wanted = ["overdue half", "notified half", "notified oncall"];
+    let groups = wait_for_row(&tocsin, "HalfBroken", &wanted).await;
+    let lines = &groups["groups"][0]["notifications"];
+    assert_eq!([&lines[0]["integration"], &lines[1]["integration"]], ["slack", "webhook"]);
+}
