@@ -56,6 +56,8 @@ pub enum Event {
     Outage {
         url: Arc<str>,
         error: Option<String>,
+        /// When the first failed request was sent, or the first successful one ended.
+        at: Timestamp,
     },
     /// An Alertmanager rejected an alert permanently. [`Self::Outcomes`] reports the outcome
     /// separately.

@@ -94,8 +94,8 @@ impl Engine {
                 let record = changed.then(|| record::attempted(now, &destination, accepted));
                 Handled { record, ..Handled::default() }
             }
-            Event::Outage { url, error } => {
-                self.delivery.outbox.reports.note(now, || Report::Outage { url, error });
+            Event::Outage { url, error, at } => {
+                self.delivery.outbox.reports.note(now, || Report::Outage { url, error, at });
                 Handled::default()
             }
             Event::Rejected { destination, id, reason } => {

@@ -93,6 +93,8 @@ pub enum Report {
     Outage {
         url: Arc<str>,
         error: Option<String>,
+        /// When the first failed request was sent, or the first successful one ended.
+        at: Timestamp,
     },
     /// The decisions since the previous such report, oldest first.
     Decided(Vec<FiringDecision>),

@@ -61,6 +61,7 @@ pub(super) struct InFlight {
     pub(super) task: tokio::task::Id,
     /// The number of alerts in its request.
     pub(super) count: usize,
+    pub(super) since: Instant,
 }
 
 /// The alerts of one request.

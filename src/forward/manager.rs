@@ -283,7 +283,7 @@ impl Manager {
                         tasks.spawn(this.with_attempt_report(self.clone().send_one(to, ids)))
                     }
                 };
-                alertmanager.in_flight = Some(InFlight { task: task.id(), count });
+                alertmanager.in_flight = Some(InFlight { task: task.id(), count, since: now });
             }
         }
     }

@@ -57,7 +57,7 @@ pub trait Store: Send + Sync {
     /// destination notifies receivers. Called only while probes are on.
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()>;
     /// Reports the result of the first request to an Alertmanager, and each start and end of an outage.
-    fn outage(&self, url: Arc<str>, error: Option<String>) -> BoxFuture<()>;
+    fn outage(&self, url: Arc<str>, error: Option<String>, at: Timestamp) -> BoxFuture<()>;
     /// Reports that `destination` rejected an alert permanently.
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()>;
 }

@@ -93,8 +93,8 @@ impl Store for ForwardStore {
         self.send(Event::Attempted { destination, accepted })
     }
 
-    fn outage(&self, url: Arc<str>, error: Option<String>) -> BoxFuture<()> {
-        self.send(Event::Outage { url, error })
+    fn outage(&self, url: Arc<str>, error: Option<String>, at: Timestamp) -> BoxFuture<()> {
+        self.send(Event::Outage { url, error, at })
     }
 
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {

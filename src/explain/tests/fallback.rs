@@ -146,7 +146,7 @@ fn a_fallback_page_names_the_outage_that_caused_it() {
     for (second, error) in [(5, Some("reset")), (10, None), (20, Some("refused")), (400, None)] {
         tocsin.run_until(at(second));
         let (url, error) = (destination("am").url, error.map(String::from));
-        tocsin.handle(Event::Outage { url, error });
+        tocsin.handle(Event::Outage { url, error, at: at(second) });
     }
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
     assert!(text.contains("failed from 12:00:20 UTC") && !text.contains("reset"), "{text}");

@@ -420,23 +420,24 @@ fn what_the_alertmanagers_report_is_passed_on() {
 #[test]
 fn an_outage_stays_in_the_explanation_after_it_has_ended() {
     let mut tocsin = sidecar(&["am"]);
-    let outage = |error: Option<&str>| Event::Outage {
+    let outage = |error: Option<&str>, second| Event::Outage {
         url: destination("am").url,
         error: error.map(String::from),
+        at: at(second),
     };
     for pod in 0..30 {
         let url = destination(&format!("gone-{pod}")).url;
-        tocsin.handle(Event::Outage { url, error: Some("no route".into()) });
+        tocsin.handle(Event::Outage { url, error: Some("no route".into()), at: at(0) });
     }
     tocsin.run_until(at(1));
-    tocsin.handle(outage(Some("connection refused")));
+    tocsin.handle(outage(Some("connection refused"), 1));
     tocsin.run_until(at(10));
     tocsin.fire("Disk");
     tocsin.restart(Duration::from_secs(5));
-    tocsin.handle(outage(Some("timed out")));
+    tocsin.handle(outage(Some("timed out"), 15));
     tocsin.resolve("Disk", 10);
     tocsin.run_until(at(600));
-    tocsin.handle(outage(None));
+    tocsin.handle(outage(None, 600));
     let response = tocsin.explain("Disk");
     let text = "Forwarding to am failed from 12:00:01 UTC for 9m59s: connection refused.";
     assert_verdict(&response, "unknown", 3, text);

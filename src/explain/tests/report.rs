@@ -654,7 +654,7 @@ fn outages_are_listed_and_that_of_a_removed_alertmanager_does_not_go_on() {
         [(10, "gone", refused()), (20, "a", refused()), (30, "bb", refused()), (200, "a", None)]
     {
         tocsin.run_until(at(second));
-        tocsin.note(Report::Outage { url: destination(host).url, error });
+        tocsin.note(Report::Outage { url: destination(host).url, error, at: at(second) });
     }
     tocsin.run_until(at(400));
     let rows = |since| {

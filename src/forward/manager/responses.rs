@@ -79,7 +79,7 @@ impl Manager {
         let is_refilled = matches!(sent, SendResult::Restarted(at) if state.known.borrow().is_refilled(&destination.url, at));
         let jitter = state.random.f64();
         let Some(alertmanager) = state.find(&destination) else { return };
-        alertmanager.in_flight = None;
+        let sent_at = alertmanager.in_flight.take().map_or(now, |it| now - (instant - it.since));
         alertmanager.put_back(later, now, instant);
         let mut rejected = None;
         match sent {
@@ -111,7 +111,9 @@ impl Manager {
             }
         }
         if let Some(error) = alertmanager.outage_change() {
-            self.0.store.outage(destination.url.clone(), error).await;
+            // A hung Alertmanager was already down while the request waited for its timeout.
+            let at = if error.is_some() { sent_at } else { now };
+            self.0.store.outage(destination.url.clone(), error, at).await;
         }
         if let Some(rejected) = rejected {
             self.reject(destination, rejected).await;

@@ -94,7 +94,7 @@ impl RowWriter<'_> {
                 let item = decisions::item(decision);
                 self.cache.decisions.push(self.transaction, item, &[(decision.alert, true)])
             }),
-            Report::Outage { url, error } => self.outage(event.at, url, error.as_deref()),
+            Report::Outage { url, error, at } => self.outage(*at, url, error.as_deref()),
             Report::Forwarded { to, outcomes } => self.forwarded(event, to, outcomes),
             Report::Rejected { url, alert, reason } => self.rejected(event.at, url, alert, reason),
             Report::Tested { request, answer } => self.tested(event, request, answer),

@@ -135,7 +135,7 @@ impl Store for Process {
         self.handle(Event::Outcomes { destination, outcomes, notifies })
     }
 
-    fn outage(&self, _url: Arc<str>, _error: Option<String>) -> BoxFuture<()> {
+    fn outage(&self, _url: Arc<str>, _error: Option<String>, _at: Timestamp) -> BoxFuture<()> {
         Box::pin(async {})
     }
 

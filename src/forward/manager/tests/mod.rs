@@ -242,6 +242,8 @@ struct EngineStore {
     engine: Mutex<Engine>,
     /// Whether each reported request was accepted.
     attempted: Mutex<Vec<bool>>,
+    /// Whether each reported change started an outage, and its time.
+    outages: Mutex<Vec<(bool, Timestamp)>>,
     clock: Clock,
 }
 
@@ -293,7 +295,8 @@ impl Store for EngineStore {
         self.handle(Event::Outcomes { destination, outcomes, notifies })
     }
 
-    fn outage(&self, _url: Arc<str>, _error: Option<String>) -> BoxFuture<()> {
+    fn outage(&self, _url: Arc<str>, error: Option<String>, at: Timestamp) -> BoxFuture<()> {
+        self.outages.lock().expect("lock is not poisoned").push((error.is_some(), at));
         Box::pin(async {})
     }
 
@@ -337,6 +340,7 @@ impl Rig {
         let store = Arc::new(EngineStore {
             engine: Mutex::new(Engine::new(StoreLimits::default())),
             attempted: Mutex::default(),
+            outages: Mutex::default(),
             clock: Arc::clone(&clock),
         });
         let registry = Registry::new();

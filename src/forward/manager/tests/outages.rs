@@ -19,6 +19,17 @@ async fn alerts_arrive_once_after_an_outage_that_overflows_the_queue() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_outage_starts_when_the_request_that_times_out_is_sent() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.network.set("am", Behavior::Hangs);
+    let hung_at = (rig.clock)();
+    rig.push(rig.firing(numbered(0..1)));
+    tokio::time::sleep(Duration::from_secs(15)).await;
+    let last = rig.store.outages.lock().expect("lock is not poisoned").pop();
+    assert_eq!(last, Some((true, hung_at)));
+}
+
+#[tokio::test(start_paused = true)]
 async fn resends_during_an_outage_are_coalesced() {
     let rig = Rig::with(&["am"], |options| options.queue_capacity = 100).await;
     rig.network.set("am", Behavior::Down);
