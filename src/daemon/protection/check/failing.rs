@@ -42,6 +42,21 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
             "Alertmanager's log names the receiver. The next success clears this warning.",
         ));
     }
+    let is_named =
+        |id: &IntegrationId| health.failing_series.iter().any(|it| it.series.kind == *id.kind);
+    let in_doubt = health.in_doubt.iter().filter(|(id, _)| !is_named(id));
+    if let Some(at) = in_doubt.clone().map(|(_, at)| *at).max() {
+        let pagers = list(in_doubt.map(|(id, _)| integration_name(id)));
+        findings.push(Finding::warning(
+            format!(
+                "A notification failed {}, and later successes may be another receiver's, so one of \
+                 these may still be failing: {pagers}",
+                ago(facts.now, at)
+            ),
+            "Alertmanager's log names the receiver. Repair it, and send it a test alert. This \
+             warning lasts for a day.",
+        ));
+    }
     for (url, series) in &health.failing_replicas {
         let (what, url) = (notifications_of(series), ui_url(url));
         findings.push(Finding::warning(

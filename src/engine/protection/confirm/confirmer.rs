@@ -57,6 +57,8 @@ pub struct Confirmer {
     entries: BTreeMap<EntryHash, Entry>,
     /// What the fallback treated as overdue when the round began.
     overdue: Vec<(AlertId, EntryHash)>,
+    /// The pagers that the fallback was last told may be failing.
+    in_doubt: Vec<IntegrationId>,
     /// Of the last questions.
     purpose: Purpose,
     states: ConfirmationStates,
@@ -80,6 +82,7 @@ impl Confirmer {
             clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
+            in_doubt: Vec::new(),
             purpose: Purpose::Paging,
             states: ConfirmationStates::default(),
             counts: ConfirmationCounts::default(),
@@ -266,6 +269,11 @@ impl Confirmer {
         changes
             .removed
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
+        let in_doubt = Vec::from_iter(self.health().in_doubt.into_keys());
+        if in_doubt != self.in_doubt {
+            self.in_doubt.clone_from(&in_doubt);
+            changes.in_doubt = Some(in_doubt);
+        }
         decision.events.extend(self.failing_changes().map(DeliveryEvent::FailingPagers));
         decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
         decision.events.extend(changes.into_option().map(DeliveryEvent::Overdue));

@@ -323,6 +323,7 @@ impl Entry {
         }
         if round.by_counters {
             all.sharing.extend(self.health.sharing().cloned());
+            all.in_doubt.extend(self.health.in_doubt(round.began_at));
         }
     }
 }

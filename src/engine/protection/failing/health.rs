@@ -11,6 +11,9 @@ use super::counters::{CounterHistory, Series, SeriesFailure};
 use super::summary::{FailingPager, FailingSeries};
 use crate::model::{CountedRequests, IntegrationId, Timestamp};
 
+/// How long a failure casts doubt on the pagers that share its series.
+const DOUBT: Duration = Duration::from_hours(24);
+
 /// An integration that a route leads to.
 #[derive(Debug)]
 pub(in crate::engine) struct Routed {
@@ -254,6 +257,14 @@ impl EntryHealth {
             }
         }
         found
+    }
+
+    /// The pagers whose shared series has had a recent failure, each with the time of the last.
+    /// Without the log, no success shows that the same pager works again.
+    pub(in crate::engine) fn in_doubt(&self, now: Timestamp) -> Vec<(IntegrationId, Timestamp)> {
+        let failures = self.sharing().map(|id| (id, self.0[id].failed_at));
+        let recent = failures.filter(|(_, at)| !at.is_zero() && now.since(*at) < DOUBT);
+        recent.map(|(id, at)| (id.clone(), at)).collect()
     }
 
     /// The pagers that share a series with another routed integration.

@@ -154,6 +154,9 @@ impl Engine {
                 slots.extend(self.alerts.slot_of_id(id));
             }
         }
+        if let Some(pagers) = &changes.in_doubt {
+            self.pagers_in_doubt.clone_from(pagers);
+        }
         self.overdue_reasons.extend(changes.reasons.iter().cloned());
         self.overdue_reasons.retain(|id, _| coverage.overdue.contains(*id));
         self.decide(now, slots);

@@ -8,7 +8,8 @@ use crate::engine::engine::Engine;
 use crate::engine::protection::pagers::paging::{NoPage, Pages};
 use crate::engine::report::{NotifyRequest, Report, RequestStatus};
 use crate::model::{
-    Alert, ConfirmationSubject, Fingerprint, LabelSetBuilder, Notification, Timestamp,
+    Alert, ConfirmationSubject, Fingerprint, IntegrationId, LabelSetBuilder, Notification,
+    Timestamp,
 };
 
 /// How many different reasons, or failing pagers, one string names.
@@ -99,18 +100,20 @@ impl Engine {
         self.outage().or_else(|| self.pager_status())
     }
 
-    /// Names the failing pagers, if there are any.
+    /// Names the failing pagers, or else those that may be failing.
     #[must_use]
     pub fn pager_status(&self) -> Option<String> {
         let coverage = self.delivery.coverage.as_ref()?;
-        let failing = coverage.evidence.failing.values().flatten().take(MAX_LISTED);
-        let failing =
-            failing.map(|it| ConfirmationSubject::Integration(it.pager.clone()).to_string());
-        let failing = Vec::from_iter(failing).join(", ");
-        if failing.is_empty() {
-            return None;
+        let failing = coverage.evidence.failing.values().flatten();
+        let failing = names(failing.map(|it| &it.pager)).join(", ");
+        let in_doubt = names(self.pagers_in_doubt.iter()).join(" or ");
+        if !failing.is_empty() {
+            Some(format!("At the last check, Alertmanager was failing to notify {failing}"))
+        } else if !in_doubt.is_empty() {
+            Some(format!("Alertmanager may still be failing to notify {in_doubt}"))
+        } else {
+            None
         }
-        Some(format!("At the last check, Alertmanager was failing to notify {failing}"))
     }
 
     /// Describes the outage, if every Alertmanager is down.
@@ -127,4 +130,9 @@ impl Engine {
         let since = since.strftime("%b %-d %H:%M UTC");
         Some(format!("Alertmanager has been down or unreachable since {since}"))
     }
+}
+
+fn names<'a>(pagers: impl Iterator<Item = &'a IntegrationId>) -> Vec<String> {
+    let names = pagers.map(|id| ConfirmationSubject::Integration(id.clone()).to_string());
+    names.take(MAX_LISTED).collect()
 }

@@ -175,3 +175,21 @@ fn an_alert_that_arrives_muted_after_an_outage_was_not_paged() {
     let last = end(&mut world, "a");
     assert!(matches!(last.state, ConfirmationState::Muted(_)) && !last.is_uncertain, "{last:?}");
 }
+
+#[test]
+fn another_receivers_success_is_no_all_clear_for_a_day() {
+    let mut world = site(Setup::Counters, &config("webhook"), Answer::Refuse);
+    world.fire("a");
+    world.run(9);
+    world.resolve("a");
+    world.fire("noise");
+    world.run(20);
+    let resolve = &world.sidecar.sent.last().unwrap().notification.alerts[0];
+    let status = "Alertmanager may still be failing to notify team (webhook)";
+    assert_eq!(resolve.annotations.get("fallback_status"), Some(status));
+    let health = world.confirmer.health();
+    assert_eq!((health.failing_series.len(), health.in_doubt.len()), (0, 1));
+    world.resolve("noise");
+    world.run(25 * 60);
+    assert_eq!(world.sidecar.engine.pager_status(), None);
+}
