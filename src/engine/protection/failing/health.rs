@@ -77,6 +77,8 @@ pub(in crate::engine) struct IntegrationHealth {
     open_failure: Option<SeriesFailure>,
     /// Its own last delivery. Without the log, that is the last success of the series.
     pub(in crate::engine) delivered_at: Timestamp,
+    /// The last delivery that ended its failing state.
+    repaired_at: Timestamp,
     /// The failure that makes the pager suspect.
     suspicion: Option<SeriesFailure>,
     failing: Option<FailingPager>,
@@ -91,8 +93,9 @@ impl IntegrationHealth {
     pub(in crate::engine) fn requests_since(&self, at: Timestamp) -> Option<CountedRequests> {
         let has_failed = self.request_failed_at.max(self.failed_at) > at;
         let is_own = !self.is_sharing && self.shared_at <= at;
-        let has_recovered =
-            self.succeeded_at >= self.request_failed_at && self.succeeded_at > self.failed_at;
+        // The next flush follows a timeout at once, so one read shows both that and the repair.
+        let has_recovered = self.succeeded_at >= self.request_failed_at
+            && (self.succeeded_at > self.failed_at || self.repaired_at == self.failed_at);
         Some(match (has_failed, self.succeeded_at > at) {
             (false, false) if self.excused_at > at => CountedRequests::NoneSucceeded,
             (false, true) if self.excused_at > at => CountedRequests::SomeFailed,
@@ -149,7 +152,9 @@ impl IntegrationHealth {
             self.delivered_at = self.delivered_at.max(self.succeeded_at);
         }
         let delivered_at = self.delivered_at;
-        self.failing.take_if(|failing| !routed.is_pager || delivered_at > failing.delivered_at);
+        if self.failing.take_if(|it| !routed.is_pager || delivered_at > it.delivered_at).is_some() {
+            self.repaired_at = delivered_at;
+        }
         self.suspicion = None;
         if routed.is_pager && reads.are_complete {
             let failure = reads.failure(id, delivered_at, routed.deadline);
@@ -231,7 +236,7 @@ impl EntryHealth {
     pub(in crate::engine) fn failing_series(&self) -> Vec<FailingSeries> {
         let mut found = BTreeMap::new();
         for health in self.0.values() {
-            // The next flush follows a timeout at once, so one read shows both that and the repair.
+            // As for its failing state, a success outweighs a failure in the same read.
             if health.is_pager && !health.is_sharing && health.succeeded_at >= health.failed_at {
                 continue;
             }

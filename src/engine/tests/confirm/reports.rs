@@ -3,7 +3,7 @@
 use super::alertmanager::Link;
 use super::failing_pagers::{SETUPS, Setup, config, site, wait};
 use super::must_page::routing;
-use super::world::World;
+use super::world::{World, labels_of};
 use crate::engine::Report;
 use crate::engine::tests::sim::Answer;
 use crate::model::{Confirmation, ConfirmationState, CountedRequests};
@@ -192,4 +192,14 @@ fn another_receivers_success_is_no_all_clear_for_a_day() {
     world.resolve("noise");
     world.run(25 * 60);
     assert_eq!(world.sidecar.engine.pager_status(), None);
+}
+
+#[test]
+fn a_delivery_in_the_read_that_shows_a_timeout_is_a_repair() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Never);
+    world.fire("a");
+    world.run(8);
+    world.answer("team", Answer::Ok);
+    world.run(12);
+    assert!(world.confirmer.states().of(&labels_of("a"))[0].is_recovering());
 }
