@@ -83,6 +83,13 @@ impl Confirmation {
         self.requests_failed || self.requests == Some(CountedRequests::AllFailed)
     }
 
+    /// Returns true if the alert missed its deadline earlier: on another route, in another firing
+    /// or before tocsin's startup.
+    #[must_use]
+    pub fn is_carried_over(&self) -> bool {
+        self.state.missed_deadline() == Some(Timestamp::ZERO)
+    }
+
     /// Returns true if the alert has missed its deadline, and the integration delivers again.
     #[must_use]
     pub fn is_recovering(&self) -> bool {

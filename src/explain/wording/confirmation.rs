@@ -174,6 +174,9 @@ impl Sentences<'_> {
         else {
             return self.why_it_was_overdue().to_owned();
         };
+        if deadline.is_zero() && self.verdict.unconfirmed.iter().any(|one| one.is_recovering()) {
+            return "It stays overdue until one deadline has passed without a failure.".to_owned();
+        }
         if deadline.is_zero() && !accepted_at.is_zero() {
             return "The alert was already overdue or misrouted, in an earlier firing or on an earlier \
                     route. That lasts until one of --delivery.pagers is seen to work.".to_owned();
@@ -489,10 +492,12 @@ fn counted(requests: CountedRequests, to: &str) -> String {
 }
 
 fn may_have_missed(one: &Confirmation, to: &str) -> String {
-    if one.is_recovering() {
+    if one.is_carried_over() && !one.requests_failed {
+        let seen =
+            if one.is_recovering() { "and a request has succeeded" } else { "with no new failure" };
+        format!("Alertmanager routes it to {to}, {seen}. {NO_LOG} whether it arrived.")
+    } else if one.is_recovering() {
         format!("Alertmanager may have missed {to}, which was failing and works again.")
-    } else if !one.requests_failed && one.state.missed_deadline() == Some(Timestamp::ZERO) {
-        format!("Alertmanager routes it to {to}, with no new failure. {NO_LOG} whether it arrived.")
     } else {
         let why = match one.requests {
             Some(CountedRequests::FailedLater) => {

@@ -141,8 +141,7 @@ impl Sentences<'_> {
         let Upstream { missed, others } = upstream;
         let Some(first) = delivery.first else { return [missed, own, others].concat() };
         // The page's reason still holds, unless the state was carried over, as to another pager.
-        let mut states = self.verdict.unconfirmed.iter();
-        let is_carried_over = states.any(|it| it.state.missed_deadline() == Some(Timestamp::ZERO));
+        let is_carried_over = self.verdict.unconfirmed.iter().any(|it| it.is_carried_over());
         if !missed.is_empty() && !is_carried_over && self.was_overdue_at(first) {
             return [missed, own, others].concat();
         }

@@ -83,12 +83,11 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
             }
             (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
             (State::NoFailureSeen { .. }, _) => state("sent", "No failure seen", "by its counters"),
+            (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_carried_over() => {
+                state("unknown", "Still overdue", "carried over until a delivery is seen")
+            }
             (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
-                let by = if deadline.is_zero() {
-                    "its deadline".to_owned()
-                } else {
-                    zone.time_from(*deadline, *seen_at)
-                };
+                let by = zone.time_from(*deadline, *seen_at);
                 let why = if one.requests_failed { "; requests of its type failed" } else { "" };
                 let not = if one.is_uncertain { "possibly not" } else { "not" };
                 state("failed", "Overdue", &format!("{not} notified by {by}{why}"))

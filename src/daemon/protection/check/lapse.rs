@@ -24,7 +24,7 @@ pub(super) fn sentence(
         format!("Alertmanager may not have notified {}", list(lapse.uncertain_at.iter().cloned()))
     } else if !lapse.recovering_at.is_empty() {
         let pagers = list(lapse.recovering_at.iter().cloned());
-        format!("Alertmanager delivers to {pagers} again, but may have missed alerts")
+        format!("Alertmanager delivers to {pagers}, but may have missed alerts earlier")
     } else if lapse.has_misrouted {
         "Alertmanager has no route to a pager for an alert that must page".to_owned()
     } else if let Some(trigger) = live.fallback_trigger() {

@@ -6,7 +6,7 @@ use super::must_page::routing;
 use super::world::{World, labels_of};
 use crate::engine::Report;
 use crate::engine::tests::sim::Answer;
-use crate::model::{Confirmation, ConfirmationState, CountedRequests};
+use crate::model::{Confirmation, ConfirmationState, CountedRequests, Regex};
 
 /// Resolves the alert, and returns the last state that was reported for it.
 fn end(world: &mut World, name: &'static str) -> Confirmation {
@@ -202,4 +202,21 @@ fn a_delivery_in_the_read_that_shows_a_timeout_is_a_repair() {
     world.answer("team", Answer::Ok);
     world.run(12);
     assert!(world.confirmer.states().of(&labels_of("a"))[0].is_recovering());
+}
+
+#[test]
+fn the_page_that_a_new_route_causes_is_not_reported_as_missed() {
+    let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
+    world.answer("chat", Answer::Refuse);
+    world.pagers = Some(Regex::matcher(".*").unwrap());
+    world.start();
+    world.confirm();
+    world.fire("noise");
+    world.run(3);
+    assert!(world.is_overdue("noise"));
+    let mut repaired = config("slack");
+    repaired.routes.remove(1);
+    world.reload(&repaired);
+    world.run(5);
+    assert!(matches!(end(&mut world, "noise").state, ConfirmationState::Unknown(_)));
 }

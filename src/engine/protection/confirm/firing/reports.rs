@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::{ForwardedFiring, Stage};
 use crate::engine::protection::confirm::decision::Decision;
@@ -13,7 +14,7 @@ use crate::model::ConfirmationState::{Confirmed, Muted, NoFailureSeen, Unknown, 
 use crate::model::{Confirmation, ConfirmationSubject, CountedRequests, Timestamp};
 
 const RECOVERING: &str =
-    "requests succeed again, but Alertmanager's counters do not show for which alerts";
+    "requests succeed, but Alertmanager's counters do not show for which alerts";
 
 impl ForwardedFiring {
     /// Adds what the counters show. Failed requests stay noted for as long as the deadline is missed.
@@ -24,7 +25,12 @@ impl ForwardedFiring {
         stage: &Stage<'_>,
     ) -> Confirmation {
         let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
-        let requests = self.counted(health, tracked.deadline.waiting_since, &stage.round);
+        let mut since = tracked.deadline.waiting_since;
+        if new.is_carried_over() {
+            // A reload flushes at once, so one read can show both the new route and its page.
+            since = since - Duration::from_millis(1);
+        }
+        let requests = self.counted(health, since, &stage.round);
         if matches!(new.state, NoFailureSeen { .. }) {
             // Later requests are for other alerts.
             let mut known =
@@ -79,7 +85,8 @@ impl ForwardedFiring {
             {
                 decision.latencies.push(at.since(accepted_at));
             }
-            if new.is_recovering() && old.is_some_and(|old| old.state.missed_deadline().is_some()) {
+            let was_missed = old.is_some_and(|old| old.state.missed_deadline().is_some());
+            if new.is_recovering() && (was_missed || new.is_carried_over()) {
                 // As a second missed deadline, the repair would read like another failure.
                 let state = Unknown(RECOVERING.into());
                 changed.push(Confirmation::new(Arc::clone(&new.url), new.subject.clone(), state));
