@@ -83,6 +83,12 @@ impl Confirmation {
         self.requests_failed || self.requests == Some(CountedRequests::AllFailed)
     }
 
+    /// Returns true if the counters show a failed request since the alert began to wait.
+    #[must_use]
+    pub fn has_counted_failure(&self) -> bool {
+        self.requests.is_some_and(CountedRequests::has_failure)
+    }
+
     /// Returns true if the alert missed its deadline earlier: on another route, in another firing
     /// or before tocsin's startup.
     #[must_use]

@@ -214,7 +214,7 @@ impl<'a> Firing<'a> {
             });
         }
         if self.at_pagers().any(|one| one.outcome == Outcome::UpstreamNoFailureSeen) {
-            return Some((Got::NoFailureSeen, describe(self.requests())));
+            return Some(by_counters(self.requests()));
         }
         let state = self.state();
         if let Some(why) = self.mute(state) {
@@ -295,13 +295,7 @@ impl<'a> Firing<'a> {
                 (Got::NoOne, "It ended before the deadline, at a failing pager")
             }
             Some(pager) if pager.receiver.is_empty() => (Got::NoOne, "No route to a pager"),
-            Some(pager) if pager.is_uncertain => {
-                let has_failure = pager.requests.is_some_and(CountedRequests::has_failure);
-                (
-                    if has_failure { Got::Unknown } else { Got::NoFailureSeen },
-                    describe(pager.requests),
-                )
-            }
+            Some(pager) if pager.is_uncertain => by_counters(pager.requests),
             Some(pager)
                 if pager.ended_unsent && pager.requests == Some(CountedRequests::NoneSucceeded) =>
             {
@@ -313,6 +307,12 @@ impl<'a> Firing<'a> {
             _ => (Got::Unknown, "It ended before tocsin read what Alertmanager did"),
         })
     }
+}
+
+/// For a firing that was not overdue, and of which only the counters tell.
+fn by_counters(requests: Option<CountedRequests>) -> (Got, &'static str) {
+    let has_failure = requests.is_some_and(CountedRequests::has_failure);
+    (if has_failure { Got::Unknown } else { Got::NoFailureSeen }, describe(requests))
 }
 
 const fn describe(requests: Option<CountedRequests>) -> &'static str {

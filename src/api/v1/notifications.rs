@@ -205,6 +205,9 @@ fn line_of(confirmation: &Confirmation) -> Option<(LineState, &str)> {
             };
             (state, receiver?)
         }
+        ConfirmationState::NoFailureSeen { .. } if confirmation.has_counted_failure() => {
+            (LineState::Unconfirmed, receiver?)
+        }
         ConfirmationState::NoFailureSeen { .. } => (LineState::NoFailureSeen, receiver?),
         ConfirmationState::Waiting { .. } => (LineState::Pending, receiver?),
         ConfirmationState::Confirmed { .. } => (LineState::Notified, receiver?),

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::engine::{Engine, Notice, Report};
 use crate::model::{
-    Confirmation, CountedRequests, MatcherMistake, Notification, NotificationReason, Outcome,
-    Silence, Timestamp, truncate_for_display,
+    Confirmation, MatcherMistake, Notification, NotificationReason, Outcome, Silence, Timestamp,
+    truncate_for_display,
 };
 
 pub(crate) fn log(notice: &Notice) {
@@ -112,9 +112,7 @@ pub(crate) fn log_fallback_page(page: &Notification) {
 
 /// Logs the alerts that one read found to have ended at a failing integration.
 pub(crate) fn log_unsent(reports: &[Report]) {
-    let has_failures = |it: &Confirmation| {
-        it.requests_failed || it.requests.is_some_and(CountedRequests::has_failure)
-    };
+    let has_failures = |it: &Confirmation| it.requests_failed || it.has_counted_failure();
     let mut unsent = reports.iter().filter_map(|report| {
         let Report::Confirmations { alert, changed } = report else { return None };
         Some((alert, changed.iter().find(|it| it.ended_unsent && has_failures(it))?))

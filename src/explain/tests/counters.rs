@@ -115,3 +115,15 @@ fn a_repaired_route_is_no_failed_request() {
     let state = Confirmation { is_uncertain: true, ..of("oncall", carried_over) };
     assert_views(state, ["OVERDUE", "with no new failure"], "OVERDUE", "unknown");
 }
+
+#[test]
+fn no_view_denies_requests_that_failed_briefly() {
+    let (mut tocsin, alert) = sidecar();
+    let state = of("oncall", State::NoFailureSeen { accepted_at: at(0), deadline: at(0) });
+    let changed = vec![Confirmation { requests: Some(CountedRequests::Recovered), ..state }];
+    tocsin.note(Report::Confirmations { alert, changed });
+    tocsin.run_until(at(60));
+    let events = tocsin.explain("Disk")["events"].to_string();
+    assert!(events.contains("failed for a time") && !events.contains("No failure"), "{events}");
+    assert_eq!(rows(&tocsin), ["unknown Disk 1"]);
+}

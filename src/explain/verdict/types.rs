@@ -416,8 +416,7 @@ impl Verdict<'_> {
 
     /// Returns true if the counters show failed requests, which need not have cost this alert.
     pub(crate) fn has_mixed_requests(&self) -> bool {
-        let mut counted = self.unconfirmed.iter().filter_map(|one| one.requests);
-        self.is_no_failure_seen() && counted.any(CountedRequests::has_failure)
+        self.is_no_failure_seen() && self.unconfirmed.iter().any(|one| one.has_counted_failure())
     }
 
     /// Returns true if the Alertmanagers decide, and one of their integrations is overdue.

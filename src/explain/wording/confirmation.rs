@@ -340,7 +340,7 @@ impl Sentences<'_> {
             state
         } else if deadline < self.evidence.at {
             format!("{state} The deadline was {time}, so the next read decides.")
-        } else if one.is_uncertain && !one.requests.is_some_and(CountedRequests::has_failure) {
+        } else if one.is_uncertain && !one.has_counted_failure() {
             format!(
                 "{state} It becomes overdue only if a notification fails while tocsin is running."
             )
@@ -369,7 +369,7 @@ impl Sentences<'_> {
             )
         } else if one.is_failing() {
             format!("Alertmanager was failing to notify {to}.")
-        } else if one.ended_unsent && !one.requests.is_some_and(CountedRequests::has_failure) {
+        } else if one.ended_unsent && !one.has_counted_failure() {
             format!("Alertmanager had not notified {to}. {}", self.timers(lasted))
         } else if resolve == Some(Resolve::Sent) {
             format!(

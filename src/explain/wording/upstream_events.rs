@@ -82,6 +82,9 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
                 state("ended", "Not listed as muted", why)
             }
             (State::Confirmed { .. } | State::Waiting { .. }, _) => return None,
+            (State::NoFailureSeen { .. }, _) if one.has_counted_failure() => {
+                state("unknown", "Unconfirmed", "requests of its type failed for a time")
+            }
             (State::NoFailureSeen { .. }, _) => state("sent", "No failure seen", "by its counters"),
             (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_carried_over() => {
                 state("unknown", "Still overdue", "carried over until a delivery is seen")

@@ -182,6 +182,9 @@ fn state_row(confirmation: &Confirmation) -> NotificationRow<'_> {
         State::NoIntegrations | State::Unknown(_) => {}
     }
     row.reason = match state {
+        State::NoFailureSeen { .. } if confirmation.has_counted_failure() => {
+            "requests failed for a time, so the delivery is unconfirmed".to_owned()
+        }
         State::NoFailureSeen { .. } => "Alertmanager's counters show no failure".to_owned(),
         State::Waiting { .. } if *is_uncertain => "the deadline has not passed".to_owned(),
         State::Overdue { .. } | State::Excluded { .. } if *is_uncertain => {
