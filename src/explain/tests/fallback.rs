@@ -267,3 +267,13 @@ fn a_message_to_chat_is_not_called_a_page() {
         assert!(verdict.contains(text), "{verdict}");
     }
 }
+
+#[test]
+fn no_deadline_is_mentioned_for_an_alert_that_was_paged_in_an_outage() {
+    let (mut tocsin, alert) = fallback();
+    tocsin.run_until(at(200));
+    set(&mut tocsin, &alert, "oncall", super::confirmation::waiting());
+    tocsin.resolve("Disk", 0);
+    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
+    assert!(text.contains("by the fallback") && !text.contains("The alert ended"), "{text}");
+}

@@ -384,8 +384,9 @@ impl Sentences<'_> {
             format!("Alertmanager's log showed no notification to {to}. {}", self.timers(lasted))
         };
         let was_quiet = end >= deadline && one.requests == Some(CountedRequests::AllSucceeded);
-        if was_quiet || self.evidence.confirmations.overdue_at.is_some() {
-            // Its end did not save it from a deadline.
+        let was_overdue = self.evidence.confirmations.overdue_at.is_some();
+        if was_quiet || was_overdue || self.verdict.is_by_fallback() {
+            // Its end is not what kept the fallback from paging.
             return state;
         }
         format!("The alert ended after {}, before {before}. {state}", seconds(lasted))
