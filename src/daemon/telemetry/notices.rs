@@ -79,6 +79,15 @@ pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
         // An outage's end is recorded only after the acceptances that end the fallback.
         let status = engine.pager_status();
         tracing::info!(component = "delivery", status, "Fallback ended: no alert is stranded");
+        let num_alerts = engine.held_resolves();
+        if num_alerts > 0 {
+            tracing::warn!(
+                component = "delivery",
+                num_alerts,
+                "Alerts timed out without a resolve and may still be firing, so the backup's \
+                 incidents stay open. Check that the rule engine is running"
+            );
+        }
     }
 }
 

@@ -116,6 +116,12 @@ impl Engine {
         }
     }
 
+    /// Counts the alerts that have timed out, and whose fallback incidents stay open.
+    #[must_use]
+    pub fn held_resolves(&self) -> usize {
+        self.delivery.held_alerts(self.polled_at).len()
+    }
+
     /// Describes the outage, if every Alertmanager is down.
     fn outage(&self) -> Option<String> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
