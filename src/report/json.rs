@@ -137,12 +137,18 @@ fn add_should_have_paged(
         report["totals"][field] = periods.json(periods.count(times));
     }
     let mut rows: BTreeMap<_, Vec<&Paged<'_>>> = BTreeMap::new();
+    let mut muted = Tally::default();
     for paged in all.iter().filter(|paged| periods.of(paged.at) == Some(CURRENT)) {
+        if paged.got == Got::Muted {
+            muted.add(alertname(activity, paged.alert), CURRENT);
+            continue;
+        }
         let minute = (paged.got <= Got::Backup).then(|| Reverse(paged.at.unix_seconds() / 60));
         let key =
             (paged.got, minute, alertname(activity, paged.alert), &paged.why, &paged.receivers);
         rows.entry(key).or_default().push(paged);
     }
+    note_muted(report, muted);
     let example = |paged: &&Paged<'_>| {
         let labels = activity.labels.get(&paged.alert).map(LabelSet::shortened).unwrap_or_default();
         json!({ "labels": labels, "startsAt": paged.starts_at.to_rfc3339_millis() })
@@ -161,6 +167,23 @@ fn add_should_have_paged(
             "examples": Vec::from_iter(examples.map(example)),
         })
     });
+}
+
+/// A wrong silence or time interval loses pages too, and only the reader can tell.
+fn note_muted(report: &mut Value, names: Tally<&str>) {
+    let total = names.total()[CURRENT];
+    let ranked = names.ranked();
+    let named = ranked.iter().take(MAX_ALERTS).map(|(name, _)| truncate_for_display(name));
+    let more = if ranked.len() > MAX_ALERTS { " and others" } else { "" };
+    let names = Vec::from_iter(named).join(", ");
+    if total > 0
+        && let Some(notes) = report["notes"].as_array_mut()
+    {
+        notes.push(json!(format!(
+            "Firings that were silenced, inhibited or muted instead of paged, and are not counted \
+             as missed: {total} ({names}{more})."
+        )));
+    }
 }
 
 fn add_fallback_pages(

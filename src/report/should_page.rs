@@ -19,6 +19,8 @@ pub(super) enum Got {
     Unknown,
     NoFailureSeen,
     Pager,
+    /// No page was due. The table leaves it out.
+    Muted,
 }
 
 #[derive(Debug)]
@@ -173,7 +175,7 @@ impl<'a> Firing<'a> {
         match got {
             Got::Backup => self.backup_pages().map(|page| page.receiver.as_str()).collect(),
             Got::Pager => self.pages().filter_map(name).collect(),
-            Got::NoOne | Got::Unknown | Got::NoFailureSeen => BTreeSet::new(),
+            Got::NoOne | Got::Unknown | Got::NoFailureSeen | Got::Muted => BTreeSet::new(),
         }
     }
 
@@ -190,7 +192,7 @@ impl<'a> Firing<'a> {
         })
     }
 
-    /// Returns `None` if no page was due, or none is due yet.
+    /// Returns `None` if it is not for a pager, or is too short for a page so far.
     fn undelivered(
         &self,
         activity: &Activity,
@@ -225,7 +227,8 @@ impl<'a> Firing<'a> {
                     "Requests of the pager's type succeeded before it was muted",
                 ));
             }
-            return activity.must_page.contains(&alert).then_some((Got::NoOne, why));
+            let must_page = activity.must_page.contains(&alert);
+            return Some((if must_page { Got::NoOne } else { Got::Muted }, why));
         }
         // The routes of that time count if they were recorded, and otherwise the present ones.
         let group_wait = activity.group_waits.get(&alert).copied();

@@ -145,4 +145,6 @@ fn a_firing_that_a_copied_rule_muted_was_not_due() {
         until: None,
     }]));
     assert_eq!(rows(&tocsin), [""; 0]);
+    let notes = report(&tocsin)["notes"].to_string();
+    assert!(notes.contains("are not counted as missed: 1 (Disk)."), "{notes}");
 }
