@@ -343,6 +343,19 @@ fn explain_under(tocsin: &Instance, route: &str) -> Value {
 }
 
 #[test]
+fn a_long_group_wait_is_named_and_a_later_change_is_allowed_for() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    let alert = forward(&mut tocsin, "Disk");
+    set(&mut tocsin, &alert, "pager", waiting());
+    tocsin.run_until(at(100));
+    let response = explain_under(&tocsin, "{receiver: pager, group_wait: 10m}");
+    assert_verdict(&response, "pending", 3, "Its group_wait (10m) has not passed.");
+    tocsin.resolve("Disk", 0);
+    let response = explain_under(&tocsin, "{receiver: pager}");
+    assert_verdict(&response, "forwarded", 3, "unless the timers have changed since");
+}
+
+#[test]
 fn timers_are_blamed_only_if_the_alert_did_not_outlast_them() {
     let by_name = "{receiver: pager, group_by: [alertname]}";
     for (route, lasted, text) in [

@@ -268,16 +268,19 @@ impl Sentences<'_> {
             return "It was muted for a time, and after a mute an alert waits for group_interval."
                 .to_owned();
         }
+        // The history does not have the Alertmanagers' earlier configurations.
+        let unless =
+            if self.verdict.is_firing_now { "" } else { ", unless the timers have changed since" };
+        let so = format!("so the notification may have failed{unless}: check Alertmanager's log.");
         match self.evidence.confirmations.timers() {
             Some((wait, _)) if lasted <= wait => {
                 format!("It did not outlast group_wait ({}).", format_duration(wait))
             }
-            Some((wait, interval)) if lasted > wait.max(interval) => "It outlasted group_wait and \
-                group_interval, so the notification may have failed: check Alertmanager's log."
-                .to_owned(),
+            Some((wait, interval)) if lasted > wait.max(interval) => {
+                format!("It outlasted group_wait and group_interval, {so}")
+            }
             Some((wait, _)) if self.evidence.confirmations.opened_group => format!(
-                "It outlasted group_wait ({}), and tocsin had no earlier alert of its group, so the \
-                 notification may have failed: check Alertmanager's log.",
+                "It outlasted group_wait ({}), and tocsin had no earlier alert of its group, {so}",
                 format_duration(wait)
             ),
             _ => "It may still have been waiting for group_wait or group_interval.".to_owned(),
@@ -317,22 +320,23 @@ impl Sentences<'_> {
     fn still_waiting(&self, one: &Confirmation, deadline: Timestamp, to: &str) -> String {
         let [is, has] = if self.verdict.is_firing_now { ["is", "has"] } else { ["was", "had"] };
         let waited = self.evidence.at.since(self.evidence.began);
+        let timers = self.evidence.confirmations.timers();
+        let group_wait =
+            timers.filter(|(wait, _)| waited < *wait).map(|(wait, _)| format_duration(wait));
         let state = if one.is_failing() {
             format!("Alertmanager {is} failing to notify {to}.")
         } else if one.is_uncertain
-            && let Some((wait, _)) = self.evidence.confirmations.timers()
-            && waited < wait
+            && let Some(wait) = group_wait
         {
-            format!(
-                "Alertmanager's group_wait ({}) for {to} {has} not passed.",
-                format_duration(wait)
-            )
+            format!("Alertmanager's group_wait ({wait}) for {to} {has} not passed.")
         } else if let Some(requests) = one.requests {
             counted(requests, to)
         } else if one.is_uncertain {
             format!("{NO_LOG} whether it {has} notified {to}.")
         } else {
-            format!("Alertmanager {has} not notified {to} yet{}.", self.as_of_last_read())
+            let why = group_wait.map(|wait| format!(" Its group_wait ({wait}) {has} not passed."));
+            let (as_of, why) = (self.as_of_last_read(), why.unwrap_or_default());
+            format!("Alertmanager {has} not notified {to} yet{as_of}.{why}")
         };
         let time = self.time(deadline);
         // A second deadline would read as a contradiction of the missed one.
