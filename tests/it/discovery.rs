@@ -73,6 +73,7 @@ async fn target_files_are_added_broken_and_removed() {
         (groups["groups"][0]["notifications"] == undiscovered).then_some(())
     })
     .await;
+    assert_eq!(tocsin.json("/api/v1/groups").await["problems"][0]["discovery"], true);
 
     tocsin.set_file("targets-a.json", &json_targets(&[&first]));
     wait_for_active(&tocsin, std::slice::from_ref(&one)).await;

@@ -24,7 +24,7 @@ const ICONS = { ok: 'notified', warning: 'warning', unknown: 'info', failed: 'fa
  *
  * @typedef {object} Groups
  * @property {string} notifies
- * @property {{ name: string, pending: number, alertmanager?: boolean }[]} problems
+ * @property {{ name: string, pending: number, alertmanager?: boolean, discovery?: boolean }[]} problems
  * @property {boolean} durable
  */
 
@@ -42,7 +42,7 @@ export function pagingBanner(groups, check) {
   const backup = check && !isShadow && backupSentence(check);
   if (check?.lapse) return banner(html`<b>${check.lapse}</b> ${gap} ${backup}`, true);
   // Otherwise `failing` already names the backup.
-  const needsBackup = gap || groups.problems.every(one => one.alertmanager);
+  const needsBackup = gap || groups.problems.every(one => one.alertmanager || one.discovery);
   if (failing || gap) return banner(html`${failing} ${check && pagerSentence(check)} ${gap} ${needsBackup && backup}`, isUnprotected);
   if (!check || isShadow) return null;
   const warning = pagerSentence(check) ?? configurationSentence(check);
@@ -123,6 +123,9 @@ function linkItem({ name, status, findings }) {
  */
 function failingSentence({ problems, durable }, isProtected) {
   if (!problems.length) return null;
+  if (problems.every(one => one.discovery)) {
+    return html`<b>No Alertmanager is discovered.</b> Check <code>alerting.alertmanagers</code> and its targets.`;
+  }
   const pending = problems.reduce((sum, one) => sum + one.pending, 0);
   const names = problems.map(one => (one.alertmanager ? `Alertmanager ${one.name}` : one.name));
   const [state, unit] = problems.every(one => one.alertmanager) ? ['not accepting alerts', 'alert'] : ['failing', 'notification'];

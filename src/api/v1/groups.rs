@@ -89,12 +89,14 @@ struct AlertJson<'a> {
 
 /// A failing destination, with the number of notifications or changes that are pending for it or
 /// that it rejected.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct Problem {
     name: String,
     pending: usize,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     alertmanager: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    discovery: bool,
 }
 
 pub(crate) async fn list(
@@ -442,11 +444,13 @@ fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<Problem> {
         name: host(url).to_owned(),
         pending,
         alertmanager: true,
+        discovery: false,
     });
     let discovery = failing.discovery.then(|| Problem {
         name: DISCOVERY_NAME.to_owned(),
         pending: alerts.len(),
         alertmanager: false,
+        discovery: true,
     });
     let mut receivers: BTreeMap<&str, usize> = BTreeMap::new();
     for group in &table.live.groups {
@@ -461,7 +465,7 @@ fn problems(table: &AlertTable, failing: &ForwardingFailures) -> Vec<Problem> {
     let receivers = receivers.into_iter().map(|(name, pending)| Problem {
         name: name.to_owned(),
         pending,
-        alertmanager: false,
+        ..Problem::default()
     });
     receivers.chain(discovery).chain(alertmanagers).collect()
 }

@@ -65,7 +65,7 @@ pub(crate) fn log_fallback(is_active: bool, engine: &Engine) {
         let cause = if delivery.is_fallback_forced() {
             "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
         } else if delivery.stranded() == 0 {
-            "no Alertmanager is up, and no alert is due for the backup yet"
+            "no Alertmanager is discovered or reachable, and no alert is due for the backup yet"
         } else {
             "tocsin notifies the alerts that no Alertmanager accepts, or that are overdue"
         };
