@@ -127,3 +127,19 @@ fn no_view_denies_requests_that_failed_briefly() {
     assert!(events.contains("failed for a time") && !events.contains("No failure"), "{events}");
     assert_eq!(rows(&tocsin), ["unknown Disk 1"]);
 }
+
+#[test]
+fn an_overdue_alert_keeps_the_success_that_preceded_the_failure() {
+    let (mut tocsin, alert) = sidecar();
+    let requests = Some(CountedRequests::FailedLater);
+    for (second, state) in [(60, waiting()), (150, overdue())] {
+        tocsin.run_until(at(second));
+        let requests_failed = state.strands();
+        let state =
+            Confirmation { requests, requests_failed, is_uncertain: true, ..of("oncall", state) };
+        tocsin.note(Report::Confirmations { alert: alert.clone(), changed: vec![state] });
+    }
+    tocsin.resolve("Disk", 0);
+    let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
+    assert!(text.contains("a request succeeded, and a later one failed"), "{text}");
+}

@@ -70,13 +70,26 @@ impl Sentences<'_> {
         let states = self.verdict.unconfirmed.iter();
         let states = states.filter(|one| one.state.strands() == has_missed);
         let states = grouped(states.map(|one| {
-            let alike =
-                Confirmation { url: Arc::default(), subject: Subject::Alert, ..(*one).clone() };
+            let requests = one.requests.or_else(|| self.failures_before_deadline(one));
+            let alike = Confirmation {
+                url: Arc::default(),
+                subject: Subject::Alert,
+                requests,
+                ..(*one).clone()
+            };
             ((alike, self.resolve(&one.subject)), one.subject.to_string())
         }));
         let states =
             states.iter().map(|((one, resolve), names)| self.state(one, *resolve, &list(names)));
         limited(states.collect())
+    }
+
+    /// What the counters showed while an overdue alert waited. Its stored state has only the failure.
+    fn failures_before_deadline(&self, one: &Confirmation) -> Option<CountedRequests> {
+        one.state.missed_deadline()?;
+        let past = self.evidence.past.upstream.states.iter().map(|(_, it)| it);
+        let last = past.filter(|it| it.subject == one.subject).find_map(|it| it.requests);
+        last.filter(|requests| !requests.ends_in_success())
     }
 
     /// Names the integration types whose requests fail, by the Alertmanagers' metrics. Those count
@@ -488,7 +501,7 @@ fn counted(requests: CountedRequests, to: &str) -> String {
         CountedRequests::AllSucceeded => "succeeded",
         CountedRequests::Recovered => "failed at first, and then succeeded",
         CountedRequests::FailedLater => "succeeded at first, and failed only later",
-        CountedRequests::SomeFailed => "had failures",
+        CountedRequests::SomeFailed => "had failures and successes",
     };
     format!(
         "Alertmanager routed it to {to}, and requests of that type {what} while it waited. {NO_LOG} \

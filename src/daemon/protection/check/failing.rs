@@ -36,9 +36,10 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         ));
     }
     for failing in &health.failing_series {
+        let what = notifications_of(&failing.series);
         let detail = detail(failing.since, failing.reason.as_deref());
         findings.push(Finding::warning(
-            format!("Alertmanager's {} are failing ({detail})", notifications_of(&failing.series)),
+            format!("Alertmanager's {what} are failing (since their last success: {detail})"),
             "Alertmanager's log names the receiver. The next success clears this warning.",
         ));
     }

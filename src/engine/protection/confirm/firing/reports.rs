@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::{ForwardedFiring, Stage};
 use crate::engine::protection::confirm::decision::Decision;
@@ -25,12 +24,12 @@ impl ForwardedFiring {
         stage: &Stage<'_>,
     ) -> Confirmation {
         let Some(health) = stage.health.of(tracked.expected.integration()) else { return new };
-        let mut since = tracked.deadline.waiting_since;
-        if new.is_carried_over() {
-            // A reload flushes at once, so one read can show both the new route and its page.
-            since = since - Duration::from_millis(1);
-        }
+        let since = tracked.deadline.waiting_since;
+        // A reload flushes at once, so one read can show both the new route and its page.
+        let has_early_success = stage.round.by_counters && health.delivered_at == since;
         let requests = self.counted(health, since, &stage.round);
+        let requests =
+            requests.or_else(|| has_early_success.then_some(CountedRequests::AllSucceeded));
         if matches!(new.state, NoFailureSeen { .. }) {
             // Later requests are for other alerts.
             let mut known =
