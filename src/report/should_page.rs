@@ -69,8 +69,11 @@ pub(super) fn find<'a>(
             };
             let at = at.unwrap_or(firing.times.accepted_at);
             let pagers = Vec::from_iter(firing.receivers(Got::Pager));
-            let why = if got == Got::Backup && !pagers.is_empty() {
-                format!("{why}. Alertmanager also paged {}", pagers.join(", "))
+            let why = if got == Got::Backup
+                && let Some(page) = firing.pages().next()
+            {
+                let when = if page.at < at { "earlier" } else { "later" };
+                format!("{why}. A page reached {} {when}", pagers.join(", "))
             } else if firing.had_success_before_backup() {
                 format!("{why}. The pager may have got it before that")
             } else {

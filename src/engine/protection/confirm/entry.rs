@@ -270,7 +270,7 @@ impl Entry {
                 firing.states = states.into();
             }
             if has_changed && firing.is_overdue() == Some(true) {
-                reasons.push((firing.forwarded.id, firing.reason()));
+                reasons.push((firing.forwarded.id, firing.reason(stage.pagers)));
             }
             self.due_at = self.due_at.into_iter().chain(firing.due_at(&stage)).min();
         }

@@ -2,7 +2,7 @@
 
 use super::alertmanager::Link;
 use super::failing_pagers::{SETUPS, Setup, config, site, wait};
-use super::must_page::routing;
+use super::must_page::{route, routing};
 use super::world::{World, labels_of};
 use crate::engine::Report;
 use crate::engine::tests::sim::Answer;
@@ -219,4 +219,18 @@ fn the_page_that_a_new_route_causes_is_not_reported_as_missed() {
     world.reload(&repaired);
     world.run(5);
     assert!(matches!(end(&mut world, "noise").state, ConfirmationState::Unknown(_)));
+}
+
+#[test]
+fn the_page_names_another_pager_that_got_the_alert() {
+    let mut definition = config("slack");
+    definition.routes[1].continues = true;
+    definition.routes.push(route("name=noise", "team"));
+    let mut world = site(Setup::Log, &definition, Answer::Refuse);
+    world.pagers = Some(Regex::matcher(".*").unwrap());
+    world.start();
+    world.confirm();
+    world.fire("noise");
+    world.run(3);
+    assert!(world.reasons()[0].ends_with(". It did page chat (slack)"), "{:?}", world.reasons());
 }

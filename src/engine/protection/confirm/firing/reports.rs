@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::{ForwardedFiring, Stage};
 use crate::engine::protection::confirm::decision::Decision;
+use crate::engine::protection::confirm::pagers::PagerRouting;
 use crate::engine::protection::confirm::round::Round;
 use crate::engine::protection::confirm::tracked::Tracked;
 use crate::engine::protection::failing::health::IntegrationHealth;
@@ -173,7 +174,10 @@ impl ForwardedFiring {
     }
 
     /// Why the alert is overdue, for the annotation `fallback_reason`.
-    pub(in crate::engine::protection::confirm) fn reason(&self) -> String {
+    pub(in crate::engine::protection::confirm) fn reason(
+        &self,
+        pagers: PagerRouting<'_>,
+    ) -> String {
         let is_misrouted =
             self.states.iter().any(|known| known.subject == ConfirmationSubject::Pager);
         let names = self.states.iter().filter_map(|known| match &known.subject {
@@ -197,11 +201,19 @@ impl ForwardedFiring {
         }
         let is_certain = self.states.iter().any(|it| it.state.strands() && !it.is_uncertain);
         let has_not = if is_certain { "has not" } else { "may not have" };
-        if failing.is_empty() {
-            return format!("Alertmanager {has_not} notified {names}");
+        let mut reason = format!("Alertmanager {has_not} notified {names}");
+        if !failing.is_empty() {
+            let kinds = Vec::from_iter(failing).join(" and ");
+            reason = format!("{reason}, and reports failed {kinds} requests");
         }
-        let kinds = Vec::from_iter(failing).join(" and ");
-        format!("Alertmanager {has_not} notified {names}, and reports failed {kinds} requests")
+        let paged = self.states.iter().filter(|known| match (&known.subject, &known.state) {
+            (ConfirmationSubject::Integration(id), Confirmed { .. }) => {
+                pagers.is_pager(id, &self.forwarded.alert.labels)
+            }
+            _ => false,
+        });
+        let paged = Vec::from_iter(paged.map(|known| known.subject.to_string())).join(", ");
+        if paged.is_empty() { reason } else { format!("{reason}. It did page {paged}") }
     }
 }
 
