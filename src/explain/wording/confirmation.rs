@@ -474,7 +474,11 @@ impl Sentences<'_> {
                 format!(
                     "Alertmanager {} the alert to the receiver {to}, which has no integrations.{}",
                     if is_now { "routes" } else { "routed" },
-                    if is_deliberate { " The fallback takes that as deliberate." } else { "" }
+                    if is_deliberate {
+                        " The fallback takes that as deliberate, even if the alert must page."
+                    } else {
+                        ""
+                    }
                 )
             }
             (State::Unknown(reason), _) => self.unknown(reason, to),

@@ -473,6 +473,9 @@ impl Sentences<'_> {
             Doubt::InFlight => "A request is in flight and may have arrived.".to_owned(),
             Doubt::Unconfirmed => "A request got no response, so it may have arrived.".to_owned(),
             Doubt::Peers => "A cluster peer may have notified; run explain there too.".to_owned(),
+            Doubt::DirectDelivery if matches!(self.verdict.cause, Cause::Failed) => {
+                UNLESS_DIRECT.to_owned()
+            }
             Doubt::DirectDelivery => {
                 "Prometheus may have sent the alert to an Alertmanager directly.".to_owned()
             }
