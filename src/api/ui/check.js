@@ -65,7 +65,7 @@ function banner(sentence, isRed) {
 function pagerSentence({ pagers }) {
   const missed = pagers.filter(pager => pager.missedAt).map(pager => pager.name);
   if (!missed.length) return null;
-  return html`Alertmanager's last attempt to page <b>${nameList(missed, NAMES_SHOWN)}</b> failed. The report lists what it missed. After a repair, send it a test alert.`;
+  return html`Alertmanager's last attempt to page <b>${nameList(missed, NAMES_SHOWN)}</b> failed. Check the report for missed pages. After a repair, send it a test alert.`;
 }
 
 /**
