@@ -62,7 +62,12 @@ fn a_waiting_alert_shows_what_was_counted() {
             "no_failure_seen",
         ),
         (CountedRequests::Recovered, "and then succeeded", "UNCONFIRMED", "unknown"),
-        (CountedRequests::FailedLater, "failed only later", "UNCONFIRMED", "unknown"),
+        (
+            CountedRequests::FailedLater,
+            "had a success, and then a failure",
+            "UNCONFIRMED",
+            "unknown",
+        ),
         (CountedRequests::SomeFailed, "had failures", "UNCONFIRMED", "unknown"),
         (CountedRequests::AllFailed, "is failing to notify", "NO PAGE SEEN", "unknown"),
     ] {

@@ -504,7 +504,7 @@ fn counted(requests: CountedRequests, to: &str) -> String {
         }
         CountedRequests::AllSucceeded => "succeeded",
         CountedRequests::Recovered => "failed at first, and then succeeded",
-        CountedRequests::FailedLater => "succeeded at first, and failed only later",
+        CountedRequests::FailedLater => "had a success, and then a failure",
         CountedRequests::SomeFailed => "had failures and successes",
     };
     format!(

@@ -559,6 +559,7 @@ pub(super) fn muted_now(evidence: &AlertEvidence, mute: &UpstreamMute) -> String
 
 pub(super) fn not_accepted(urls: &[&str], what: &str, error: Option<&str>) -> String {
     let has = if urls.len() == 1 { "has" } else { "have" };
-    let error = error.map(|error| format!(": {error}")).unwrap_or_default();
+    let whose = if urls.len() == 1 { "" } else { ". One of their errors" };
+    let error = error.map(|error| format!("{whose}: {error}")).unwrap_or_default();
     sentence(&format!("{} {has} not accepted the {what} from tocsin{error}", hosts(urls)))
 }
