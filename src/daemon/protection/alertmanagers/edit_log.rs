@@ -62,6 +62,12 @@ impl EditLog {
         }
     }
 
+    /// Notes the silences that a user expired at an Alertmanager during their handover.
+    pub(super) fn adopt_expiries(&self, listed: &[GettableSilence]) {
+        let has_changed = self.lock().adopt_expiries(listed);
+        self.is_dirty.fetch_or(has_changed, Ordering::AcqRel);
+    }
+
     /// Notes that a silence matches alerts that these entries receive.
     pub(super) fn add_entries(&self, id: &str, entries: BTreeSet<EntryKey>) {
         let has_changed = self.lock().add_entries(id, entries);

@@ -53,6 +53,7 @@ impl Upstream {
         let now = clock::now();
         let wanted = self.wanted_by(client, &view).await;
         let is_wanted = |id: &str| wanted.contains(id);
+        self.edits.adopt_expiries(&listing.silences);
         let mut plan = self.edits.lock().plan(&client.url, &listing.silences, is_wanted, now);
         let mut errors = Vec::new();
         for silence in &plan.create {
@@ -176,6 +177,7 @@ impl Upstream {
                 silence = id,
                 "The Alertmanagers have taken over this silence; expiring it in tocsin"
             );
+            self.edits.lock().finish(&id);
             self.engine.send_event(Event::SilenceExpired(id.into())).await;
         }
         self.edits.prune(now - view.plan().options().retention);

@@ -10,7 +10,7 @@
 //!    different subsets never lose the last one.
 //!
 //! An Alertmanager in tocsin's own cluster gets the edits by gossip, and lists the silences under
-//! tocsin's IDs.
+//! tocsin's IDs. A user can expire a silence there under that ID, which also ends its copies.
 
 #[cfg(test)]
 mod tests;
@@ -125,6 +125,8 @@ pub(super) struct Handover {
     edits: Vec<Edit>,
     /// The IDs of the silences that may have been sent to an Alertmanager.
     attempted: BTreeSet<String>,
+    /// The IDs of the silences that were sent since startup, and that this tocsin has not expired.
+    outstanding: BTreeSet<String>,
     /// By silence ID, then by push URL.
     progress: BTreeMap<String, BTreeMap<String, Progress>>,
     /// The failures logged since the edits last changed, by push URL and silence ID.
@@ -144,8 +146,32 @@ impl Handover {
     }
 
     pub(super) fn push(&mut self, edit: Edit) {
+        if let Some(old) = &edit.old {
+            self.outstanding.remove(&old.id);
+        }
         self.edits.push(edit);
         self.failures.clear();
+    }
+
+    /// Adds an edit for each silence that a user expired under tocsin's ID during its handover.
+    /// Returns true if there were any.
+    pub(super) fn adopt_expiries(&mut self, listed: &[GettableSilence]) -> bool {
+        let was_expired = |id: &str| {
+            self.outstanding.contains(id)
+                && listed.iter().any(|theirs| theirs.id == id && is_expired(theirs))
+        };
+        let created = self.edits.iter().flat_map(|edit| &edit.new);
+        let expired: Vec<_> = created.filter(|new| was_expired(&new.id)).cloned().collect();
+        let has_changed = !expired.is_empty();
+        for old in expired {
+            self.push(Edit { old: Some(old), new: None, entries: BTreeSet::new() });
+        }
+        has_changed
+    }
+
+    /// Must precede tocsin's expiry of a silence whose copies have taken over, so that they stay.
+    pub(super) fn finish(&mut self, id: &str) {
+        self.outstanding.remove(id);
     }
 
     /// The IDs of the `wanted` silences that were created here.
@@ -185,6 +211,7 @@ impl Handover {
         let ended: Vec<Edit> = self.edits.extract_if(.., |edit| !edit.ends_after(time)).collect();
         for new in ended.iter().flat_map(|edit| &edit.new) {
             self.attempted.remove(&new.id);
+            self.outstanding.remove(&new.id);
             self.progress.remove(&new.id);
         }
         !ended.is_empty()
@@ -211,7 +238,7 @@ impl Handover {
         let mut plan = Plan::default();
         for edit in &self.edits {
             let Some(new) = &edit.new else { continue };
-            plan.expire.extend(duplicates(new, listed));
+            plan.expire.extend(self.duplicates(new, listed));
             if !is_wanted(&new.id) {
                 continue;
             }
@@ -232,7 +259,10 @@ impl Handover {
                     progress.insert(url.to_owned(), Progress::MissingSince(since));
                     plan.is_waiting = true;
                 }
-                None => plan.create.push(new.clone()),
+                None => {
+                    self.outstanding.insert(new.id.clone());
+                    plan.create.push(new.clone());
+                }
             }
         }
         // A silence stays until its replacement is there.
@@ -258,6 +288,18 @@ impl Handover {
             .filter(|(id, at)| is_live(id) && is_done(at))
             .map(|(id, _)| id.clone())
             .collect()
+    }
+
+    /// The IDs of all unexpired copies of `ours` but the lowest. A silence that was created here is
+    /// no copy, even if it has the same content.
+    fn duplicates(&self, ours: &GettableSilence, listed: &[GettableSilence]) -> Vec<String> {
+        let copies = listed.iter().filter(|theirs| {
+            !is_expired(theirs)
+                && is_exact_copy(theirs, ours)
+                && !self.edits.iter().any(|edit| edit.creates(&theirs.id))
+        });
+        let ids: BTreeSet<String> = copies.map(|copy| copy.id.clone()).collect();
+        ids.into_iter().skip(1).collect()
     }
 
     fn find_copy(
@@ -315,17 +357,6 @@ impl Handover {
         };
         self.edits.iter().rev().find_map(removes).unwrap_or(false)
     }
-}
-
-/// The IDs of all unexpired copies of `ours` but the lowest.
-fn duplicates(
-    ours: &GettableSilence,
-    listed: &[GettableSilence],
-) -> impl Iterator<Item = String> + use<> {
-    let copies = listed.iter().filter(|theirs| {
-        theirs.id != ours.id && !is_expired(theirs) && is_exact_copy(theirs, ours)
-    });
-    copies.map(|copy| copy.id.clone()).collect::<BTreeSet<_>>().into_iter().skip(1)
 }
 
 /// Whether `theirs` is what an Alertmanager makes of `ours`. It moves a start in the past to the

@@ -118,11 +118,13 @@ impl World {
         let theirs = &mut self.alertmanagers[index];
         let listed: Vec<_> =
             theirs.0.values().map(|silence| GettableSilence::new(silence, now)).collect();
+        self.handover.adopt_expiries(&listed);
         let plan = self.handover.plan(URLS[index], &listed, |id| self.local.is_live(id, now), now);
         self.in_flight.extend(plan.create.iter().map(|silence| (index, silence.clone())));
         self.local.merge_all(theirs);
         plan.expire.iter().for_each(|id| theirs.expire(id, now));
         for id in self.handover.handed_over(&URLS, |id| self.local.is_live(id, now)) {
+            self.handover.finish(&id);
             self.local.expire(&id, now);
         }
         plan
@@ -245,6 +247,41 @@ fn an_alertmanager_in_tocsins_cluster_keeps_the_gossiped_silence_or_its_copy() {
         world.assert_upstream(&[3600]);
         assert_eq!(world.created, usize::from(polls_first));
     }
+}
+
+#[test]
+fn expiring_a_gossiped_silence_upstream_also_expires_its_copy() {
+    for is_in_flight in [false, true] {
+        let mut world = World::new(0);
+        let id = world.set(None, "shop", 3600);
+        world.poll_with_timeout(0);
+        if !is_in_flight {
+            world.process_requests();
+        }
+        world.alertmanagers[0].merge_all(&world.local);
+        world.alertmanagers[0].expire(&id, at(world.now));
+        world.gossip(0);
+        world.settle(true);
+        world.assert_upstream(&[]);
+        assert_eq!(world.created, 1);
+    }
+}
+
+#[test]
+fn a_gossiped_silence_that_is_saved_unchanged_stays() {
+    let mut world = World::new(0);
+    let id = world.set(None, "shop", 3600);
+    world.poll(0);
+    world.set(Some(&id), "shop", 3600);
+    world.poll(0);
+    world.alertmanagers.iter_mut().for_each(|theirs| theirs.merge_all(&world.local));
+    world.gossip(0);
+    world.poll(0);
+    world.gossip(0);
+    world.settle(true);
+    world.alertmanagers.iter_mut().for_each(|theirs| theirs.merge_all(&world.local));
+    world.assert_upstream(&[3600]);
+    assert_eq!(world.local.live_ends(at(world.now)), [at(3600)]);
 }
 
 #[test]
