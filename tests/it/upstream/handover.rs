@@ -57,8 +57,9 @@ impl Deployment {
             let first = if is_one_cluster { 0 } else { index / 2 * 2 };
             let peers = addresses[first..index].iter().map(|peer| format!("--cluster.peer={peer}"));
             let own = format!("--cluster.listen-address={}", addresses[index]);
-            let timers =
-                ["settle-timeout=1s", "peer-timeout=1s"].map(|flag| format!("--cluster.{flag}"));
+            // Gossip can miss one of four peers, and only a push/pull repairs that.
+            let timers = ["settle-timeout=1s", "peer-timeout=1s", "pushpull-interval=5s"]
+                .map(|flag| format!("--cluster.{flag}"));
             peers.chain([own]).chain(timers).collect::<Vec<_>>()
         };
         let (mut alertmanagers, mut tocsins) = (Vec::new(), Vec::new());
