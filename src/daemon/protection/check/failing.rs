@@ -55,7 +55,7 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
                 ago(facts.now, at)
             ),
             "Alertmanager's log names the receiver. Repair it, and send it a test alert. This \
-             warning lasts for a day.",
+             warning lasts for a day, or until tocsin restarts.",
         ));
     }
     for (url, series) in &health.failing_replicas {
