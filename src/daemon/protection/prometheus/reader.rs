@@ -23,7 +23,6 @@ use crate::model::Timestamp;
 
 const IDENTIFY_PERIOD: Duration = Duration::from_mins(1);
 const LARGE_METRICS_PERIOD: Duration = Duration::from_mins(1);
-const REMOVAL_DELAY: Duration = Duration::from_mins(1);
 const RETRY_DELAY: Duration = Duration::from_mins(1);
 const READ_PERIOD: Duration = Duration::from_mins(5);
 const SEPARATION_DELAY: Duration = Duration::from_mins(5);
@@ -288,7 +287,7 @@ impl Reader {
     fn update_targets(&mut self) {
         let has_settings = self.observed.has_settings();
         let state = &mut self.observed.state;
-        state.targets.expire(&self.listed, clock::now(), scaled(REMOVAL_DELAY, self.interval));
+        state.targets.expire(&self.listed, clock::now(), self.interval);
         if !self.listed.is_empty() && state.targets.own().is_some() {
             state.has_listed_tocsin = true;
         }

@@ -8,10 +8,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::{Host, Url};
 
+use crate::daemon::protection::timers::scaled;
 use crate::discovery::TargetGroup;
 use crate::model::{Alert, LabelSet, Timestamp};
 
 const API_V1: &str = "/api/v1/alerts";
+const REMOVAL_DELAY: Duration = Duration::from_mins(1);
+/// Prometheus's list is empty for about 5s after its startup, however often tocsin polls.
+const MAX_EMPTY_AT_STARTUP: Duration = Duration::from_secs(10);
 
 /// The scheme and host of a URL. Empty if it has none, or credentials.
 pub(super) fn origin(url: &str) -> &str {
@@ -121,10 +125,14 @@ impl Targets {
         }
     }
 
-    /// Removes the targets that every list has omitted for `delay`. Prometheus's list is empty for a
-    /// few seconds after its startup. An Alertmanager leaves at once if others are listed, because
-    /// it would page for alerts that Prometheus does not send to it.
-    pub(super) fn expire(&mut self, listed: &[String], now: Timestamp, delay: Duration) {
+    /// Removes the targets that every list has omitted for [`REMOVAL_DELAY`]. An Alertmanager leaves
+    /// at once if others are listed, because it would page for alerts that Prometheus does not send
+    /// to it.
+    pub(super) fn expire(&mut self, listed: &[String], now: Timestamp, poll_interval: Duration) {
+        let mut delay = scaled(REMOVAL_DELAY, poll_interval);
+        if listed.is_empty() {
+            delay = delay.max(MAX_EMPTY_AT_STARTUP);
+        }
         let lists_others = self.alertmanagers().any(|url| listed.iter().any(|it| it == url));
         self.0.retain(|url, target| {
             if listed.contains(url) {
@@ -213,6 +221,8 @@ fn is_loopback(url: &str) -> bool {
 mod tests {
     use super::*;
 
+    const INTERVAL: Duration = Duration::from_secs(15);
+
     #[test]
     fn a_tocsin_that_wants_credentials_is_a_sidecar_unless_it_has_said_otherwise() {
         let mut targets = Targets::default();
@@ -234,7 +244,7 @@ mod tests {
             [("http://own", true, "http://old"), ("http://new", false, "http://new")]
         {
             targets.identify(url.to_owned(), None, is_own);
-            targets.expire(&[url.to_owned()], Timestamp::from_unix(0, 0), Duration::from_mins(1));
+            targets.expire(&[url.to_owned()], Timestamp::from_unix(0, 0), INTERVAL);
             assert_eq!(Vec::from_iter(targets.alertmanagers()), [remaining]);
             assert!(targets.own().is_some());
         }
@@ -245,7 +255,7 @@ mod tests {
         let mut targets = Targets::default();
         targets.identify("https://a:1/my%20am+/api/v1/alerts".to_owned(), None, false);
         let omit = |targets: &mut Targets, seconds| {
-            targets.expire(&[], Timestamp::from_unix(seconds, 0), Duration::from_mins(1));
+            targets.expire(&[], Timestamp::from_unix(seconds, 0), INTERVAL);
             targets.groups().pop()
         };
         assert!(omit(&mut targets, 0).is_some());
@@ -254,5 +264,15 @@ mod tests {
         let labels = omit(&mut targets, 359).unwrap().labels;
         assert_eq!(labels.get("__alerts_path__"), Some("/my am+/api/v2/alerts"));
         assert_eq!(omit(&mut targets, 360), None);
+    }
+
+    #[test]
+    fn frequent_polls_keep_an_alertmanager_while_prometheus_starts() {
+        let mut targets = Targets::default();
+        targets.identify("http://a".to_owned(), None, false);
+        for (seconds, remaining) in [(0, 1), (6, 1), (10, 0)] {
+            targets.expire(&[], Timestamp::from_unix(seconds, 0), Duration::from_secs(1));
+            assert_eq!(targets.alertmanagers().count(), remaining, "after {seconds}s");
+        }
     }
 }
