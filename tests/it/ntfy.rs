@@ -3,6 +3,7 @@
 use std::process::Stdio;
 
 use serde_json::{Value, json};
+use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
 use crate::harness::{Api, TocsinBuilder, eventually, free_port};
@@ -21,20 +22,30 @@ fn groups() -> [(&'static str, usize, String); 7] {
     ]
 }
 
-/// A server that stops when it is dropped, and its port.
-pub(crate) async fn start_ntfy() -> (Child, u16) {
+/// It stops when it is dropped.
+pub(crate) struct NtfyServer {
+    _process: Child,
+    _directory: TempDir,
+}
+
+/// Returns the server and its port.
+pub(crate) async fn start_ntfy() -> (NtfyServer, u16) {
     let directory = tempfile::tempdir().expect("a directory");
     let config = directory.path().join("server.yml");
     let port = free_port();
-    // By default, ntfy responds with 429 after 60 requests, and polls count.
-    let settings = format!("listen-http: 127.0.0.1:{port}\nvisitor-request-limit-burst: 1000000\n");
+    // By default, ntfy responds with 429 after 60 requests, and polls count. Without a cache file,
+    // it responds with 500 when a poll and a message coincide.
+    let settings = format!(
+        "listen-http: 127.0.0.1:{port}\nvisitor-request-limit-burst: 1000000\ncache-file: {}\n",
+        directory.path().join("cache.db").display()
+    );
     std::fs::write(&config, settings).expect("a file");
     let mut command = Command::new("ntfy");
     command.args(["serve", "--config"]).arg(&config).stderr(Stdio::null()).kill_on_drop(true);
-    let server = command.spawn().expect("ntfy in PATH");
+    let process = command.spawn().expect("ntfy in PATH");
     let ntfy = Api::new(port);
     eventually("ntfy listens", || ntfy.get("/v1/health")).await;
-    (server, port)
+    (NtfyServer { _process: process, _directory: directory }, port)
 }
 
 #[tokio::test]
@@ -69,7 +80,7 @@ async fn a_real_server_accepts_every_group() {
     let (_server, port) = start_ntfy().await;
     let ntfy = Api::new(port);
     let yaml = format!(
-        "route: {{receiver: phone, group_by: [alertname], group_wait: 1s}}\n\
+        "route: {{receiver: phone, group_by: [alertname], group_wait: 5s}}\n\
          receivers:\n- name: phone\n  webhook_configs:\n  \
          - {{preset: ntfy, url: 'http://127.0.0.1:{port}/pages', payload: {{priority: 8}}}}\n"
     );
