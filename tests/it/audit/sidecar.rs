@@ -42,8 +42,8 @@ impl Site {
     }
 
     async fn run(&self, arguments: &[&str]) -> Printed {
-        let url = format!("--tocsin.url={}", self.tocsin.url(""));
-        run(&[arguments, &[url.as_str()]].concat()).await
+        let [url, timeout] = self.tocsin.connection_flags();
+        run(&[arguments, &[&url, &timeout]].concat()).await
     }
 
     async fn reload_routes(&self, routes: &[&str]) {

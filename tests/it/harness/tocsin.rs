@@ -305,11 +305,16 @@ impl Tocsin {
         .await
     }
 
+    /// Points a subcommand at this instance. Queries run at a low priority, so they can outlast the
+    /// default timeout on a busy machine.
+    pub(crate) fn connection_flags(&self) -> [String; 2] {
+        [format!("--tocsin.url={}", self.url("")), format!("--timeout={}s", DEADLINE.as_secs())]
+    }
+
     /// Runs a tocsin subcommand against this instance.
     pub(crate) async fn command(&self, arguments: &[&str]) -> Output {
-        let url = format!("--tocsin.url={}", self.url(""));
-        let command = Command::new(env!("CARGO_BIN_EXE_tocsin")).args(arguments).arg(url).output();
-        command.await.expect("the binary")
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+        command.args(arguments).args(self.connection_flags()).output().await.expect("the binary")
     }
 
     /// Asserts that `tocsin replay` reproduces exactly the notifications in the history.
