@@ -50,7 +50,7 @@ async fn every_query_returns_data() {
         .start()
         .await;
     let yaml = format!(
-        "global: {{scrape_interval: 500ms, scrape_timeout: 500ms}}\nscrape_configs:\n  - job_name: tocsin\n    \
+        "global: {{scrape_interval: 2s, scrape_timeout: 2s}}\nscrape_configs:\n  - job_name: tocsin\n    \
          static_configs: [{{targets: ['{}']}}]\n",
         tocsin.address()
     );

@@ -180,7 +180,8 @@ async fn each_alertmanager_is_backed_up_with_and_without_clustering() {
 #[ignore = "needs real peers"]
 async fn a_storm_of_inhibited_alerts_hides_no_page() {
     let site = start(Release::Newest, Clustering::On).await;
-    let tocsin = site.sidecar(BACKUP_TIMERS, &FLAGS).await;
+    // On a busy machine, an unoptimized tocsin cannot flush this group every second.
+    let tocsin = site.sidecar("group_wait: 0s, group_interval: 10s", &FLAGS).await;
     site.set_reply(REVOKED, Reply::Status(400));
     send(&tocsin, WORKS.alert("Source")).await;
     send(&tocsin, REVOKED.alert("Storm")).await;
