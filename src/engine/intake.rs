@@ -122,7 +122,7 @@ impl Engine {
         let hash = hashed.hash;
         let put = self.alerts.put(hashed, sequence, path.clone(), id, capacity).ok()?;
         self.sequence = sequence;
-        self.ledger.accept(put.slot, put.change);
+        self.ledger.accept(put.slot, put.change, &self.alerts);
         let stored = self.alerts.at(put.slot)?;
         if let Some(coverage) = &mut self.delivery.coverage {
             coverage.timeouts.record_push(now, stored, put.change, &self.alerts);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::engine::{Engine, Notice, Report};
 use crate::model::{
-    Confirmation, MatcherMistake, Notification, NotificationReason, Outcome, Silence, Timestamp,
+    Confirmation, MatcherMistake, Notification, NotificationReason, Silence, Timestamp,
     truncate_for_display,
 };
 
@@ -136,18 +136,17 @@ pub(crate) fn log_unsent(reports: &[Report]) {
     );
 }
 
-/// Logs the firings that an outage has hidden from an entry's Alertmanagers.
-pub(crate) fn log_unnoticed(report: &Report) {
-    let Report::Forwarded { to, outcomes } = report else { return };
-    let mut unnoticed = outcomes.iter().filter(|(.., outcome)| *outcome == Outcome::Unnoticed);
-    let Some((alert, ..)) = unnoticed.next() else { return };
+/// Logs the firings that no Alertmanager of an entry has accepted. Returns true if there were any.
+pub(crate) fn log_unnoticed(engine: &mut Engine) -> bool {
+    let Some(unnoticed) = engine.take_unnoticed() else { return false };
     tracing::warn!(
         component = "notifier",
-        alertmanager = %to.url,
-        alert = &*truncate_for_display(alert.name()),
-        num_alerts = 1 + unnoticed.count(),
-        "An alert ended before Alertmanager accepted it from tocsin. `tocsin report` shows whether anyone was paged"
+        alerts = Vec::from_iter(unnoticed.names).join(","),
+        num_alerts = unnoticed.count,
+        "Alerts ended before an Alertmanager accepted them from tocsin. `tocsin explain` shows \
+         whether anyone was paged"
     );
+    true
 }
 
 /// Logs that a user has stopped the fallback's pages, or has allowed them again.

@@ -93,7 +93,7 @@ impl Engine {
             self.delivery.evict(now, id, &stored.alert.labels, outcome);
         }
         self.forget_source(slot);
-        self.ledger.release(slot, outcome);
+        self.ledger.release(slot, outcome, &self.alerts);
         self.alerts.remove(slot);
         true
     }

@@ -104,7 +104,7 @@ async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
     push(&tocsin, &[resolved("shop", "Long")]).await;
     let _alertmanager = Server::start_at(&address, 0.0).await;
     tocsin.wait_for_log(&["Alertmanager has restarted"]).await;
-    tocsin.wait_for_log(&["ended before", "alert=Short", "num_alerts=1"]).await;
+    tocsin.wait_for_log(&["ended before", "alerts=Short", "num_alerts=1"]).await;
 }
 
 /// The pod moves and keeps its notification log. An alert resolves while no Alertmanager is
@@ -171,6 +171,7 @@ async fn an_expired_alert_is_never_sent() {
         (tocsin.metric("tocsin_changes_pending", &[]).await? == 0.0).then_some(())
     })
     .await;
+    tocsin.wait_for_log(&["Alerts ended before", "alerts=Missed"]).await;
     tocsin.assert_balance().await;
 }
 
@@ -229,5 +230,24 @@ async fn an_incident_that_was_never_notified_is_counted() {
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     let unnoticed = tocsin.metric("tocsin_changes_total", &["\"unnoticed\""]).await;
     assert_eq!(unnoticed, Some(1.0));
+    tocsin.wait_for_log(&["Alerts ended before", "alerts=Down"]).await;
     tocsin.assert_balance().await;
+}
+
+#[tokio::test]
+async fn a_storm_of_unnoticed_alerts_shares_its_log_lines() {
+    let began = tokio::time::Instant::now();
+    let mut tocsin = sidecar(&free_addr().to_string()).start().await;
+    for number in 0..30 {
+        let name = format!("Down{number}");
+        push(&tocsin, &[fires("shop", &name, 3600.0)]).await;
+        push(&tocsin, &[resolved("shop", &name)]).await;
+        push(&tocsin, &[fires("shop", &name, 3600.0)]).await;
+    }
+    assert_eq!(tocsin.stop().await, Some(0));
+    let log = tocsin.log();
+    let line = regex::Regex::new(r"Alerts ended before.* num_alerts=(\d+)").unwrap();
+    let counts: Vec<u64> = line.captures_iter(&log).map(|it| it[1].parse().unwrap()).collect();
+    assert_eq!(counts.iter().sum::<u64>(), 30, "{log}");
+    assert!(counts.len() as u64 <= 2 + began.elapsed().as_secs() / 10, "{log}");
 }

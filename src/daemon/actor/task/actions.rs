@@ -1,12 +1,16 @@
 //! Carries out the engine's actions and passes on its reports.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::EngineTask;
 use crate::daemon::telemetry::{debug_log, notices};
 use crate::engine::{Action, DeliveryRole, GroupOrigin, NotifyRequest, Report, RequestStatus};
 use crate::history::HistoryEvent;
 use crate::model::{Notification, Timestamp};
+
+/// Unnoticed alerts are logged at most this often. Those in between share the next line.
+const UNNOTICED_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 impl EngineTask {
     /// Carries out the engine's pending actions.
@@ -50,6 +54,10 @@ impl EngineTask {
                 Action::Notice(notice) => notices::log(&notice),
             }
         }
+        if self.last_ran >= self.next_unnoticed_log && notices::log_unnoticed(&mut self.deps.engine)
+        {
+            self.next_unnoticed_log = self.last_ran + UNNOTICED_LOG_INTERVAL;
+        }
         self.publish_changes();
         self.silent.send_if_modified(|known| {
             let silent: Vec<_> = self.deps.engine.silent_rule_engines().collect();
@@ -82,7 +90,6 @@ impl EngineTask {
                 receipts.extract_if(.., |(delivery, _)| report.is_response_to(*delivery)).next();
             let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
             debug_log::decided(at, &report, receipt.as_deref());
-            notices::log_unnoticed(&report);
             let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();
             HistoryEvent { receipt, push, ..HistoryEvent::new(at, report, &self.rule_positions) }
         });

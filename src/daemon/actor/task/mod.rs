@@ -24,9 +24,9 @@ use crate::daemon::protection::alertmanagers::Upstream;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::reload::intake_rules::IntakeRules;
 use crate::daemon::storage::state_files::SharedState;
-use crate::daemon::telemetry::debug_log;
 use crate::daemon::telemetry::late_resends::LateResendLog;
 use crate::daemon::telemetry::stats::TaskCounters;
+use crate::daemon::telemetry::{debug_log, notices};
 use crate::engine::{
     Cluster, DeliveryEvent, DeliveryRole, Engine, Event, Handled, Report, ReportLevel,
     SilentRuleEngine,
@@ -88,6 +88,7 @@ pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
         receipts: Vec::new(),
         push: None,
         late_resends: LateResendLog::default(),
+        next_unnoticed_log: Instant::now(),
         rule_positions: Rules::default(),
         changes: mailbox.changes,
     };
@@ -119,6 +120,8 @@ struct EngineTask {
     /// The origin of the latest push, until it is attached to the engine's reports.
     push: Option<Arc<PushOrigin>>,
     late_resends: LateResendLog,
+    /// When unnoticed alerts may be logged again.
+    next_unnoticed_log: Instant,
     /// The file positions of the rules that the engine currently applies.
     rule_positions: Rules,
     /// The engine's revision, which invalidates readers' caches.
@@ -206,6 +209,8 @@ impl EngineTask {
     /// Feeds the startup events to the engine, all with the same timestamp.
     fn handle_startup(&mut self) {
         self.report_recovered();
+        // The run that wrote the journal has logged these.
+        self.deps.engine.take_unnoticed();
         let now = self.clock.start(self.deps.engine.ran_until(), &mut |now, step| {
             record(&self.deps.journal, self.deps.engine.handle(now, Event::Delivery(step)));
         });
@@ -309,6 +314,7 @@ impl EngineTask {
 
     async fn close(&mut self) -> Durability {
         let state = self.state();
+        notices::log_unnoticed(&mut self.deps.engine);
         self.deps.journal.close(state).await
     }
 

@@ -29,6 +29,7 @@ pub(crate) mod backlog;
 mod discovery;
 mod rejected;
 pub(crate) mod state;
+mod unnoticed;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -38,6 +39,7 @@ use self::state::{
     DestinationState, FIRING_ACCEPTED, FIRING_PENDING, LOST_IN_RESTART, PENDING, PUSH_UNACCEPTED,
     RESOLVED_PENDING, STATE_UNSENT,
 };
+use self::unnoticed::Unnoticed;
 use super::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::model::{
     AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome, RejectedAlert,
@@ -61,6 +63,7 @@ pub struct Ledger {
     /// The combined balance of removed destinations.
     gone: Balance,
     rejected: VecDeque<RejectedAlert>,
+    unnoticed: Option<Unnoticed>,
 }
 
 impl Ledger {
@@ -89,7 +92,7 @@ impl Ledger {
         gone: Balance,
         rejected: VecDeque<RejectedAlert>,
     ) -> Self {
-        let mut ledger = Self { destinations, gone, rejected };
+        let mut ledger = Self { destinations, gone, rejected, unnoticed: None };
         ledger.sort();
         ledger
     }
@@ -129,13 +132,23 @@ impl Ledger {
 
     /// Ends the pending `changes` of an alert at every destination. A firing gets `noticed` or
     /// counts as unnoticed, and a resolve gets `resolved`.
-    fn close(&mut self, slot: AlertSlot, changes: u8, noticed: Outcome, resolved: Outcome) {
+    fn close(
+        &mut self,
+        alerts: &Alerts,
+        slot: AlertSlot,
+        changes: u8,
+        noticed: Outcome,
+        resolved: Outcome,
+    ) {
         for index in 0..self.destinations.len() {
             let set = self.destinations[index].destination.set;
             let flags = self.destinations[index].flags(slot) & changes;
             if flags & FIRING_PENDING != 0 {
                 let outcome = self.outcome_of_firing(set, slot, noticed);
                 self.destinations[index].record_outcome(slot, Change::Firing, outcome);
+                if outcome == Outcome::Unnoticed {
+                    self.note_unnoticed(set, slot, alerts);
+                }
             }
             if flags & RESOLVED_PENDING != 0 {
                 self.destinations[index].record_outcome(slot, Change::Resolved, resolved);
@@ -144,9 +157,14 @@ impl Ledger {
     }
 
     /// Marks a new state as due for every destination.
-    pub(in crate::engine) fn accept(&mut self, slot: AlertSlot, change: Option<Change>) {
+    pub(in crate::engine) fn accept(
+        &mut self,
+        slot: AlertSlot,
+        change: Option<Change>,
+        alerts: &Alerts,
+    ) {
         if change == Some(Change::Firing) {
-            self.close(slot, PENDING, Outcome::Superseded, Outcome::Superseded);
+            self.close(alerts, slot, PENDING, Outcome::Superseded, Outcome::Superseded);
         }
         self.destinations.iter_mut().for_each(|state| state.accept(slot, change));
     }
@@ -209,6 +227,9 @@ impl Ledger {
             {
                 if self.destinations[index].record_outcome(slot, change, outcome) {
                     all.push(RecordedOutcome { id: stored.id, change, outcome });
+                    if outcome == Outcome::Unnoticed {
+                        self.note_unnoticed(self.destinations[index].destination.set, slot, alerts);
+                    }
                 }
             }
             let sent = if outcome.sequence >= stored.newest {
@@ -279,12 +300,12 @@ impl Ledger {
         {
             let resolved_for = now.since(stored.alert.ends_at);
             match stored.phase {
-                Change::Firing => self.close(slot, FIRING_PENDING, too_late, too_late),
+                Change::Firing => self.close(alerts, slot, FIRING_PENDING, too_late, too_late),
                 Change::Resolved if resolved_for >= end_expiry => {
-                    self.close(slot, PENDING, Outcome::Superseded, too_late)
+                    self.close(alerts, slot, PENDING, Outcome::Superseded, too_late)
                 }
                 Change::Resolved if resolved_for >= LATE_RESPONSE_WINDOW => {
-                    self.close(slot, FIRING_PENDING, Outcome::Superseded, too_late);
+                    self.close(alerts, slot, FIRING_PENDING, Outcome::Superseded, too_late);
                 }
                 Change::Resolved => {}
             }
@@ -308,8 +329,13 @@ impl Ledger {
     }
 
     /// Forgets an alert that leaves the store. Its pending changes end with `outcome`.
-    pub(in crate::engine) fn release(&mut self, slot: AlertSlot, outcome: Outcome) {
-        self.close(slot, PENDING, outcome, outcome);
+    pub(in crate::engine) fn release(
+        &mut self,
+        slot: AlertSlot,
+        outcome: Outcome,
+        alerts: &Alerts,
+    ) {
+        self.close(alerts, slot, PENDING, outcome, outcome);
         self.destinations.iter_mut().for_each(|state| state.set_flags(slot, 0));
     }
 }

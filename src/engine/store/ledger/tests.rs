@@ -161,6 +161,9 @@ fn a_firing_that_a_whole_entry_missed_is_unnoticed() {
     fixture.push(140, alert("b", 140, 200));
     fixture.0.poll(at(260));
     assert_eq!(fixture.count(Outcome::Unnoticed), 4, "b timed out for all");
+    let unnoticed = fixture.0.take_unnoticed().unwrap();
+    assert_eq!(unnoticed.count, 3, "once for each entry");
+    assert_eq!(Vec::from_iter(unnoticed.names), ["a", "b"]);
     assert_eq!(fixture.balance().pending, 3, "the resolve of a is pending for all");
     fixture.0.poll(at(86_500));
     assert_eq!(

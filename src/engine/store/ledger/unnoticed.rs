@@ -1,0 +1,41 @@
+//! Names the unnoticed firings for the log. This is not stored.
+
+use std::collections::BTreeSet;
+
+use super::Ledger;
+use super::state::FIRING_PENDING;
+use crate::engine::engine::Engine;
+use crate::engine::store::alerts::{AlertSlot, Alerts};
+use crate::model::truncate_for_display;
+
+const MAX_NAMES: usize = 10;
+
+/// Firings that ended before any Alertmanager of an entry accepted them.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Unnoticed {
+    /// A firing counts once for each entry that missed it.
+    pub(crate) count: u64,
+    /// The first few alert names.
+    pub(crate) names: BTreeSet<String>,
+}
+
+impl Ledger {
+    /// Notes a firing that one Alertmanager has missed, once it is pending for no other of the entry.
+    pub(super) fn note_unnoticed(&mut self, set: [u8; 16], slot: AlertSlot, alerts: &Alerts) {
+        if self.of_entry(set).any(|state| state.flags(slot) & FIRING_PENDING != 0) {
+            return;
+        }
+        let Unnoticed { count, names } = self.unnoticed.get_or_insert_default();
+        *count += 1;
+        if let Some(stored) = alerts.at(slot).filter(|_| names.len() < MAX_NAMES) {
+            names.insert(truncate_for_display(stored.alert.name()).into_owned());
+        }
+    }
+}
+
+impl Engine {
+    /// Returns the unnoticed firings since the previous call.
+    pub(crate) fn take_unnoticed(&mut self) -> Option<Unnoticed> {
+        self.ledger.unnoticed.take()
+    }
+}
