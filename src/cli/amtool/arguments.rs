@@ -14,6 +14,7 @@ use clap::Command;
 
 use crate::config::yaml::{Decode as _, read};
 use crate::config::{ConfigError, text_file};
+use crate::daemon::SIDECAR_ADDRESS;
 use crate::model::printable;
 
 /// A command with its subcommands.
@@ -66,18 +67,19 @@ const WITH_VALUE: [&str; 8] = [
 ];
 const WITHOUT_VALUE: [&str; 4] = ["--verbose", "-v", "--version-check", "--no-version-check"];
 
+const ALERTMANAGER_URL: &str = "alertmanager.url";
 const TOCSIN_URL: &str = "tocsin.url";
 const HTTP_CONFIG: &str = "http.config.file";
 
 /// Flags, and the environment variables that supply them.
 const VARIABLES: [(&str, &str); 3] = [
-    ("alertmanager.url", "TOCSIN_URL"),
+    (ALERTMANAGER_URL, "TOCSIN_URL"),
     (TOCSIN_URL, "TOCSIN_URL"),
     (HTTP_CONFIG, "TOCSIN_HTTP_CONFIG_FILE"),
 ];
 
 /// Moves the command to the front, adds default subcommands and adds the flags from the environment
-/// and the configuration files.
+/// and the configuration files. Without a URL, `alert` and `silence` use the local sidecar.
 pub(in crate::cli) fn normalise(
     arguments: Vec<OsString>,
     program: fn() -> Command,
@@ -93,6 +95,12 @@ pub(in crate::cli) fn normalise(
     }
     let mut defaults = from_files(&files())?;
     defaults.extend(from_environment());
+    let is_amtool = arguments.first().is_some_and(|name| Path::new(name).ends_with("amtool"));
+    if !is_amtool && matches!(path[..], ["alert" | "silence", ..]) {
+        defaults
+            .entry(ALERTMANAGER_URL.to_owned())
+            .or_insert_with(|| format!("http://{SIDECAR_ADDRESS}"));
+    }
     let mut normalised: Vec<OsString> = arguments.first().cloned().into_iter().collect();
     normalised.extend(path.iter().map(OsString::from));
     normalised.extend(missing_flags(&defaults, command, &rest));

@@ -53,7 +53,8 @@ pub(super) struct Amtool {
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     verbose: bool,
     /// URL of tocsin or Alertmanager: http://HOST:PORT, optionally with USER:PASSWORD@ before the
-    /// host, or unix:PATH. Also read from TOCSIN_URL or amtool's configuration file.
+    /// host, or unix:PATH. Also read from TOCSIN_URL or amtool's configuration file. `tocsin alert`
+    /// and `tocsin silence` default to the local sidecar, 127.0.0.1:9095.
     #[arg(long = "alertmanager.url", alias = "tocsin.url", value_name = "URL")]
     pub(super) url: Option<String>,
     /// Output format.

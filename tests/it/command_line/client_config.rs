@@ -5,7 +5,9 @@ use std::process::Output;
 
 use tokio::process::Command;
 
-use crate::harness::{Authority, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually};
+use crate::harness::{
+    Authority, LOOPBACK, Sink, Tocsin, TocsinBuilder, eventually, in_own_network,
+};
 use crate::protection::mock_prometheus;
 
 /// A server, with `client.yml` in its directory, which is also the commands' home.
@@ -191,4 +193,32 @@ async fn flags_override_the_environment_which_overrides_amtools_file() {
         let output = server.run(&line, &[]).await;
         assert!(output.status.success(), "{text}: {output:?}");
     }
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn alert_and_silence_default_to_the_local_sidecar() {
+    in_own_network(module_path!(), "alert_and_silence_default_to_the_local_sidecar", async {
+        let tocsin = TocsinBuilder::new("route: {receiver: a}\nreceivers: [{name: a}]")
+            .flag("--web.listen-address=127.0.0.1:9095")
+            .start()
+            .await;
+        let home = tocsin.directory();
+        let run = async |program: &str, line: &str| {
+            let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+            command.arg0(program).args(line.split(' ')).env_clear().env("HOME", home);
+            let output = command.output().await.expect("the binary");
+            String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8")
+        };
+        run("tocsin", "alert add Disk").await;
+        assert_eq!(tocsin.firing("alertname").await, ["Disk"]);
+        run("tocsin", "silence add Disk -a me -c planned").await;
+        assert!(run("tocsin", "silence").await.contains("planned"));
+        assert!(run("/bin/amtool", "silence").await.contains("required flag"));
+
+        std::fs::create_dir_all(home.join(".config/amtool")).expect("a directory");
+        tocsin.set_file(".config/amtool/config.yml", "alertmanager.url: http://127.0.0.1:9093");
+        assert!(run("tocsin", "silence").await.contains("127.0.0.1:9093"));
+    })
+    .await;
 }
