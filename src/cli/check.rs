@@ -178,7 +178,8 @@ fn render_result(result: &DrillResult) -> String {
 }
 
 fn render(verdict: &Verdict) -> String {
-    let mut lines = vec![verdict.headline()];
+    let mut lines = Vec::from_iter(verdict.forwarding.clone());
+    lines.push(verdict.headline());
     // A verdict that passes has this sentence in its headline.
     if !verdict.protected {
         lines.extend(verdict.lapse.clone());

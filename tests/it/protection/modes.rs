@@ -7,7 +7,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{notified, paging, wait_for_check};
-use crate::harness::{MockServer, Sink, TocsinBuilder, eventually, firing, ok};
+use crate::harness::{MockServer, Reply, Sink, TocsinBuilder, eventually, firing, ok};
 
 #[tokio::test]
 async fn a_standalone_tocsin_needs_a_push_from_a_rule_engine() {
@@ -32,6 +32,12 @@ async fn a_sidecar_without_a_fallback_is_not_protected() {
     let alertmanager = Sink::start().await;
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
     wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a fallback"]).await;
+    assert!(tocsin.printed(&["check"]).await.starts_with("Forwarding is untested: 1 Alertmanager"));
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
+    wait_for_check(&tocsin, 1, &["Forwarding works: 1 of 1"]).await;
+    alertmanager.set_reply(Reply::Status(503));
+    assert_eq!(tocsin.push(&firing(1..2)).await, Ok(200));
+    wait_for_check(&tocsin, 1, &["Forwarding fails: ", "503"]).await;
     let output = tocsin.command(&["check", "--drill"]).await;
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(error.contains("no route of the server leads to an integration"), "{error}");

@@ -71,6 +71,7 @@ impl Checker {
             None => "tocsin receives alerts and can notify its receivers.",
         };
         let mut verdict = Verdict::new(links.collect(), promise, facts.now);
+        verdict.forwarding.clone_from(&observed.forwarding);
         if let Some(stale) = watched.stale() {
             verdict.summary =
                 format!("{}. Warning: {stale}.", verdict.summary.trim_end_matches('.'));

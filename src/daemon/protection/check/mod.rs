@@ -14,6 +14,7 @@ mod facts;
 mod failing;
 mod fate;
 mod flags;
+mod forwarder;
 mod heartbeat;
 mod lapse;
 mod pagers;

@@ -97,6 +97,9 @@ pub struct Verdict {
     pub summary: String,
     pub checked_at: String,
     pub links: Vec<Link>,
+    /// For a tocsin without receivers: whether forwarding works.
+    #[serde(default)]
+    pub forwarding: Option<String>,
     /// While alerts are overdue, misrouted or stranded: the cause, and what the fallback has sent.
     #[serde(default)]
     pub lapse: Option<String>,
@@ -151,6 +154,7 @@ impl Verdict {
             summary: reason.unwrap_or_else(|| promise.to_owned()),
             checked_at: now.to_rfc3339_millis(),
             links,
+            forwarding: None,
             lapse: None,
             pagers: Vec::new(),
             last_page: None,
