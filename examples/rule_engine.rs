@@ -6,8 +6,8 @@
 //!   for: 2 intervals
 //! ```
 //!
-//! The simulated disk fills and empties in a cycle. `cargo run --example rule_engine -- --once`
-//! exits after the first alert has fired and resolved.
+//! The simulated disk fills and empties in a cycle. With `--once`, it exits after the first alert
+//! has fired and resolved. `docs/notifier.md` runs it beside tocsin.
 
 use std::error::Error;
 use std::path::PathBuf;

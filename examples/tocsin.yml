@@ -1,5 +1,5 @@
 # Settings that Alertmanager would reject in an alertmanager.yml. Pass this file with another
-# --config.file. It expects an alertmanager.yml that routes alerts to a receiver called oncall.
+# --config.file. It expects a receiver called oncall, as in the alertmanager.yml beside it.
 
 # Like `receivers`. They use the `global` and `templates` of alertmanager.yml.
 extra_receivers:

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::daemon::Options;
 
 pub(super) const SHORT: &str = "\
-tocsin runs next to Prometheus, and pages you when Alertmanager does not.
+tocsin forwards and routes alerts, and pages you when Alertmanager does not.
 Start with `tocsin audit`. It only reads, and needs no configuration.
 
 Protect a Prometheus. fallback.yml names a backup, in Alertmanager's format:
@@ -14,6 +14,8 @@ Protect a Prometheus. fallback.yml names a backup, in Alertmanager's format:
     --delivery.pagers=pagerduty
 Add 127.0.0.1:9095 to Prometheus's alerting.alertmanagers, reload it, and run:
   tocsin check --drill --wait=2m
+Forward from a socket to discovered Alertmanagers (see prometheus.yml.example):
+  tocsin --config.file=prometheus.yml --web.listen-address=unix:tocsin.sock
 
 Commands:
   demo          Watch a pager break and tocsin page instead
@@ -26,8 +28,7 @@ Commands:
   report        Summarize the pages for an on-call review
   check-config  Validate configuration files
 
-The web UI is at http://localhost:9095/.
-`tocsin help COMMAND` describes a command. `tocsin --help` lists everything.
+Web UI: http://localhost:9095/. More: `tocsin help COMMAND`, `tocsin --help`.
 ";
 
 pub(super) const NO_CONFIGURATION: &str =

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The machine on which walkthroughs.rs follows the guides. It is sourced as the first process of new mount, network and
-# PID namespaces, so nothing that it writes or starts outlives the test. TOCSIN, ALERTMANAGER and PROMETHEUS name the binaries,
-# and ROOT the repository.
+# PID namespaces, so nothing that it writes or starts outlives the test. TOCSIN, RULE_ENGINE, ALERTMANAGER and PROMETHEUS
+# name the binaries, and ROOT the repository.
 
 [ $$ = 1 ] || { echo "sandbox.sh needs its own namespaces" >&2; exit 1; }
 
@@ -200,6 +200,29 @@ alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "
 after_getting_started() {
   [ "$(notifications_of TocsinTestNotification)" = 2 ]
 }
+
+# A checkout in which tocsin and the example are built.
+before_notifier() {
+  [ -x "$RULE_ENGINE" ] || { echo "Run: cargo build --example rule_engine" >&2; return 1; }
+  mkdir -p /var/lib/checkout/target/debug/examples
+  cd /var/lib/checkout || return
+  cp -r "$ROOT"/{prometheus.yml.example,examples} .
+  chmod -R a+rX .
+  install_binary "$TOCSIN" target/debug/tocsin
+  install_binary "$RULE_ENGINE" target/debug/examples/rule_engine
+  install_binary "$ALERTMANAGER" /usr/local/bin/alertmanager
+  install -d -o $service_user /var/lib/home
+  chmod 755 /run /var/lib
+}
+
+# Runs the script $1 as an unprivileged user, without this file's stand-ins.
+without_root() {
+  HOME=/var/lib/home TMPDIR=/var/lib/home setpriv --reuid=$service_user --regid=$service_user --clear-groups \
+    bash -euxo pipefail -c "$(declare -f retry); $1" || { tail -n 15 /var/lib/home/*/*.log >&2; return 1; }
+}
+
+# The walkthrough leaves no files behind.
+after_notifier() { rmdir /var/lib/home; }
 
 before_readme() { before_getting_started; }
 

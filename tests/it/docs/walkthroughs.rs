@@ -1,6 +1,7 @@
 //! Follows the setup guides word for word, from top to bottom, in the private namespaces that
 //! `sandbox.sh` prepares. `CONTRIBUTING.md` explains how each kind of code block is treated.
 
+use std::path::Path;
 use std::process::Stdio;
 
 use tokio::process::Command;
@@ -49,14 +50,16 @@ fn script(page: &Page) -> String {
 
 /// Runs the page `NAME.md` between the sandbox's functions `before_NAME` and `after_NAME`.
 async fn follow(path: &str) {
-    let page = Page::read(path);
+    run_in_sandbox(path, &script(&Page::read(path))).await;
+}
+
+async fn run_in_sandbox(path: &str, steps: &str) {
     let name = path.trim_start_matches("docs/").trim_end_matches(".md");
     let name = name.replace('-', "_").to_lowercase();
     let binary = std::env::var_os("TOCSIN_BINARY");
     let script = format!(
-        ". {}\nbefore_{name}\nset -x\n{}after_{name}\n",
+        ". {}\nbefore_{name}\nset -x\n{steps}after_{name}\n",
         quote(&root().join("tests/it/docs/sandbox.sh").to_string_lossy()),
-        script(&page)
     );
     let directory = tempfile::tempdir().expect("a directory");
     let output = Command::new("unshare")
@@ -64,6 +67,10 @@ async fn follow(path: &str) {
         .args(["bash", "-euo", "pipefail", "-c", &script])
         .env("ROOT", root())
         .env("TOCSIN", binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_tocsin").into()))
+        .env(
+            "RULE_ENGINE",
+            Path::new(env!("CARGO_BIN_EXE_tocsin")).with_file_name("examples/rule_engine"),
+        )
         .env("ALERTMANAGER", Release::Newest.server())
         .env("PROMETHEUS", program("prometheus", "3.", "prometheus"))
         .current_dir(&directory)
@@ -91,6 +98,13 @@ async fn every_deployment_works() {
 #[ignore = "needs real peers"]
 async fn the_migration_and_its_rollback_work() {
     follow("docs/migration.md").await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers, and `cargo build --example rule_engine`"]
+async fn the_notifier_works_without_root() {
+    let path = "docs/notifier.md";
+    run_in_sandbox(path, &format!("without_root {}\n", quote(&script(&Page::read(path))))).await;
 }
 
 /// `.ci/run` runs the README's demo and test commands.
