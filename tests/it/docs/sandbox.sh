@@ -90,14 +90,17 @@ tocsin() {
   retry grep -q 'Server is ready' "$work/tocsin.log"
 }
 
-# Runs the packaged unit's command as its user and on its TCP socket. systemd's own parser reads /etc/default/tocsin.
+sudo() { "$@"; }
+
+# Runs the installed unit's command as its user and on its TCP socket. systemd's own parser reads /etc/default/tocsin.
 start_tocsin_service() {
   local arguments start address
   install -D /etc/default/tocsin "$work/.config/environment.d/tocsin.conf"
   arguments=$(XDG_CONFIG_HOME=$work/.config /usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator |
     sed -n 's/^ARGS="\(.*\)"$/\1/p')
-  read -ra start < <(sed -n "s|^ExecStart=||; s|\$ARGS|$arguments $SHORT_TIMERS|p" "$ROOT/packaging/tocsin.service")
-  address=$(sed -n 's/^ListenStream=\([0-9]\)/\1/p' "$ROOT/packaging/tocsin.socket")
+  read -ra start < <(sed -n "s|^ExecStart=||; s|\$ARGS|$arguments $SHORT_TIMERS|p" /etc/systemd/system/tocsin.service)
+  address=$(sed -n 's/^ListenStream=\([0-9]\)/\1/p' /etc/systemd/system/tocsin.socket)
+  install -d -o tocsin "/var/lib/$(sed -n 's/^StateDirectory=//p' /etc/systemd/system/tocsin.service)"
   setpriv --reuid=tocsin --regid=tocsin --init-groups systemd-socket-activate --listen="$address" "${start[@]}" 2>>"$work/service.log" &
   service_pid=$!
   retry shows "$address/-/ready" OK
@@ -231,14 +234,14 @@ after_readme() {
   retry grep -q BackupFailed "$work/webhook.log"
 }
 
-# A host with the package and the Prometheus of the first guide, and the Compose example with short timers.
+# A host with the binary and the Prometheus of the first guide, and the Compose example with short timers.
 before_permanent() {
   before_getting_started
   save /etc/prometheus/prometheus.yml \
     $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093", "alertmanager-1:9093", "127.0.0.1:9095"]}]}]}\n'
-  install_binary "$TOCSIN" /usr/bin/tocsin
-  install -D -m 644 "$ROOT/packaging/prometheus.yml" /etc/tocsin/prometheus.yml
-  sh "$ROOT/packaging/deb/postinst" configure
+  mkdir -p .cargo/bin
+  ln -s "$TOCSIN" .cargo/bin/tocsin
+  ln -s "$ROOT/packaging" packaging
 
   cp -r "$ROOT/examples/compose" compose
   chmod -R a+rX compose
