@@ -62,7 +62,7 @@ def crates() -> list[Component]:
     checksums = {(name, version): checksum for name, version, checksum in locked}
 
     # `cargo metadata` also resolves the features that only tests enable, so the graph comes from `cargo tree`.
-    tree = run("cargo", "tree", "--locked", "--package=tocsin", "--edges=normal,no-proc-macro", "--prefix=depth", "--color=never")
+    tree = run("cargo", "tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=depth", "--color=never")
     found: dict[tuple[str, str], Component] = {}
     ancestors: list[Component] = []
     for depth, name, version in re.findall(r"^(\d+)(\S+) v(\S+)", tree, re.MULTILINE):
