@@ -322,8 +322,8 @@ pub struct Options {
     pub resolved_retention: Duration,
 
     /// When tocsin notifies the receivers of its alertmanager.yml. fallback: only for alerts that no
-    /// Alertmanager accepts, or for all without a prometheus.yml. always: for all alerts. shadow:
-    /// never, but `tocsin history` shows what it would have sent.
+    /// Alertmanager accepts or delivers, or for all if tocsin does not forward. always: for all alerts.
+    /// shadow: never, but `tocsin history` shows what it would have sent.
     #[arg(long = "delivery.local", help_heading = DELIVERY, value_name = "WHEN",
         default_value = "fallback")]
     pub local: DeliveryMode,
