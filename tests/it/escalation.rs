@@ -227,7 +227,7 @@ async fn the_manuals_rotation_passes_its_test() {
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && printed.contains("3 passed"), "{output:?}");
 
-    // The sick day. Ben covers, and the alert still fires when Ana returns.
+    // The sick day. `green` covers, and the alert still fires when `red` returns.
     let config = directory.path().join("alertmanager.yml");
     let calendar = std::fs::read_to_string(&config).unwrap();
     let calendar = calendar.replace("'1:7'", "'1:2', '4:7'").replace("'8:14'", "'3', '8:14'");
@@ -237,8 +237,8 @@ async fn the_manuals_rotation_passes_its_test() {
         alerts: [{labels: {alertname: A}}], acknowledgements: [{matchers: [alertname=A], from: 12m}],
         expected_notifications: [
           {at: 30s, receiver: team, firing: [{alertname: A}]},
-          {at: 31s, receiver: ben, firing: [{alertname: A}]},
-          {at: 10m30s, receiver: ana, firing: [{alertname: A}]},
+          {at: 31s, receiver: green, firing: [{alertname: A}]},
+          {at: 10m30s, receiver: red, firing: [{alertname: A}]},
           {at: 12m1s, receiver: team, firing: [{alertname: A}]}]}]}";
     std::fs::write(directory.path().join("sick.yml"), test).unwrap();
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_tocsin"));

@@ -75,7 +75,7 @@ function fromGuide(language, { folder, backend, prefix }) {
 const PROXIES = {
   nginx(site) {
     const { folder, port, scheme, write } = site;
-    write('responders', `alice:${HASH}\n`);
+    write('responders', `operator:${HASH}\n`);
     write('pushers', `prometheus:${HASH}\n`);
     const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(name => `${name}_temp_path ${name};`);
     write(
@@ -150,8 +150,8 @@ async function onlyPrometheusPushes({ send }) {
   const large = Array(40).fill({ ...alerts[0], annotations: { details: 'x'.repeat(30_000) } });
   assert.equal(await send('prometheus', '/api/v2/alerts', large), 200);
   assert.equal(await send('prometheus', '/api/v2/alerts', alerts), 200);
-  assert.equal(await send('alice', '/api/v2/alerts', alerts), 401);
-  assert.equal(await send('alice', '/api/v2/alerts'), 200);
+  assert.equal(await send('operator', '/api/v2/alerts', alerts), 401);
+  assert.equal(await send('operator', '/api/v2/alerts'), 200);
   assert.equal(await send('prometheus', '/api/v2/silences', SILENCE), 401);
   for (const path of ['/api/v2/alerts', '/api/v1/history']) assert.equal(await send('prometheus', path), 401, path);
 }
@@ -169,8 +169,8 @@ async function silenceAndAcknowledge(page, { url, silences }) {
   await page.getByText('1 alert silenced').waitFor();
   const made = (await silences()).map(one => [one.createdBy, one.annotations?.acknowledgement, one.status.state]);
   assert.deepEqual(made.sort(), [
-    ['alice', undefined, 'active'],
-    ['alice', 'true', 'expired'],
+    ['operator', undefined, 'active'],
+    ['operator', 'true', 'expired'],
   ]);
 }
 
@@ -196,7 +196,7 @@ async function readOnlyModeHolds(page, { url, send, silences }) {
   await page.getByText('The web UI is read-only').waitFor();
   assert.equal(await postSilence(page, url), 403);
   assert.equal((await silences()).length, 2);
-  assert.equal(await send('alice', '/api/v2/silences', SILENCE), 200);
+  assert.equal(await send('operator', '/api/v2/silences', SILENCE), 200);
 }
 
 // Over plain HTTP, browsers send no Sec-Fetch-Site, and tocsin has only Origin to go by.
@@ -205,7 +205,7 @@ for (const proxy of Object.keys(PROXIES))
     test(`${proxy} at ${scheme}://alerts.example.com${prefix}`, async t => {
       const site = await startSite(t, proxy, scheme, prefix);
       const stopTocsin = await site.startTocsin();
-      const httpCredentials = { username: 'alice', password: PASSWORD };
+      const httpCredentials = { username: 'operator', password: PASSWORD };
       const { page, context, errors } = await newPage(browser, { httpCredentials, ignoreHTTPSErrors: true });
       t.after(() => context.close());
       await onlyPrometheusPushes(site);
