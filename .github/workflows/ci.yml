@@ -6,12 +6,14 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  schedule:
+    - cron: "17 3 * * 0"
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 defaults:
@@ -23,7 +25,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        arguments: ["", --release advisories packaging performance fuzzing macos, --release long]
+        arguments: ["", --release variants, --release advisories packaging performance fuzzing macos, --release long]
+        # The soaks take hours, so they run only for tags and on the schedule.
+        soaks: ["${{ github.ref_type == 'tag' || github.event_name == 'schedule' }}"]
+        exclude:
+          - {arguments: --release long, soaks: false}
     runs-on: ubuntu-24.04
     container:
       image: rust:1.95-bookworm
@@ -39,6 +45,13 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - uses: actions/cache@v4
+        with:
+          key: cargo-1.95-${{ strategy.job-index }}-${{ hashFiles('Cargo.lock', 'Cargo.toml') }}
+          restore-keys: cargo-1.95-${{ strategy.job-index }}-
+          path: |
+            /usr/local/cargo/registry
+            target/debug
       # The checkout belongs to the runner's user, and .ci/lint runs git as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ matrix.arguments }}
