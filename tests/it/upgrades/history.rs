@@ -40,7 +40,17 @@ fn open(storage: &Path) -> History {
 
 #[tokio::test]
 async fn every_row_is_kept_and_every_notification_is_named() {
-    let scenarios = ["always", "fallback", "escalation", "confirm", "main", "silent", "pagers"];
+    let scenarios = [
+        "always",
+        "fallback",
+        "escalation",
+        "confirm",
+        "main",
+        "silent",
+        "pagers",
+        "failing",
+        "counters",
+    ];
     let fixtures = scenarios.into_iter().flat_map(Fixture::all);
     let (mut named, mut versions) = (0, Vec::new());
     // The first release had no history.

@@ -31,6 +31,7 @@ impl Upgraded {
         let receiver = Sink::start_at(RECEIVER.parse().expect("an address")).await;
         let what_pages = match fixture.scenario {
             "pagers" => "--delivery.pagers=webhook",
+            "failing" | "counters" => "--delivery.pagers=webhook,pagerduty",
             _ => "--delivery.must-page=severity=\"critical\"",
         };
         let builder = TocsinBuilder::new(&config(&receiver))
@@ -39,6 +40,7 @@ impl Upgraded {
             .flag(what_pages)
             .flag("--delivery.confirm-interval=1s")
             .flag("--delivery.fallback-after=1h")
+            .flag("--history.retention.time=36500d")
             .flag("--data.retention=36500d");
         fixture.unpack(builder.directory());
         Self { tocsin: builder.start().await, receiver }
@@ -217,6 +219,54 @@ async fn the_check_warns_of_a_pager_that_missed_a_page_until_it_delivers() {
     in_own_network(module_path!(), name, async {
         for fixture in Fixture::all("pagers") {
             check_pagers_scenario(fixture).await;
+        }
+    })
+    .await;
+}
+
+/// Prometheus and the Alertmanager stay down, so all of this comes from the stored data.
+async fn check_failing_scenario(fixture: Fixture, got_confirmed: &str) {
+    let mut site = Upgraded::start(fixture, "15s").await;
+    resend(&site.tocsin, &["Overdue"]).await;
+    eventually("only database is failing", || async {
+        let check = site.tocsin.json("/api/v1/check").await;
+        let failing = check["pagers"].as_array()?.iter().filter(|it| !it["missedAt"].is_null());
+        failing.map(|pager| text(&pager["name"])).eq(["database (pagerduty)"]).then_some(())
+    })
+    .await;
+
+    let report: Value = eventually("the history is migrated", || async {
+        serde_json::from_str(&site.tocsin.printed(&["report", "--since=36500d", "--json"]).await)
+            .ok()
+    })
+    .await;
+    let rows = report["shouldHavePaged"].as_array().expect("rows").iter();
+    assert_eq!(
+        sorted(rows.map(|row| (text(&row["alertname"]), text(&row["got"])))),
+        [
+            ("Brief", "no_one"),
+            ("Confirmed", got_confirmed),
+            ("Moved", "backup"),
+            ("Overdue", "backup")
+        ]
+    );
+
+    let resolve = json!([{ "labels": { "alertname": "Overdue" }, "endsAt": ago(0) }]);
+    assert_eq!(site.tocsin.push(&resolve).await, Ok(200));
+    site.wait_for_resolve("Overdue").await;
+    assert_eq!(site.tocsin.metric("tocsin_storage_unreadable_files", &[]).await, Some(0.0));
+    assert_eq!(site.tocsin.stop().await, Some(0));
+    assert_eq!(notifications(&site.receiver), ["team resolved Overdue"]);
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_failing_pager_and_its_missed_pages_are_kept() {
+    in_own_network(module_path!(), "a_failing_pager_and_its_missed_pages_are_kept", async {
+        for (scenario, got_confirmed) in [("failing", "pager"), ("counters", "no_failure_seen")] {
+            for fixture in Fixture::all(scenario) {
+                check_failing_scenario(fixture, got_confirmed).await;
+            }
         }
     })
     .await;
