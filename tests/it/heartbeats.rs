@@ -96,8 +96,9 @@ async fn the_outgoing_heartbeat_stops_while_a_receiver_fails() {
         .replace("route:\n", "route:\n  group_wait: 0s\n  group_interval: 1s\n");
     let tocsin = TocsinBuilder::new(&recipe).start().await;
     let targets = format!("static_configs: [{{targets: ['{}']}}]", tocsin.address());
+    // The interval limits the scrape timeout, and a busy debug build needs more than 1s.
     let prometheus_yml = format!(
-        "global: {{evaluation_interval: 1s, scrape_interval: 1s}}\nrule_files: [rules.yml]\n\
+        "global: {{evaluation_interval: 1s, scrape_interval: 5s}}\nrule_files: [rules.yml]\n\
          scrape_configs: [{{job_name: tocsin, {targets}}}]\n\
          alerting: {{alertmanagers: [{{{targets}}}]}}\n"
     );
