@@ -5,7 +5,9 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Sink, Tocsin, TocsinBuilder, ago, eventually, in_own_network, shell};
+use crate::harness::{
+    DEADLINE, Sink, Tocsin, TocsinBuilder, ago, eventually_within, in_own_network, shell,
+};
 
 const MEGABYTE: usize = 1_000_000;
 /// Each push replaces the annotations of this many alerts.
@@ -86,7 +88,8 @@ impl Instance {
             Ok(200)
         );
         self.sink.wait_for_body(|body| body["receiver"] == "team").await;
-        eventually("the notification is in the history", || async {
+        // A backlog comes first, and costs a debug build about 10s of CPU time.
+        eventually_within(5 * DEADLINE, "the notification is in the history", || async {
             let history = self.tocsin.printed(&["history", "alertname=Page"]).await;
             history.contains("team").then_some(())
         })
