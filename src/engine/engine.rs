@@ -18,7 +18,7 @@ use super::store::ledger::Ledger;
 use super::store::limits::StoreLimits;
 use super::store::rule_engines::{RuleEngines, SilentRuleEngine};
 use crate::lz4::Compressor;
-use crate::model::{AlertId, IntegrationId, Sequence, Timestamp};
+use crate::model::{AlertId, Sequence, Timestamp};
 
 /// The alert store, the forwarding ledger and local delivery, as a pure function of events and
 /// their times.
@@ -44,8 +44,6 @@ pub struct Engine {
     pub(super) acceptances: Acceptances,
     /// Why each overdue alert is so. Not durable.
     pub(super) overdue_reasons: BTreeMap<AlertId, Arc<str>>,
-    /// The pagers that may be failing, by counters that they share. Not durable.
-    pub(super) pagers_in_doubt: Vec<IntegrationId>,
     /// When an Alertmanager last accepted a request. Not durable.
     pub(super) last_accepted_at: Option<Timestamp>,
     /// `None` without `--delivery.pagers`. It is derived from durable state.
@@ -82,7 +80,6 @@ impl Engine {
             ledger: Ledger::default(),
             acceptances: Acceptances::default(),
             overdue_reasons: BTreeMap::new(),
-            pagers_in_doubt: Vec::new(),
             last_accepted_at: None,
             followed: None,
             delivery: LocalDelivery::default(),

@@ -13,6 +13,8 @@ pub(super) const SPARED: u8 = 25;
 /// Follows `EVIDENCE`, of which it is a part.
 pub(super) const FAILING_PAGERS: u8 = 26;
 pub(super) const DIRECT_PATH: u8 = 27;
+/// Follows `EVIDENCE` too.
+pub(super) const AT_PAGERS: u8 = 28;
 
 pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Vec<u8>)> {
     let sections = delivery.coverage.iter().flat_map(|coverage| {
@@ -22,6 +24,7 @@ pub(super) fn sections(delivery: &LocalDelivery) -> impl Iterator<Item = (u8, Ve
             section(EVIDENCE, &coverage.evidence),
             section(SPARED, &coverage.spared),
             section(FAILING_PAGERS, &coverage.evidence.failing),
+            section(AT_PAGERS, &coverage.evidence.at_pagers),
         ]
     });
     sections.flatten().chain(section(DIRECT_PATH, &delivery.direct))
@@ -51,6 +54,9 @@ pub(super) fn restore(
             SPARED => coverage.spared = Reader::new(content).value("spared alerts")?,
             FAILING_PAGERS => {
                 coverage.evidence.failing = Reader::new(content).value("failing pagers")?;
+            }
+            AT_PAGERS => {
+                coverage.evidence.at_pagers = Reader::new(content).value("alerts at pagers")?;
             }
             _ => {}
         }

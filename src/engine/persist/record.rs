@@ -23,7 +23,7 @@ use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
 };
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v3, v4, v5, v6};
+use super::legacy::{v2, v3, v4, v5, v6, v7};
 use super::record_kind::{
     ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, begin_record,
 };
@@ -32,8 +32,8 @@ use crate::lz4::decompress_block;
 use crate::model::{AlertId, Change, Destination, Outcome, Timestamp};
 
 /// The versions that share this layout. Version 1 has a reader of its own.
-pub(super) const READABLE: [u8; 6] =
-    [v2::VERSION, v3::VERSION, v4::VERSION, v5::VERSION, v6::VERSION, VERSION];
+pub(super) const READABLE: [u8; 7] =
+    [v2::VERSION, v3::VERSION, v4::VERSION, v5::VERSION, v6::VERSION, v7::VERSION, VERSION];
 
 /// A decoded record.
 #[derive(Debug, Clone, PartialEq)]

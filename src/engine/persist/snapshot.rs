@@ -34,7 +34,7 @@ use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
 use crate::engine::persist::fallback_snapshot::{
-    self, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, OVERDUE, SPARED, TIMEOUTS,
+    self, AT_PAGERS, DIRECT_PATH, EVIDENCE, FAILING_PAGERS, OVERDUE, SPARED, TIMEOUTS,
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ledger::Ledger;
@@ -198,7 +198,7 @@ impl Snapshot {
         while let Some((section, bytes)) = next_section(&mut input)? {
             let mut content = Reader::new(&bytes);
             match section {
-                TIMEOUTS | OVERDUE | EVIDENCE | SPARED | FAILING_PAGERS => {
+                TIMEOUTS | OVERDUE | EVIDENCE | SPARED | FAILING_PAGERS | AT_PAGERS => {
                     snapshot.delivery.push((section, bytes))
                 }
                 CLOCK => snapshot.read_clock(&mut content)?,

@@ -20,7 +20,7 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         None => format!("first {}", ago(facts.now, since)),
     };
     let mut findings = Vec::new();
-    for failing in &health.failing {
+    for failing in health.failing.iter().filter(|it| !it.is_uncertain) {
         let name = integration_name(&failing.pager);
         let detail = detail(failing.since, failing.reason.as_deref());
         let test = match test_command(&failing.pager, facts) {
@@ -43,19 +43,13 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
             "Alertmanager's log names the receiver. The next success clears this warning.",
         ));
     }
-    let is_named =
-        |id: &IntegrationId| health.failing_series.iter().any(|it| it.series.kind == *id.kind);
-    let in_doubt = health.in_doubt.iter().filter(|(id, _)| !is_named(id));
-    if let Some(at) = in_doubt.clone().map(|(_, at)| *at).max() {
-        let pagers = list(in_doubt.map(|(id, _)| integration_name(id)));
+    let uncertain = health.failing.iter().filter(|it| it.is_uncertain);
+    if let Some(first) = uncertain.clone().min_by_key(|it| it.since) {
+        let pagers = list(uncertain.map(|it| integration_name(&it.pager)));
+        let detail = detail(first.since, first.reason.as_deref());
         findings.push(Finding::warning(
-            format!(
-                "A notification failed {}, and later successes may be another receiver's, so one of \
-                 these may still be failing: {pagers}",
-                ago(facts.now, at)
-            ),
-            "Alertmanager's log names the receiver. Repair it, and send it a test alert. This \
-             warning lasts for a day, or until tocsin restarts.",
+            format!("{pagers} may be failing ({detail}): no request of the same type has succeeded since"),
+            "Alertmanager's log names the receiver. The next success clears this warning.",
         ));
     }
     for (url, series) in &health.failing_replicas {
@@ -71,7 +65,7 @@ pub(super) fn findings(health: &PagerHealth, facts: &Facts) -> Vec<Finding> {
         findings.push(Finding::warning(
             format!(
                 "Alertmanager counts the failures of several integrations together, so backup pages \
-                 are slower and can be needless for {pagers}"
+                 can be late or needless for {pagers}"
             ),
             &sharing_fix(health),
         ));

@@ -6,3 +6,4 @@ pub(crate) mod v3;
 pub(crate) mod v4;
 pub(crate) mod v5;
 pub(crate) mod v6;
+pub(crate) mod v7;

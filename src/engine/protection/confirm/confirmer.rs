@@ -57,8 +57,6 @@ pub struct Confirmer {
     entries: BTreeMap<EntryHash, Entry>,
     /// What the fallback treated as overdue when the round began.
     overdue: Vec<(AlertId, EntryHash)>,
-    /// The pagers that the fallback was last told may be failing.
-    in_doubt: Vec<IntegrationId>,
     /// Of the last questions.
     purpose: Purpose,
     states: ConfirmationStates,
@@ -82,7 +80,6 @@ impl Confirmer {
             clock: Clock { began_at: started_at, running_since: started_at, fallback_after },
             entries: BTreeMap::new(),
             overdue: Vec::new(),
-            in_doubt: Vec::new(),
             purpose: Purpose::Paging,
             states: ConfirmationStates::default(),
             counts: ConfirmationCounts::default(),
@@ -91,7 +88,13 @@ impl Confirmer {
 
     /// Takes a pager that 0.5.0 had stored as having missed a page, for the next round.
     pub fn recall_failing(&mut self, pager: IntegrationId, since: Timestamp) {
-        self.recalled.push(FailingPager { pager, since, reason: None, delivered_at: since });
+        self.recalled.push(FailingPager {
+            pager,
+            since,
+            reason: None,
+            delivered_at: since,
+            is_uncertain: false,
+        });
     }
 
     /// Must precede the round's requests, so that they begin after every acceptance that counts.
@@ -219,6 +222,16 @@ impl Confirmer {
         let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
         let marks = marks::changes(firings.map(Box::as_ref), pagers);
         let mut changes = EvidenceChanges { marks, ..EvidenceChanges::default() };
+        for (&set, entry) in &self.entries {
+            for (&id, firing) in &entry.alerts {
+                if let Some(sequence) = firing.forwarded.firing
+                    && let Some(at_pagers) = firing.to_store(pagers)
+                    && *at_pagers != *firing.forwarded.at_pagers
+                {
+                    changes.at_pagers.push((id, set, sequence.0, at_pagers.into()));
+                }
+            }
+        }
         if *copies != self.configs.copies {
             changes.copies = Some(self.configs.copies.clone());
         }
@@ -269,11 +282,6 @@ impl Confirmer {
         changes
             .removed
             .extend(self.overdue.iter().filter(|(_, set)| !self.entries.contains_key(set)));
-        let in_doubt = Vec::from_iter(self.health().in_doubt.into_keys());
-        if in_doubt != self.in_doubt {
-            self.in_doubt.clone_from(&in_doubt);
-            changes.in_doubt = Some(in_doubt);
-        }
         decision.events.extend(self.failing_changes().map(DeliveryEvent::FailingPagers));
         decision.events.extend(self.evidence_changes().map(Box::new).map(DeliveryEvent::Evidence));
         decision.events.extend(changes.into_option().map(DeliveryEvent::Overdue));

@@ -123,10 +123,10 @@ impl Deadline {
         self.since.max(round.running_since) > accepted_at
     }
 
-    /// When even a request that hangs has been counted: one flush after the normal deadline.
+    /// When even a request that hangs has failed twice: two flushes after the normal deadline.
     pub(super) fn settles_at(self, expected: &Expectation, round: &Round<'_>) -> Timestamp {
         let starts_at = self.starts_at(expected, round).max(self.waiting_since);
-        starts_at + length(expected, round) + expected.flush_interval()
+        starts_at + length(expected, round) + expected.flush_interval().saturating_mul(2)
     }
 
     /// Notes that the alert was neither notified nor muted when the Alertmanagers last listed it.

@@ -39,8 +39,6 @@ pub struct PagerHealth {
     pub by_counters: BTreeMap<Arc<str>, NoLog>,
     /// Their pagers that share a series with another routed integration.
     pub sharing: Vec<IntegrationId>,
-    /// Those of them whose series has had a recent failure, with the time of the last.
-    pub in_doubt: BTreeMap<IntegrationId, Timestamp>,
     /// The reasons for an unknown state that come from a missing listing.
     pub unlisted: BTreeSet<Arc<str>>,
 }

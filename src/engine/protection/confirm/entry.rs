@@ -172,12 +172,12 @@ impl Entry {
             }
             ends.follow(firing, &round);
         }
-        if round.sources.iter().any(|(_, source)| source.has_log()) {
+        if round.has_any_log() {
             let firings = self.alerts.values_mut().map(Box::as_mut).collect();
             self.notifications = self.logs.apply(firings, &self.plans, pagers.paging, &round);
         }
         if self.failure().is_none() {
-            self.health.update(&routed(&self.plans, &self.logs, pagers, clock), &round.reads());
+            self.health.update(&routed(&self.plans, &self.logs, pagers, &round), &round.reads());
         }
         for firing in self.alerts.values_mut().filter(|firing| firing.is_firing()) {
             firing.update_purpose(pagers, &self.health, &round);
@@ -316,14 +316,13 @@ impl Entry {
             }
         }
         let round = Round::new(&self.sources, clock);
-        for (url, source) in &round.sources {
-            for series in self.health.failing_only_at(&source.counters) {
+        for (index, (url, source)) in round.sources.iter().enumerate() {
+            for series in self.health.failing_only_at(index, &source.counters) {
                 all.failing_replicas.insert((Arc::clone(url), series));
             }
         }
         if round.by_counters {
             all.sharing.extend(self.health.sharing().cloned());
-            all.in_doubt.extend(self.health.in_doubt(round.began_at));
         }
     }
 }
@@ -333,18 +332,23 @@ fn routed<'a>(
     plans: &'a [Arc<Plan>],
     logs: &Logs,
     pagers: PagerRouting<'_>,
-    clock: Clock,
+    round: &Round<'_>,
 ) -> BTreeMap<&'a IntegrationId, Routed> {
     let mut all = BTreeMap::new();
     for plan in plans {
+        let statuses = round.sources.iter().map(|(_, source)| source.status.as_ref()).enumerate();
+        let with_plan = statuses.filter(|(_, status)| status.is_none_or(|it| it.plan == *plan));
+        let senders: Vec<usize> = with_plan.map(|(index, _)| index).collect();
         for (index, route) in plan.routes.iter().enumerate() {
-            let deadline = normal_deadline(&route.options, clock.fallback_after);
+            let deadline = normal_deadline(&route.options, round.fallback_after);
             for id in plan.integrations_of(index) {
                 let known = all.entry(id).or_insert_with(|| Routed {
                     is_pager: pagers.paging.is_pager(id),
                     deadline,
                     logged_at: logs.deliveries.get(id).copied().unwrap_or_default(),
+                    senders: BTreeSet::new(),
                 });
+                known.senders.extend(&senders);
                 known.deadline = known.deadline.max(deadline);
             }
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::deadline::DeadlineKind;
 use super::evidence::{Kind, Mention};
-use super::expectation::{Expectations, expected};
+use super::expectation::{Expectation, Expectations, expected};
 use super::first_in_group::Groups;
 use super::forwarded::ForwardedAlert;
 use super::listing::answers::Purpose;
@@ -21,7 +21,8 @@ use super::survey::{Survey, Unmuted};
 use super::tracked::Tracked;
 use crate::engine::dispatch::nflog::alert_hash;
 use crate::engine::protection::failing::health::{EntryHealth, IntegrationHealth};
-use crate::engine::protection::fallback::evidence::Mark;
+use crate::engine::protection::failing::without_log::Tally;
+use crate::engine::protection::fallback::evidence::{AtPager, Mark};
 use crate::engine::routing::plan::Plan;
 use crate::model::{
     Confirmation, ConfirmationState, ConfirmationSubject, IntegrationId, LabelSet, Timestamp,
@@ -139,8 +140,15 @@ impl ForwardedFiring {
         } else {
             self.forwarded.waiting_since(round.own_startup)
         };
+        let stored = if is_rerouted { &[][..] } else { &self.forwarded.at_pagers };
+        let stored_at =
+            |it: &Expectation| stored.iter().find(|at| it.integration() == Some(&at.pager));
+        // Unless it is known where the alert is overdue, it is so at every new subject.
+        let is_located = expected.iter().any(|it| stored_at(it).is_some_and(|at| at.is_overdue));
         let mut subjects = Vec::with_capacity(expected.len());
         for expected in expected {
+            let stored = stored_at(&expected);
+            let is_overdue = is_overdue && (!is_located || stored.is_some_and(|it| it.is_overdue));
             let known = old.iter().position(|old| old.expected.subject == expected.subject);
             let mut tracked = match known {
                 Some(position) => old.swap_remove(position),
@@ -148,6 +156,8 @@ impl ForwardedFiring {
             };
             if is_rerouted {
                 tracked.reroute(expected, round);
+            } else if let Some(stored) = stored {
+                tracked.tally = stored.tally;
             } else {
                 tracked.tally.has_success =
                     matches!(self.forwarded.mark, Some(Mark::NoFailureSeen(_)));
@@ -298,7 +308,7 @@ impl ForwardedFiring {
             return DeadlineKind::Normal;
         }
         match (role, stage.health.of(expected.integration())) {
-            (Role::Pager, Some(pager)) if pager.delivered_at <= tracked.deadline.waiting_since => {
+            (Role::Pager, Some(pager)) if !tracked.has_seen_delivery(pager, round) => {
                 let is_failing = pager.is_failing()
                     || (self.may_expose_pager(tracked, stage)
                         && groups.is_first_in_group(
@@ -386,6 +396,21 @@ impl ForwardedFiring {
             Survey::NoEvidence(None) => Survey::NoEvidence(stage.entry_failure.clone()),
             survey => survey,
         }
+    }
+
+    /// What the fallback should store about its pagers. `None` while they are unknown.
+    pub(super) fn to_store(&self, pagers: PagerRouting<'_>) -> Option<Box<[AtPager]>> {
+        if self.subjects.is_empty() {
+            return None;
+        }
+        let all = self.subjects.iter().filter_map(|tracked| {
+            let pager = tracked.expected.integration()?;
+            let (is_overdue, tally) = (tracked.is_overdue(), tracked.tally);
+            let is_needed = (is_overdue || tally != Tally::default())
+                && pagers.is_pager(pager, &self.forwarded.alert.labels);
+            is_needed.then(|| AtPager { pager: pager.clone(), is_overdue, tally })
+        });
+        Some(all.collect())
     }
 
     /// `None` while its receivers are unknown.

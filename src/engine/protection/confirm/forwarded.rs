@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::acceptances::EntryAcceptances;
 use crate::engine::engine::Engine;
 use crate::engine::protection::failing::summary::FailingPagers;
-use crate::engine::protection::fallback::evidence::{Ends, Mark};
+use crate::engine::protection::fallback::evidence::{AtPager, Ends, Mark};
 use crate::engine::protection::fallback::overdue::{EntryHash, OverdueChanges};
 use crate::engine::protection::pagers::copies::Copies;
 use crate::engine::protection::pagers::paging::{Pages, Paging};
@@ -55,6 +55,7 @@ pub(super) struct ForwardedAlert {
     pub(super) has_ended: bool,
     /// What the fallback has stored about the firing.
     pub(super) mark: Option<Mark>,
+    pub(super) at_pagers: Arc<[AtPager]>,
 }
 
 impl ForwardedAlert {
@@ -87,7 +88,7 @@ impl Engine {
     }
 
     /// Returns true if, since the read `at` this time, an Alertmanager has returned or has accepted
-    /// a new page. A read before that page's flush keeps an earlier reload from excusing its failure.
+    /// a new page. A read before that page's flush keeps an earlier success from outweighing its failure.
     #[must_use]
     pub fn needs_read(&self, at: Timestamp, paging: &Paging) -> bool {
         if self.acceptances.returned_at > at {
@@ -147,6 +148,9 @@ impl Engine {
                 is_valid: now < stored.valid_until(),
                 has_ended,
                 mark: coverage.and_then(|coverage| coverage.evidence.mark(stored.id)),
+                at_pagers: coverage
+                    .and_then(|it| it.evidence.at_pagers.get(&(stored.id, set)).cloned())
+                    .unwrap_or_default(),
             });
         }
         let urls = states.iter().map(|state| &state.destination.url);

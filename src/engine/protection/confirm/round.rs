@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::clock::Clock;
 use super::source::Source;
-use crate::engine::protection::failing::health::Reads;
+use crate::engine::protection::failing::health::{Reads, Sender};
 use crate::model::Timestamp;
 
 #[derive(Debug)]
@@ -47,12 +47,21 @@ impl<'a> Round<'a> {
         !self.sources.is_empty() && self.sources.iter().all(|(_, source)| source.has_log())
     }
 
+    pub(super) fn has_any_log(&self) -> bool {
+        self.sources.iter().any(|(_, source)| source.has_log())
+    }
+
     pub(super) fn reads(&self) -> Reads<'a> {
+        let sender = |source: &'a Source| {
+            let uptime = source.status.as_ref().map(|it| self.began_at.since(it.started_at));
+            let is_starting = uptime.is_some_and(|it| it < self.fallback_after);
+            Sender { counters: &source.counters, is_starting }
+        };
         Reads {
             now: self.began_at,
-            counters: self.sources.iter().map(|&(_, source)| &source.counters).collect(),
+            alertmanagers: self.sources.iter().map(|&(_, source)| sender(source)).collect(),
             by_counters: self.by_counters,
-            has_any_log: self.sources.iter().any(|(_, source)| source.has_log()),
+            has_any_log: self.has_any_log(),
             are_complete: self.sources.iter().all(|(_, source)| source.error.is_none()),
         }
     }

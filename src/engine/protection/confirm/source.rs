@@ -12,6 +12,7 @@ use super::listing::answers::{Answer, Answers, ListedAlert, Purpose, Question, a
 use super::listing::planner::Planner;
 use super::unknown::{NoLog, UnknownReason};
 use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable, StoredSilence};
+use crate::engine::protection::failing::balancer::BalancerDetector;
 use crate::engine::protection::failing::counters::{CounterHistory, Counters};
 use crate::engine::routing::plan::Plan;
 use crate::model::{LabelSet, LogEntry, LogKey, Silence, Timestamp, UpstreamMute};
@@ -31,6 +32,8 @@ pub struct Reading {
     /// `None` if `/metrics` cannot be read. They must be read before the log, so that it has every
     /// delivery that preceded a failure.
     pub counters: Option<Counters>,
+    /// A second response, fetched at once because [`Counters::version`] had changed.
+    pub recount: Option<Counters>,
 }
 
 /// What an Alertmanager shares on its cluster port.
@@ -72,6 +75,7 @@ pub(super) struct Source {
     /// Set while its counters stand in for its log.
     pub(super) no_log: Option<NoLog>,
     pub(super) counters: CounterHistory,
+    balancer: BalancerDetector,
     pub(super) planner: Planner,
     /// The last round in which it responded to questions.
     pub(super) listed_at: Timestamp,
@@ -94,6 +98,7 @@ impl Source {
             log_read_at: None,
             no_log: None,
             counters: CounterHistory::default(),
+            balancer: BalancerDetector::default(),
             planner: Planner::default(),
             listed_at: Timestamp::ZERO,
         }
@@ -112,9 +117,19 @@ impl Source {
         reading: Reading,
         is_log_optional: bool,
     ) -> Vec<(LogKey, LogEntry)> {
-        let Reading { started_at, plan, reports_time_mutes, state, counters } = reading;
+        let Reading { started_at, plan, reports_time_mutes, state, counters, recount } = reading;
         let Clock { began_at: now, running_since, fallback_after } = clock;
-        if let Some(counters) = counters {
+        let root = plan.routes.get(0);
+        let deadline =
+            root.map_or(Duration::ZERO, |it| normal_deadline(&it.options, fallback_after));
+        for response in counters.iter().chain(&recount) {
+            self.balancer.observe(response, now);
+        }
+        let is_balanced = self.balancer.detected_within(deadline, now);
+        if is_balanced {
+            self.counters = CounterHistory::default();
+        } else if let Some(first) = counters {
+            let counters = first.checked_by(recount);
             self.counters.read(counters, started_at, running_since, fallback_after, now);
         }
         let read_before = self.log_read_at.unwrap_or(running_since);
@@ -124,12 +139,12 @@ impl Source {
                 self.no_log = None;
                 state
             }
-            Err(no_log) if is_log_optional && self.counters_replace(&no_log, &plan, clock) => {
+            Err(no_log) if is_log_optional && self.counters_replace(&no_log, deadline, now) => {
                 self.no_log = Some(no_log);
                 ClusterState::default()
             }
             Err(no_log) => {
-                self.error = Some(no_log.reason().clone());
+                self.error = Some(if is_balanced { balanced() } else { no_log.reason().clone() });
                 return Vec::new();
             }
         };
@@ -140,14 +155,11 @@ impl Source {
         state.log
     }
 
-    /// A log that was readable gets the root route's deadline to return, as it is better evidence.
-    fn counters_replace(&self, no_log: &NoLog, plan: &Plan, clock: Clock) -> bool {
-        let root = plan.routes.get(0);
-        let wait =
-            root.map_or(Duration::ZERO, |it| normal_deadline(&it.options, clock.fallback_after));
+    /// A log that was readable gets the root route's `deadline` to return, as it is better evidence.
+    fn counters_replace(&self, no_log: &NoLog, deadline: Duration, now: Timestamp) -> bool {
         let may_return = matches!(no_log, NoLog::Unreadable(_))
-            && self.log_read_at.is_some_and(|at| clock.began_at < at + wait);
-        !may_return && self.counters.was_read_at(clock.began_at)
+            && self.log_read_at.is_some_and(|at| now < at + deadline);
+        !may_return && self.counters.was_read_at(now)
     }
 
     /// Returns true if this round has read its log.
@@ -239,6 +251,13 @@ impl Source {
         }
         Some(self.status.as_ref()?.routes_otherwise(labels, listed))
     }
+}
+
+fn balanced() -> UnknownReason {
+    UnknownReason::new(
+        "it has no readable log, and returns the counters of several processes, as a load balancer does",
+        "list each replica in alerting.alertmanagers instead of this address",
+    )
 }
 
 impl Status {

@@ -17,7 +17,7 @@ use super::round::Round;
 use super::state::{self, Mute, Outcome, Role, RoundFacts};
 use super::survey::{Survey, Unmuted};
 use crate::engine::protection::failing::health::IntegrationHealth;
-use crate::engine::protection::failing::without_log::Tally;
+use crate::engine::protection::failing::without_log::{Failures, Tally};
 use crate::model::{ConfirmationState, LabelSet, Timestamp, UpstreamMute};
 
 #[derive(Debug)]
@@ -27,6 +27,8 @@ pub(super) struct Tracked {
     missed: Option<Timestamp>,
     pub(super) deadline: Deadline,
     pub(super) tally: Tally,
+    /// Whether it is too soon to settle the tally, because the baseline may hide its failure.
+    is_premature: bool,
     evidence: LogEvidence,
     presence: Presence,
     /// The last reported mute, until the alert is listed without one.
@@ -53,6 +55,7 @@ impl Tracked {
             missed: is_overdue.then_some(Timestamp::ZERO),
             deadline: Deadline::new(since),
             tally: Tally::default(),
+            is_premature: false,
             evidence: LogEvidence::default(),
             presence: Presence::default(),
             mute: None,
@@ -65,11 +68,10 @@ impl Tracked {
     /// Starts over for the alert's `next` firing. This one lasted until `ended_at` at most.
     pub(super) fn refire(&mut self, ended_at: Timestamp, next: &ForwardedAlert, round: &Round<'_>) {
         let since = next.waiting_since(round.own_startup);
-        let mut new =
-            Self::new(Arc::clone(&self.expected), next.accepted_at, since, next.is_overdue);
-        let may_be_delivered =
-            round.by_counters && (self.tally.is_settled || !self.tally.has_failure);
-        if self.mute.is_none() && !self.is_confirmed(round) && !may_be_delivered {
+        let is_overdue = next.is_overdue && self.missed.is_some();
+        let mut new = Self::new(Arc::clone(&self.expected), next.accepted_at, since, is_overdue);
+        // Only the log shows that the last firing was not delivered.
+        if self.mute.is_none() && !self.is_confirmed(round) && !round.by_counters {
             new.deadline = self.deadline.carry_over(since, &self.expected, round);
         }
         if self.leaves_group_waiting(ended_at)
@@ -97,6 +99,17 @@ impl Tracked {
         if !(self.has_failing_pager() && matches!(kind, DeadlineKind::FailingPager { .. })) {
             self.deadline.kind = kind;
         }
+    }
+
+    /// Returns true if the pager has delivered anything while the alert was waiting. Without a log,
+    /// only the tally remembers that across a restart.
+    pub(super) fn has_seen_delivery(&self, pager: &IntegrationHealth, round: &Round<'_>) -> bool {
+        pager.delivered_at > self.deadline.waiting_since
+            || (self.tally.has_success && !round.has_any_log())
+    }
+
+    pub(super) const fn is_overdue(&self) -> bool {
+        self.missed.is_some()
     }
 
     pub(super) const fn has_failing_pager(&self) -> bool {
@@ -146,13 +159,15 @@ impl Tracked {
     /// Applies the counters, where they stand in for the log.
     pub(super) fn count(&mut self, health: &IntegrationHealth, round: &Round<'_>) {
         let length = deadline::length(&self.expected, round);
-        self.tally.update(health, self.deadline.waiting_since, length, round.began_at);
+        self.tally.update(health, self.deadline.waiting_since, self.expected.flush_interval());
+        self.is_premature =
+            !self.tally.has_success && health.is_newly_counted(length, round.began_at);
         if self.missed.is_some()
             && round.sources.iter().all(|(_, source)| source.error.is_none())
             && self.tally.is_repaired(health, self.deadline.waiting_since, length, round.began_at)
         {
             self.missed = None;
-            self.tally.is_settled = true;
+            self.tally.failures = Failures::Settled;
         }
     }
 
@@ -169,8 +184,10 @@ impl Tracked {
         if self.evidence.confirmation(now, self.expected.repeat_interval).is_some() {
             return false;
         }
-        self.tally.is_settled &= round.by_counters || round.sources.is_empty();
-        if self.tally.is_settled {
+        if self.tally.is_settled() && round.has_logs() {
+            self.tally.failures = Failures::None;
+        }
+        if self.tally.is_settled() {
             self.blind_since = self.blind_since.min(now);
             return false;
         }
@@ -315,7 +332,7 @@ impl Tracked {
         }
     }
 
-    /// Without the log, an absent notification shows nothing: it also takes a failure.
+    /// Without the log, an absent notification shows nothing: it also takes failures.
     fn past_deadline(
         &mut self,
         deadline: Timestamp,
@@ -323,12 +340,13 @@ impl Tracked {
         round: &Round<'_>,
     ) -> Outcome {
         let needs_failure = round.by_counters && self.expected.integration().is_some();
-        let has_failure = self.has_failing_pager() || self.tally.has_failure;
+        let has_failure = self.has_failing_pager() || self.tally.failures == Failures::Repeated;
         if !needs_failure || has_failure || self.missed.is_some() {
             return Outcome::Missed(deadline);
         }
-        self.tally.is_settled = !self.tally.is_premature
-            && absent_until >= self.deadline.settles_at(&self.expected, round);
+        if !self.is_premature && absent_until >= self.deadline.settles_at(&self.expected, round) {
+            self.tally.failures = Failures::Settled;
+        }
         Outcome::NoFailureSeen
     }
 
@@ -346,7 +364,7 @@ impl Tracked {
             deadline: self.deadline.ends_at(&self.expected, round),
             confirmed_by: self.confirmation(round),
             mute: self.mute.as_deref(),
-            outcome: if self.tally.is_settled { Outcome::NoFailureSeen } else { outcome },
+            outcome: if self.tally.is_settled() { Outcome::NoFailureSeen } else { outcome },
         };
         let (state, url) = state::next(self.missed, facts);
         self.missed = state.missed_deadline();

@@ -16,6 +16,31 @@ pub struct Counters {
     pub series: BTreeMap<Series, SeriesCounts>,
 }
 
+impl Counters {
+    /// Differs between two reads if a request has ended, or the process or its configuration has changed.
+    #[must_use]
+    pub fn version(&self) -> (u64, u64) {
+        let counts = self.series.values().flat_map(|it| [it.requests, it.failed_requests]);
+        (self.reloaded_at, counts.fold(0, u64::wrapping_add))
+    }
+
+    /// Alertmanager collects its counters one by one, so a request that fails meanwhile can look like
+    /// a success. For each series, this keeps the response with fewer successes.
+    pub(in crate::engine) fn checked_by(self, recount: Option<Self>) -> Self {
+        let Some(mut recount) = recount else { return self };
+        if recount.reloaded_at == self.reloaded_at {
+            for (series, first) in self.series {
+                if let Some(second) = recount.series.get_mut(&series)
+                    && first.successes() < second.successes()
+                {
+                    *second = first;
+                }
+            }
+        }
+        recount
+    }
+}
+
 /// The integrations that Alertmanager counts together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Series {
@@ -58,6 +83,8 @@ pub(super) struct SeriesFailure {
 #[derive(Debug, Default)]
 pub(super) struct SeriesHistory {
     counts: SeriesCounts,
+    /// The most successes that this process has shown. An inconsistent read can show fewer.
+    max_successes: u64,
     /// The last reads that showed another successful request, and another failed one.
     pub(super) succeeded_at: Timestamp,
     pub(super) request_failed_at: Timestamp,
@@ -66,39 +93,30 @@ pub(super) struct SeriesHistory {
     retrying: VecDeque<Increase>,
     /// The latest failed request for which that time has passed.
     retried: Option<Increase>,
-    /// Whether the last increase was put down to a reload, and no request has succeeded since.
-    was_excused: bool,
-    /// The last read that showed such an increase.
-    pub(super) excused_at: Timestamp,
 }
 
 impl SeriesHistory {
-    fn update(&mut self, new: SeriesCounts, when: Increase, has_reloaded: bool) {
-        let mut old = std::mem::take(&mut self.counts);
-        if new.requests < old.requests || new.failed_requests < old.failed_requests {
-            old = SeriesCounts::default();
+    fn count_from(&mut self, baseline: SeriesCounts) {
+        self.max_successes = baseline.successes();
+        self.counts = baseline;
+    }
+
+    fn update(&mut self, new: SeriesCounts, when: Increase) {
+        if new.requests < self.counts.requests || new.failed_requests < self.counts.failed_requests
+        {
+            self.count_from(SeriesCounts::default());
         }
-        let has_succeeded = new.successes() > old.successes();
+        if new.successes() > self.max_successes {
+            self.max_successes = new.successes();
+            self.succeeded_at = when.seen_at;
+        }
+        let old = &self.counts;
         let has_failed_request = new.failed_requests > old.failed_requests;
         let mut reasons = new.given_up.iter();
         let risen =
             reasons.find(|(reason, count)| *count > old.given_up.get(*reason).unwrap_or(&0));
         let reason = risen.map(|(reason, _)| reason.clone());
         self.counts = new;
-        if has_succeeded {
-            self.succeeded_at = when.seen_at;
-            self.was_excused = false;
-        }
-        if !has_failed_request && reason.is_none() {
-            return;
-        }
-        // A reload fails the requests in flight. But frequent reloads must not hide a broken pager.
-        if has_reloaded && !self.was_excused {
-            self.was_excused = !has_succeeded;
-            self.excused_at = when.seen_at;
-            return;
-        }
-        self.was_excused &= has_reloaded;
         if has_failed_request {
             self.request_failed_at = when.seen_at;
             self.retrying.push_back(when);
@@ -158,19 +176,18 @@ impl CounterHistory {
                 has_restarted && started_at < last.started_at.max(last.at - fallback_after)
             }
         };
-        let has_reloaded = !has_restarted && last.is_some_and(|it| it.reloaded_at != reloaded_at);
-        if has_restarted || has_reloaded {
+        if has_restarted || last.is_some_and(|last| last.reloaded_at != reloaded_at) {
             self.series.retain(|known, _| series.contains_key(known));
         }
         let when = Increase { after: last.map_or(started_at, |last| last.at), seen_at: now };
         for (series, counts) in series {
             let history = self.series.entry(series).or_default();
             if is_baseline {
-                history.counts = counts.clone();
+                history.count_from(counts.clone());
             } else if has_restarted {
-                history.counts = SeriesCounts::default();
+                history.count_from(SeriesCounts::default());
             }
-            history.update(counts, when, has_reloaded);
+            history.update(counts, when);
             while history.retrying.front().is_some_and(|it| it.seen_at + fallback_after <= now) {
                 history.retried = history.retrying.pop_front();
             }

@@ -1,8 +1,8 @@
 //! Whether each integration of one entry works.
 //!
-//! A series has a failure once every Alertmanager that is not down has counted one. A pager of that
-//! series is *suspect* until it delivers. It is *failing* if the failure is evidently its own: it
-//! has the series to itself, or the log shows that an alert is overdue at it.
+//! A series has a failure once every Alertmanager that could send has counted one. A pager of that
+//! series is *suspect* until it delivers. It is *failing* unless a log could tell it from the other
+//! integrations of the series. In that case, the log must show that an alert is overdue at it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,9 +10,6 @@ use std::time::Duration;
 use super::counters::{CounterHistory, Series, SeriesFailure};
 use super::summary::{FailingPager, FailingSeries};
 use crate::model::{CountedRequests, IntegrationId, Timestamp};
-
-/// How long a failure casts doubt on the pagers that share its series.
-const DOUBT: Duration = Duration::from_hours(24);
 
 /// An integration that a route leads to.
 #[derive(Debug)]
@@ -22,13 +19,22 @@ pub(in crate::engine) struct Routed {
     pub(in crate::engine) deadline: Duration,
     /// Its last delivery in the logs.
     pub(in crate::engine) logged_at: Timestamp,
+    /// The Alertmanagers that may have such a route, as indexes of [`Reads::alertmanagers`].
+    pub(in crate::engine) senders: BTreeSet<usize>,
+}
+
+#[derive(Debug)]
+pub(in crate::engine) struct Sender<'a> {
+    pub(in crate::engine) counters: &'a CounterHistory,
+    /// Whether it has started so recently that it may not have sent anything yet.
+    pub(in crate::engine) is_starting: bool,
 }
 
 /// What the Alertmanagers that are not down have reported by this round.
 #[derive(Debug)]
 pub(in crate::engine) struct Reads<'a> {
     pub(in crate::engine) now: Timestamp,
-    pub(in crate::engine) counters: Vec<&'a CounterHistory>,
+    pub(in crate::engine) alertmanagers: Vec<Sender<'a>>,
     /// Whether the counters stand in for the log.
     pub(in crate::engine) by_counters: bool,
     pub(in crate::engine) has_any_log: bool,
@@ -37,20 +43,31 @@ pub(in crate::engine) struct Reads<'a> {
 }
 
 impl Reads<'_> {
-    /// The oldest of the Alertmanagers' latest failures, if each has one within `deadline`.
+    fn senders(&self, routed: &Routed) -> impl Iterator<Item = &Sender<'_>> {
+        routed.senders.iter().filter_map(|index| self.alertmanagers.get(*index))
+    }
+
+    /// The oldest of the senders' latest failures, if each has one within a deadline. A replica keeps
+    /// retrying after its peer has delivered, so its failures alone show nothing.
     fn failure(
         &self,
         id: &IntegrationId,
+        routed: &Routed,
         delivered_at: Timestamp,
-        deadline: Duration,
     ) -> Option<SeriesFailure> {
-        let mut failures = Vec::new();
-        for counters in &self.counters {
-            let (_, history) = counters.of(id)?;
-            failures.push(history.failure(delivered_at)?);
+        let (mut required, mut optional) = (Vec::new(), Vec::new());
+        for sender in self.senders(routed) {
+            let failure = sender.counters.of(id).and_then(|(_, it)| it.failure(delivered_at));
+            let failure = failure.filter(|it| self.now.since(it.when.seen_at) <= routed.deadline);
+            // With the log, a replica in a crash loop cannot hold the page back.
+            if sender.is_starting && self.by_counters {
+                optional.extend(failure);
+            } else {
+                required.push(failure?);
+            }
         }
-        let oldest = failures.into_iter().min_by_key(|failure| failure.when.seen_at);
-        oldest.filter(|failure| self.now.since(failure.when.seen_at) <= deadline)
+        let failures = if required.is_empty() { optional } else { required };
+        failures.into_iter().min_by_key(|failure| failure.when.seen_at)
     }
 }
 
@@ -59,18 +76,16 @@ pub(in crate::engine) struct IntegrationHealth {
     /// `None` if no Alertmanager counts it.
     series: Option<Series>,
     /// The first round in which one did.
-    pub(super) counted_since: Option<Timestamp>,
+    counted_since: Option<Timestamp>,
     is_pager: bool,
+    /// See [`Routed::senders`].
+    senders: BTreeSet<usize>,
     /// Whether another routed integration has the same series.
     pub(in crate::engine) is_sharing: bool,
-    /// The last round whose counts may be another integration's.
-    shared_at: Timestamp,
     /// The last reads that showed a success of the series, a failed request, and a failure.
     pub(super) succeeded_at: Timestamp,
     pub(in crate::engine) request_failed_at: Timestamp,
     pub(super) failed_at: Timestamp,
-    /// The last read that showed a failed request beside a reload. Only the views use it.
-    excused_at: Timestamp,
     /// The first success of the series since its last failure.
     pub(super) recovered_at: Option<Timestamp>,
     /// The first failure of the series since its last success.
@@ -92,13 +107,11 @@ impl IntegrationHealth {
     /// `None` if nothing was counted after `at`, but the counters were not read by then.
     pub(in crate::engine) fn requests_since(&self, at: Timestamp) -> Option<CountedRequests> {
         let has_failed = self.request_failed_at.max(self.failed_at) > at;
-        let is_own = !self.is_sharing && self.shared_at <= at;
+        let is_own = !self.is_sharing;
         // The next flush follows a timeout at once, so one read shows both that and the repair.
         let has_recovered = self.succeeded_at >= self.request_failed_at
             && (self.succeeded_at > self.failed_at || self.repaired_at == self.failed_at);
         Some(match (has_failed, self.succeeded_at > at) {
-            (false, false) if self.excused_at > at => CountedRequests::NoneSucceeded,
-            (false, true) if self.excused_at > at => CountedRequests::SomeFailed,
             (false, false) if self.counted_since? > at => return None,
             (false, false) => CountedRequests::Nothing,
             (false, true) => CountedRequests::AllSucceeded,
@@ -112,6 +125,11 @@ impl IntegrationHealth {
         })
     }
 
+    /// Returns true if tocsin began to count so recently that the baseline may hide a failure.
+    pub(in crate::engine) fn is_newly_counted(&self, deadline: Duration, now: Timestamp) -> bool {
+        self.counted_since.is_some_and(|at| now < at + deadline)
+    }
+
     pub(in crate::engine) const fn is_counted(&self) -> bool {
         self.series.is_some()
     }
@@ -122,16 +140,15 @@ impl IntegrationHealth {
     }
 
     fn update_series(&mut self, id: &IntegrationId, routed: &Routed, reads: &Reads<'_>) {
-        let counted: Vec<_> = reads.counters.iter().filter_map(|it| it.of(id)).collect();
+        let counted: Vec<_> = reads.senders(routed).filter_map(|it| it.counters.of(id)).collect();
         // If only some Alertmanagers name receivers, the whole type sorts first.
         self.series = counted.iter().map(|(series, _)| *series).min().cloned();
         for (_, history) in counted {
             self.counted_since.get_or_insert(reads.now);
             self.succeeded_at = self.succeeded_at.max(history.succeeded_at);
             self.request_failed_at = self.request_failed_at.max(history.request_failed_at);
-            self.excused_at = self.excused_at.max(history.excused_at);
         }
-        if let Some(failure) = reads.failure(id, self.succeeded_at, routed.deadline)
+        if let Some(failure) = reads.failure(id, routed, self.succeeded_at)
             && failure.when.seen_at > self.failed_at
         {
             self.failed_at = failure.when.seen_at;
@@ -155,25 +172,28 @@ impl IntegrationHealth {
         if self.failing.take_if(|it| !routed.is_pager || delivered_at > it.delivered_at).is_some() {
             self.repaired_at = delivered_at;
         }
+        self.failing.take_if(|it| it.is_uncertain && reads.has_any_log);
         self.suspicion = None;
         if routed.is_pager && reads.are_complete {
-            let failure = reads.failure(id, delivered_at, routed.deadline);
+            let failure = reads.failure(id, routed, delivered_at);
             self.suspicion = failure.filter(|failure| delivered_at <= failure.when.after);
         }
-        if self.suspected_at() > Some(self.shared_at) && !self.is_sharing {
-            self.blame(id);
+        if !(self.is_sharing && reads.has_any_log) {
+            self.blame(id, self.is_sharing);
         }
     }
 
     /// Takes the failure, if there is one, as the pager's own.
-    fn blame(&mut self, id: &IntegrationId) {
+    fn blame(&mut self, id: &IntegrationId, is_uncertain: bool) {
         let Some(failure) = &self.suspicion else { return };
         let failing = self.failing.get_or_insert_with(|| FailingPager {
             pager: id.clone(),
             since: failure.when.seen_at,
             reason: None,
             delivered_at: self.delivered_at,
+            is_uncertain,
         });
+        failing.is_uncertain &= is_uncertain;
         if failure.reason.is_some() {
             failing.reason.clone_from(&failure.reason);
         }
@@ -196,8 +216,7 @@ impl EntryHealth {
         routed: &BTreeMap<&IntegrationId, Routed>,
         reads: &Reads<'_>,
     ) {
-        let removed = self.0.extract_if(.., |id, _| !routed.contains_key(id));
-        let left: BTreeSet<Series> = removed.filter_map(|(_, health)| health.series).collect();
+        self.0.retain(|id, _| routed.contains_key(id));
         let mut sizes: BTreeMap<Series, usize> = BTreeMap::new();
         for (&id, routed) in routed {
             let health = self.0.entry(id.clone()).or_default();
@@ -209,10 +228,8 @@ impl EntryHealth {
         for ((id, health), routed) in self.0.iter_mut().zip(routed.values()) {
             let size = health.series.as_ref().and_then(|series| sizes.get(series));
             health.is_pager = routed.is_pager;
+            health.senders.clone_from(&routed.senders);
             health.is_sharing = size > Some(&1);
-            if health.is_sharing || health.series.as_ref().is_some_and(|it| left.contains(it)) {
-                health.shared_at = reads.now;
-            }
             health.update_pager(id, routed, reads);
         }
     }
@@ -220,7 +237,7 @@ impl EntryHealth {
     /// The log shows that an alert is overdue at this pager.
     pub(in crate::engine) fn note_overdue(&mut self, pager: &IntegrationId) {
         if let Some(health) = self.0.get_mut(pager) {
-            health.blame(pager);
+            health.blame(pager, false);
         }
     }
 
@@ -252,9 +269,15 @@ impl EntryHealth {
     }
 
     /// The pagers' series that fail at one Alertmanager, but not at all of them.
-    pub(in crate::engine) fn failing_only_at(&self, counters: &CounterHistory) -> Vec<Series> {
+    pub(in crate::engine) fn failing_only_at(
+        &self,
+        sender: usize,
+        counters: &CounterHistory,
+    ) -> Vec<Series> {
         let mut found = Vec::new();
-        for (id, health) in self.0.iter().filter(|(_, health)| health.is_pager) {
+        for (id, health) in
+            self.0.iter().filter(|(_, it)| it.is_pager && it.senders.contains(&sender))
+        {
             let Some(after) = counters.failing_after(id) else { continue };
             // After a common failure, only the first peer gets to show the repair.
             if health.failed_at.is_zero() || health.recovered_at.is_some_and(|at| at <= after) {
@@ -262,14 +285,6 @@ impl EntryHealth {
             }
         }
         found
-    }
-
-    /// The pagers whose shared series has had a recent failure, each with the time of the last.
-    /// Without the log, no success shows that the same pager works again.
-    pub(in crate::engine) fn in_doubt(&self, now: Timestamp) -> Vec<(IntegrationId, Timestamp)> {
-        let failures = self.sharing().map(|id| (id, self.0[id].failed_at));
-        let recent = failures.filter(|(_, at)| !at.is_zero() && now.since(*at) < DOUBT);
-        recent.map(|(id, at)| (id.clone(), at)).collect()
     }
 
     /// The pagers that share a series with another routed integration.

@@ -20,6 +20,9 @@ pub struct FailingPager {
     pub reason: Option<SmolStr>,
     /// Its last known delivery. A later one ends the state.
     pub delivered_at: Timestamp,
+    /// Whether the failure may be another integration's: the series is shared, and there is no log.
+    #[serde(default)]
+    pub is_uncertain: bool,
 }
 
 /// The failing pagers of each entry that has any.

@@ -1,22 +1,34 @@
 //! What the counters alone show about one firing at one integration.
 //!
-//! They cannot confirm it, because a success may be another group's. So a failure of the series
-//! makes it overdue at its normal deadline, and otherwise it has *no failure seen*.
+//! They cannot confirm it, because a success may be another group's, and so may a failure. But
+//! Alertmanager repeats a failed notification at every flush. So two failures, a flush apart, make
+//! it overdue from its normal deadline, and otherwise it has *no failure seen*.
+//!
+//! Records and snapshots store these types, so they are part of the journal format.
 
 use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 
 use super::health::IntegrationHealth;
 use crate::model::Timestamp;
 
-#[derive(Debug, Clone, Copy, Default)]
+/// What the series has had while the alert was waiting.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::engine) struct Tally {
-    /// Whether the series has had a failure, and a success, while the alert was waiting.
-    pub(in crate::engine) has_failure: bool,
     pub(in crate::engine) has_success: bool,
-    /// Whether tocsin has only just begun to count, so that the baseline may hide its failure.
-    pub(in crate::engine) is_premature: bool,
-    /// Whether its first notification is so long ago that no failure can concern it.
-    pub(in crate::engine) is_settled: bool,
+    pub(in crate::engine) failures: Failures,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) enum Failures {
+    #[default]
+    None,
+    /// The read of this time showed the first.
+    One(Timestamp),
+    Repeated,
+    /// The alert's first notification is so long ago that no failure can concern it.
+    Settled,
 }
 
 impl Tally {
@@ -25,13 +37,20 @@ impl Tally {
         &mut self,
         health: &IntegrationHealth,
         waiting_since: Timestamp,
-        deadline: Duration,
-        now: Timestamp,
+        flush_interval: Duration,
     ) {
-        self.has_failure |= health.failed_at > waiting_since;
         self.has_success |= health.succeeded_at > waiting_since;
-        self.is_premature =
-            !self.has_success && health.counted_since.is_some_and(|at| now < at + deadline);
+        // The first failure may have been read late.
+        let min_gap = flush_interval / 4 * 3;
+        self.failures = match self.failures {
+            Failures::None if health.failed_at > waiting_since => Failures::One(health.failed_at),
+            Failures::One(first) if health.failed_at >= first + min_gap => Failures::Repeated,
+            unchanged => unchanged,
+        };
+    }
+
+    pub(in crate::engine) fn is_settled(self) -> bool {
+        self.failures == Failures::Settled
     }
 
     /// Returns true if an overdue alert has presumably been delivered. Alertmanager retries a failed

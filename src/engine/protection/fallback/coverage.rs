@@ -292,7 +292,7 @@ impl FallbackState {
     pub(crate) fn set_resolved(&mut self, id: AlertId) {
         self.set_covered(id);
         self.overdue.forget(id);
-        self.evidence.set_mark(id, None);
+        self.evidence.forget(id);
     }
 
     pub(crate) fn forget(&mut self, id: AlertId) {

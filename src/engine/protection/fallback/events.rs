@@ -61,7 +61,7 @@ impl Engine {
         }
         // A restored alert outlasts its `endsAt` in tocsin, but not at the Alertmanagers.
         if put.change == Some(Change::Firing) {
-            coverage.evidence.set_mark(id, None);
+            coverage.evidence.forget(id);
         }
         self.ledger.set_unaccepted(put.slot);
         // A resolve starts no clock, because it may be held back on purpose.
@@ -153,9 +153,6 @@ impl Engine {
                 coverage.overdue.0.insert((id, entry));
                 slots.extend(self.alerts.slot_of_id(id));
             }
-        }
-        if let Some(pagers) = &changes.in_doubt {
-            self.pagers_in_doubt.clone_from(pagers);
         }
         self.overdue_reasons.extend(changes.reasons.iter().cloned());
         self.overdue_reasons.retain(|id, _| coverage.overdue.contains(*id));

@@ -8,10 +8,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::overdue::EntryHash;
 use crate::engine::protection::failing::summary::FailingPagers;
+use crate::engine::protection::failing::without_log::Tally;
 use crate::engine::protection::pagers::copies::Copies;
 use crate::engine::store::alerts::StoredAlert;
-use crate::model::{AlertId, Timestamp};
+use crate::model::{AlertId, IntegrationId, Timestamp};
 
 /// What the Alertmanagers last showed about a firing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +39,14 @@ impl Mark {
     pub(in crate::engine) const fn counts_as_paged(self) -> bool {
         matches!(self, Self::Paged(_) | Self::PagedOrMuted | Self::NoFailureSeen(_))
     }
+}
+
+/// What a restarted tocsin could not read again about a firing at one pager.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::engine) struct AtPager {
+    pub(in crate::engine) pager: IntegrationId,
+    pub(in crate::engine) is_overdue: bool,
+    pub(in crate::engine) tally: Tally,
 }
 
 /// When an alert did not fire.
@@ -66,6 +76,9 @@ pub(crate) struct StoredEvidence {
     /// Stored in a snapshot section of its own.
     #[serde(skip)]
     pub(in crate::engine) failing: FailingPagers,
+    /// Likewise.
+    #[serde(skip)]
+    pub(in crate::engine) at_pagers: BTreeMap<(AlertId, EntryHash), Arc<[AtPager]>>,
 }
 
 /// The result of a round of confirmation. `None` removes an item.
@@ -77,6 +90,9 @@ pub struct EvidenceChanges {
     pub(in crate::engine) marks: Vec<(AlertId, u64, Option<Mark>)>,
     pub(in crate::engine) pauses: Vec<(u64, Option<Pauses>)>,
     pub(in crate::engine) newest: Vec<(u64, Option<Timestamp>)>,
+    /// Each with the sequence number of its firing.
+    #[serde(default)]
+    pub(in crate::engine) at_pagers: Vec<(AlertId, EntryHash, u64, Arc<[AtPager]>)>,
 }
 
 impl StoredEvidence {
@@ -91,6 +107,16 @@ impl StoredEvidence {
 
     pub(super) fn set_mark(&mut self, id: AlertId, mark: Option<Mark>) {
         set(&mut self.marks, id, mark);
+    }
+
+    pub(super) fn set_at_pagers(&mut self, id: AlertId, entry: EntryHash, all: &Arc<[AtPager]>) {
+        set(&mut self.at_pagers, (id, entry), (!all.is_empty()).then(|| Arc::clone(all)));
+    }
+
+    /// Forgets the alert's last firing.
+    pub(super) fn forget(&mut self, id: AlertId) {
+        self.marks.remove(&id);
+        self.at_pagers.extract_if((id, [0; 16])..=(id, [u8::MAX; 16]), |_, _| true).for_each(drop);
     }
 
     pub(super) fn update_ends(&mut self, changes: &EvidenceChanges) {

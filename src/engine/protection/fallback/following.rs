@@ -26,6 +26,11 @@ impl Engine {
                 slots.extend(self.alerts.slot_of_id(id));
             }
         }
+        for (id, entry, firing, at_pagers) in &changes.at_pagers {
+            if self.alerts.get_by_id(*id).is_some_and(|stored| stored.changed.0 == *firing) {
+                coverage.evidence.set_at_pagers(*id, *entry, at_pagers);
+            }
+        }
         if let Some(copies) = &changes.copies {
             coverage.evidence.copies = copies.clone();
             self.follow_copies();

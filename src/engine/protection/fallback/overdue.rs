@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{AlertId, IntegrationId};
+use crate::model::AlertId;
 
 /// The `ConfigHash` of an entry of `alertmanagers`.
 pub(in crate::engine) type EntryHash = [u8; 16];
@@ -21,9 +21,6 @@ pub struct OverdueChanges {
     /// Why alerts are overdue. The first round after a restart finds that again.
     #[serde(skip)]
     pub(in crate::engine) reasons: Vec<(AlertId, Arc<str>)>,
-    /// The pagers that may be failing, if they have changed.
-    #[serde(skip)]
-    pub(in crate::engine) in_doubt: Option<Vec<IntegrationId>>,
 }
 
 impl OverdueChanges {

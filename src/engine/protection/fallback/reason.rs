@@ -104,13 +104,16 @@ impl Engine {
     #[must_use]
     pub fn pager_status(&self) -> Option<String> {
         let coverage = self.delivery.coverage.as_ref()?;
-        let failing = coverage.evidence.failing.values().flatten();
-        let failing = names(failing.map(|it| &it.pager)).join(", ");
-        let in_doubt = names(self.pagers_in_doubt.iter()).join(" or ");
+        let all = coverage.evidence.failing.values().flatten();
+        let failing =
+            names(all.clone().filter(|it| !it.is_uncertain).map(|it| &it.pager)).join(", ");
+        let uncertain = names(all.map(|it| &it.pager)).join(" or ");
         if !failing.is_empty() {
             Some(format!("At the last check, Alertmanager was failing to notify {failing}"))
-        } else if !in_doubt.is_empty() {
-            Some(format!("Alertmanager may still be failing to notify {in_doubt}"))
+        } else if !uncertain.is_empty() {
+            Some(format!(
+                "At the last check, Alertmanager may have been failing to notify {uncertain}"
+            ))
         } else {
             None
         }

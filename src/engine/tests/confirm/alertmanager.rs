@@ -1,5 +1,6 @@
 //! An Alertmanager, played by a standalone engine, and the links to it.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +26,13 @@ pub(super) enum Link {
     Gossip,
 }
 
+/// The counter that Alertmanager collects just before a request fails. It collects the other just after.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Lagging {
+    Requests,
+    FailedRequests,
+}
+
 pub(super) struct Alertmanager {
     pub(super) sim: Sim,
     pub(super) destination: Destination,
@@ -37,6 +45,11 @@ pub(super) struct Alertmanager {
     /// `--enable-feature=receiver-name-in-metrics`
     pub(super) names_receivers: bool,
     pub(super) is_clustered: bool,
+    /// Makes the first response of each read inconsistent while requests fail.
+    pub(super) lagging: Option<Lagging>,
+    last_read: RefCell<Counters>,
+    /// What `/metrics` returns while a load balancer picks another replica.
+    pub(super) other_process: Option<Counters>,
     reloads: u64,
     /// The webhook requests that reloads have failed since its startup.
     interrupted: u64,
@@ -57,7 +70,10 @@ impl Alertmanager {
             has_metrics: false,
             names_receivers: false,
             is_clustered: true,
-            reloads: 0,
+            lagging: None,
+            other_process: None,
+            last_read: RefCell::default(),
+            reloads: u64::from(position + 1) << 32,
             interrupted: 0,
             max_listed: usize::MAX,
         }
@@ -100,6 +116,7 @@ impl Alertmanager {
         state.into_iter().for_each(|event| drop(sim.handle(Event::Delivery(event))));
         self.sim = sim;
         self.interrupted = 0;
+        self.reloads += 1;
         self.started_at = Some(now);
     }
 
@@ -154,12 +171,32 @@ impl Alertmanager {
             plan: Arc::clone(self.sim.engine.delivery().plan().unwrap()),
             reports_time_mutes: self.reports_time_mutes,
             state,
-            counters: if self.has_metrics { Some(self.counters()) } else { None },
+            counters: if self.has_metrics { Some(self.first_response()) } else { None },
+            recount: if self.has_metrics { Some(self.counters()) } else { None },
         })
+    }
+
+    fn first_response(&self) -> Counters {
+        let mut counters = self.counters();
+        let last = self.last_read.replace(counters.clone());
+        for (series, counts) in &mut counters.series {
+            if last.series.get(series).is_some_and(|it| it.failed_requests < counts.failed_requests)
+            {
+                match self.lagging {
+                    Some(Lagging::Requests) => counts.requests -= 1,
+                    Some(Lagging::FailedRequests) => counts.failed_requests -= 1,
+                    None => {}
+                }
+            }
+        }
+        counters
     }
 
     /// Like Alertmanager's, they exist before the first request.
     pub(super) fn counters(&self) -> Counters {
+        if let Some(counters) = &self.other_process {
+            return counters.clone();
+        }
         let delivery = self.sim.engine.delivery();
         let plan = delivery.plan().unwrap();
         let receivers = plan.definition().receivers.iter().filter_map(|it| plan.receiver(&it.name));

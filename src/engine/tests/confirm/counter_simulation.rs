@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
-use super::alertmanager::Link;
+use super::alertmanager::{Lagging, Link};
 use super::must_page::{route, routing};
 use super::simulation::every;
 use super::world::{DEADLINE, MINUTE, STEP, World, labels_of};
 use crate::engine::alert_hash;
-use crate::engine::tests::sim::{Answer, receiver};
+use crate::engine::tests::sim::{Answer, START, receiver, secs};
 use crate::engine::tests::simulation::long_seeds;
 use crate::model::Regex;
 use crate::seeds;
@@ -25,7 +25,18 @@ struct Watched {
     excused_at: u64,
     /// The last step in which it was not firing.
     ended_at: u64,
+    muted_at: u64,
     was_overdue: bool,
+    /// The first step in which a log listed it.
+    logged_at: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Faults {
+    None,
+    /// The pager rejects the requests of one step, as with a 429, at most once in 30m.
+    Occasional,
+    Lasting,
 }
 
 struct Run {
@@ -35,6 +46,8 @@ struct Run {
     is_shared: bool,
     answer: Answer,
     has_failed: bool,
+    /// The last step in which a request failed, and how many had by then.
+    failed: (u64, u64),
     disturbed_at: u64,
     alerts: BTreeMap<&'static str, Watched>,
     demanded: usize,
@@ -70,13 +83,14 @@ impl Run {
             is_shared,
             answer,
             has_failed: false,
+            failed: (0, 0),
             disturbed_at: 0,
             alerts,
             demanded: 0,
         }
     }
 
-    fn change(&mut self, may_fail: bool) {
+    fn change(&mut self, faults: Faults) {
         let Self { world, random, .. } = self;
         for name in ALERTS {
             match (every(random, 12), world.firing.contains_key(name)) {
@@ -88,7 +102,16 @@ impl Run {
                 world.silence(name, world.elapsed() + random.u64(10..900));
             }
         }
-        if may_fail && every(random, 20) {
+        for alertmanager in &mut world.alertmanagers {
+            let lags = [None, Some(Lagging::Requests), Some(Lagging::FailedRequests)];
+            alertmanager.lagging = random.choice(lags).unwrap();
+        }
+        if faults == Faults::Occasional {
+            let is_limited = !self.has_failed || self.failed.0 + 30 * MINUTE < world.elapsed();
+            let rejects = is_limited && random.u8(..3) == 0;
+            world.answer("team", if rejects { Answer::Refuse } else { Answer::Ok });
+        }
+        if faults == Faults::Lasting && every(random, 20) {
             self.answer = random.choice([Answer::Ok, Answer::Refuse, Answer::Retry]).unwrap();
             world.answer("team", self.answer);
             self.disturbed_at = world.elapsed();
@@ -104,7 +127,26 @@ impl Run {
         }
     }
 
-    fn check(&mut self, name: &'static str) -> Result<(), &'static str> {
+    fn count_failures(&mut self) {
+        let all = self.world.alertmanagers.iter().flat_map(|it| it.counters().series);
+        let count = all.map(|(_, counts)| counts.failed_requests).sum();
+        if count > std::mem::replace(&mut self.failed.1, count) {
+            self.failed.0 = self.world.elapsed();
+            self.has_failed = true;
+        }
+    }
+
+    /// Returns true if the only Alertmanager has had a rejection after `at`, and no success since
+    /// the read before `at`. A read must have had time to show the rejection.
+    fn has_only_failed_since(&self, at: u64) -> bool {
+        let [alertmanager] = &self.world.alertmanagers[..] else { return false };
+        let mut sent = alertmanager.sim.sent.iter();
+        self.answer == Answer::Refuse
+            && (at + STEP..=at + MINUTE).contains(&self.failed.0)
+            && sent.all(|sent| sent.at + secs(MINUTE) < START + secs(at))
+    }
+
+    fn check(&mut self, name: &'static str, faults: Faults) -> Result<(), &'static str> {
         let (world, labels) = (&self.world, labels_of(name));
         let (now, watched) = (world.elapsed(), self.alerts.entry(name).or_default());
         let (mut is_muted, mut is_logged) = (false, false);
@@ -113,8 +155,6 @@ impl Run {
             is_muted |= !(status.silenced_by.is_empty() && status.inhibited_by.is_empty());
             let log = delivery.nflog().sorted();
             is_logged |= log.iter().any(|(_, entry)| entry.firing.contains(&alert_hash(&labels)));
-            self.has_failed |=
-                delivery.counts().integrations.values().any(|it| it.requests_failed > 0);
         }
         let is_overdue = world.is_overdue(name);
         if !std::mem::replace(&mut watched.was_overdue, is_overdue) && is_overdue {
@@ -127,16 +167,36 @@ impl Run {
             if is_muted && self.disturbed_at + MINUTE < now {
                 return Err("overdue, but muted");
             }
+            // A restart or the end of a mute can hide the delivery from the counters.
+            let was_seen = watched.muted_at.max(self.disturbed_at + MINUTE) <= watched.ended_at
+                && watched.logged_at.is_some_and(|at| at > watched.ended_at + STEP);
+            if faults == Faults::Occasional && was_seen {
+                return Err("delivered, and overdue after one failure");
+            }
+        }
+        if is_logged {
+            watched.logged_at.get_or_insert(now);
+        }
+        if is_muted {
+            watched.muted_at = now;
         }
         if !world.firing.contains_key(name) {
-            *watched = Watched { ended_at: now, excused_at: now, was_overdue: false };
+            *watched = Watched { ended_at: now, excused_at: now, ..Watched::default() };
         } else if is_muted || is_logged || name == "c" || self.answer == Answer::Ok {
             watched.excused_at = now;
         }
+        let fired_at = watched.ended_at;
+        let is_undisturbed = watched.excused_at.max(self.disturbed_at + MINUTE) <= fired_at;
         // Its group's first flush may begin after `group_interval`, and time out after another.
-        let limit = if self.answer == Answer::Refuse { DEADLINE + MINUTE } else { 14 * MINUTE };
-        let is_undisturbed = watched.excused_at.max(self.disturbed_at + MINUTE) <= watched.ended_at;
-        if is_undisturbed && now == watched.ended_at + limit {
+        // Without the log, it takes a second failure.
+        let limit = match (self.has_log, self.answer) {
+            (false, _) if self.has_only_failed_since(fired_at) => 90,
+            (true, Answer::Refuse) => DEADLINE + MINUTE,
+            (true, _) => 14 * MINUTE,
+            (false, Answer::Refuse) => 11 * MINUTE + 30,
+            (false, _) => 16 * MINUTE + 30,
+        };
+        if is_undisturbed && now == fired_at + limit {
             self.demanded += 1;
             if !is_overdue {
                 return Err("undelivered, and not overdue");
@@ -147,15 +207,16 @@ impl Run {
 }
 
 /// Returns how many pages were demanded.
-fn simulate(may_fail: bool, seeds: impl Iterator<Item = u64>) -> usize {
+fn simulate(faults: Faults, seeds: impl Iterator<Item = u64>) -> usize {
     let (mut demanded, mut failures) = (0, Vec::new());
     'seeds: for seed in seeds {
         let mut run = Run::new(seed);
         while run.world.elapsed() < 60 * MINUTE {
-            run.change(may_fail);
+            run.change(faults);
             run.world.step();
+            run.count_failures();
             for name in ALERTS {
-                if let Err(error) = run.check(name) {
+                if let Err(error) = run.check(name, faults) {
                     let (at, states) = (run.world.elapsed(), run.world.states(name));
                     failures.push(format!("seed {seed}: {name} at {at}s: {error}: {states:?}"));
                     continue 'seeds;
@@ -173,22 +234,33 @@ fn simulate(may_fail: bool, seeds: impl Iterator<Item = u64>) -> usize {
 
 #[test]
 fn the_counters_add_no_page_without_a_failed_request() {
-    simulate(false, seeds::up_to(6));
+    simulate(Faults::None, seeds::up_to(6));
 }
 
 #[test]
 fn a_broken_pagers_alerts_are_overdue_in_every_setup() {
-    assert!(simulate(true, seeds::up_to(12)) > 0 || seeds::is_sample());
+    assert!(simulate(Faults::Lasting, seeds::up_to(12)) > 0 || seeds::is_sample());
+}
+
+#[test]
+fn an_occasional_rejection_pages_for_no_delivered_alert() {
+    simulate(Faults::Occasional, seeds::up_to(18));
+}
+
+#[test]
+#[ignore = "long"]
+fn long_runs_with_occasional_rejections() {
+    simulate(Faults::Occasional, long_seeds());
 }
 
 #[test]
 #[ignore = "long"]
 fn long_runs_without_a_failed_request() {
-    simulate(false, long_seeds());
+    simulate(Faults::None, long_seeds());
 }
 
 #[test]
 #[ignore = "long"]
 fn long_runs_with_a_broken_pager() {
-    println!("{} pages demanded", simulate(true, long_seeds()));
+    println!("{} pages demanded", simulate(Faults::Lasting, long_seeds()));
 }

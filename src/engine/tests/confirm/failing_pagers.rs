@@ -62,12 +62,12 @@ pub(super) fn wait(world: &mut World, seconds: u64) {
     }
 }
 
-fn pages_for(world: &World, name: &str) -> usize {
+pub(super) fn pages_for(world: &World, name: &str) -> usize {
     world.sidecar.sent.iter().filter(|sent| sent.names().iter().any(|it| it == name)).count()
 }
 
 #[track_caller]
-fn assert_paged_within(world: &mut World, name: &str, seconds: u64) {
+pub(super) fn assert_paged_within(world: &mut World, name: &str, seconds: u64) {
     assert_eq!(pages_for(world, name), 0);
     wait(world, seconds);
     assert_eq!(pages_for(world, name), 1, "{:?}", world.states(name));
@@ -325,22 +325,6 @@ fn a_reload_before_an_alert_does_not_excuse_its_failure() {
 }
 
 #[test]
-fn a_pager_does_not_inherit_the_failure_of_a_removed_receiver() {
-    for setup in SETUPS {
-        let mut world = site(setup, &config("webhook"), Answer::Ok);
-        world.answer("chat", Answer::Refuse);
-        world.fire_elsewhere("noise");
-        world.run(2);
-        world.reload(&routing("team", vec![route("name=noise", "null")]));
-        world.run(4);
-        assert_eq!(warnings(&world), ["webhook"]);
-        world.answer("team", Answer::Refuse);
-        world.fire("a");
-        assert_paged_within(&mut world, "a", 90);
-    }
-}
-
-#[test]
 fn the_page_that_a_repaired_route_causes_ends_the_fallback() {
     for (answer, is_overdue) in [(Answer::Ok, false), (Answer::Refuse, true)] {
         let mut world = site(Setup::Counters, &routing("chat", vec![]), answer);
@@ -554,7 +538,8 @@ fn another_groups_delivery_does_not_excuse_a_later_failure() {
         world.fire("apart");
         world.run(3);
         world.answer("team", Answer::Refuse);
-        assert_paged_within(&mut world, "b", 510 - 2 * MINUTE);
+        let limit = if world.alertmanagers[0].is_clustered { 510 } else { 690 };
+        assert_paged_within(&mut world, "b", limit - 2 * MINUTE);
     }
 }
 
@@ -599,4 +584,23 @@ fn the_fastest_unmuted_route_to_a_pager_sets_the_deadline() {
         world.run(12);
         assert_eq!(world.pages(), [page]);
     }
+}
+
+#[test]
+fn a_restart_does_not_blame_the_pager_that_works() {
+    let mut definition = config("slack");
+    definition.routes[1].continues = true;
+    definition.routes.push(route("name=noise", "team"));
+    let mut world = site(Setup::Counters, &definition, Answer::Refuse);
+    world.pagers = Some(Regex::matcher(".*").unwrap());
+    world.start();
+    world.confirm();
+    world.fire("noise");
+    world.run(3);
+    world.kill_sidecar();
+    world.run(20);
+    assert_eq!(world.states("noise"), ["no failure seen", "overdue"]);
+    world.answer("team", Answer::Ok);
+    world.run(30);
+    assert!(!world.is_overdue("noise"));
 }

@@ -13,6 +13,7 @@ mod outages;
 mod reports;
 mod rules;
 mod scenarios;
+mod shared_counters;
 mod shared_series;
 mod simulation;
 mod storms;

@@ -71,20 +71,10 @@ fn without_the_log_the_counted_requests_are_reported() {
     ] {
         let mut world = site(Setup::Counters, &config(chat), answer);
         world.fire("a");
-        world.run(2);
+        wait(&mut world, 60);
         let last = end(&mut world, "a");
         assert_eq!((last.requests, last.ended_unsent), (Some(expected), is_unsent));
     }
-}
-
-#[test]
-fn a_failure_that_is_put_down_to_a_reload_is_still_reported() {
-    let mut world = site(Setup::Counters, &config("slack"), Answer::Refuse);
-    world.fire("a");
-    wait(&mut world, 25);
-    world.reload(&config("slack"));
-    world.run(2);
-    assert_eq!(end(&mut world, "a").requests, Some(CountedRequests::NoneSucceeded));
 }
 
 #[test]
@@ -174,24 +164,6 @@ fn an_alert_that_arrives_muted_after_an_outage_was_not_paged() {
     wait(&mut world, 120);
     let last = end(&mut world, "a");
     assert!(matches!(last.state, ConfirmationState::Muted(_)) && !last.is_uncertain, "{last:?}");
-}
-
-#[test]
-fn another_receivers_success_is_no_all_clear_for_a_day() {
-    let mut world = site(Setup::Counters, &config("webhook"), Answer::Refuse);
-    world.fire("a");
-    world.run(9);
-    world.resolve("a");
-    world.fire("noise");
-    world.run(20);
-    let resolve = &world.sidecar.sent.last().unwrap().notification.alerts[0];
-    let status = "Alertmanager may still be failing to notify team (webhook)";
-    assert_eq!(resolve.annotations.get("fallback_status"), Some(status));
-    let health = world.confirmer.health();
-    assert_eq!((health.failing_series.len(), health.in_doubt.len()), (0, 1));
-    world.resolve("noise");
-    world.run(25 * 60);
-    assert_eq!(world.sidecar.engine.pager_status(), None);
 }
 
 #[test]

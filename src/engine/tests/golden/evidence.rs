@@ -7,8 +7,9 @@ use serde_json::json;
 use super::values::{self, at};
 use crate::engine::persist::codec::Writer;
 use crate::engine::protection::failing::summary::{FailingPager, FailingPagers};
+use crate::engine::protection::failing::without_log::{Failures, Tally};
 use crate::engine::protection::fallback::evidence::{
-    Ends, EvidenceChanges, Mark, Pauses, StoredEvidence,
+    AtPager, Ends, EvidenceChanges, Mark, Pauses, StoredEvidence,
 };
 use crate::engine::protection::fallback::spared::SparedAlerts;
 use crate::engine::protection::pagers::copies::{ConfigCopy, Copies};
@@ -41,6 +42,7 @@ pub(super) fn changes() -> EvidenceChanges {
         marks: marks().take(RELEASED_MARKS).map(|(id, mark)| (id, 8, Some(mark))).collect(),
         pauses: vec![(9, Some(pauses())), (10, None)],
         newest: vec![(11, Some(at(75))), (12, None)],
+        at_pagers: Vec::new(),
     }
 }
 
@@ -49,9 +51,32 @@ pub(super) fn later_marks() -> EvidenceChanges {
     EvidenceChanges { marks, ..EvidenceChanges::default() }
 }
 
+fn at_pagers() -> Arc<[AtPager]> {
+    let at_pager = |(_, failures)| {
+        let tally = Tally { has_success: true, failures };
+        AtPager { pager: values::integration(), is_overdue: false, tally }
+    };
+    variants!(Failures: None, One(at(82)), Repeated, Settled).into_iter().map(at_pager).collect()
+}
+
+pub(super) fn changes_at_pagers() -> EvidenceChanges {
+    let at_pagers = vec![(AlertId(3), [1; 16], 8, at_pagers())];
+    EvidenceChanges { at_pagers, ..EvidenceChanges::default() }
+}
+
 pub(super) fn failing() -> FailingPagers {
     let (pager, reason) = (values::integration(), Some("clientError".into()));
-    [([1; 16], vec![FailingPager { pager, since: at(80), reason, delivered_at: at(81) }])].into()
+    [(
+        [1; 16],
+        vec![FailingPager {
+            pager,
+            since: at(80),
+            reason,
+            delivered_at: at(81),
+            is_uncertain: false,
+        }],
+    )]
+    .into()
 }
 
 pub(super) fn evidence() -> StoredEvidence {
@@ -61,6 +86,7 @@ pub(super) fn evidence() -> StoredEvidence {
         marks: marks().take(RELEASED_MARKS).collect(),
         ends: Arc::new(ends),
         failing: failing(),
+        at_pagers: [((AlertId(3), [1; 16]), at_pagers())].into(),
     }
 }
 

@@ -151,6 +151,10 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
     for (name, event) in events() {
         add(name.to_owned(), event);
     }
+    add(
+        "Evidence/pagers".to_owned(),
+        DeliveryEvent::Evidence(Box::new(super::evidence::changes_at_pagers())),
+    );
     for (name, (key, entry)) in values::log_entries() {
         add(format!("PeerEntry/{name}"), DeliveryEvent::PeerEntry { key, entry });
     }
@@ -171,26 +175,25 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
 fn events() -> Named<DeliveryEvent> {
     let (key, entry) = values::log_entries().remove(0).1;
     variants!(DeliveryEvent:
-           Finished { delivery: DeliveryId(11), outcome: DeliveryOutcome::Delivered(Some(values::receiver_data())) },
-           PeerSilence { silence: Box::new(silence()), expires_at: at(9000) },
-           PeerEntry { key: key, entry: entry },
-           ClusterChanged(cluster()),
-           ClockSetBack(Duration::new(14, 15)),
-           Gap(secs(16)),
-           Started { cluster: cluster(), stopped_at: at(8) },
-           ReceiversReloaded,
-           Stopping,
-           DirectPath(Box::new(super::evidence::direct_path())),
-           SilenceGone(silence().id),
-           SilenceOwners(super::snapshot::silence_owners()),
-           Overdue(OverdueChanges {
-    in_doubt: None,
-               added: vec![(AlertId(7), [1; 16], 8)],
-               removed: vec![(AlertId(9), [2; 16])],
-               reasons: Vec::new(),
-           }),
-           Evidence(Box::new(super::evidence::changes())),
-           FailingPagers(super::evidence::failing()),
-           TimeoutsConfirmed(vec![AlertId(7)]),
-       )
+        Finished { delivery: DeliveryId(11), outcome: DeliveryOutcome::Delivered(Some(values::receiver_data())) },
+        PeerSilence { silence: Box::new(silence()), expires_at: at(9000) },
+        PeerEntry { key: key, entry: entry },
+        ClusterChanged(cluster()),
+        ClockSetBack(Duration::new(14, 15)),
+        Gap(secs(16)),
+        Started { cluster: cluster(), stopped_at: at(8) },
+        ReceiversReloaded,
+        Stopping,
+        DirectPath(Box::new(super::evidence::direct_path())),
+        SilenceGone(silence().id),
+        SilenceOwners(super::snapshot::silence_owners()),
+        Overdue(OverdueChanges {
+            added: vec![(AlertId(7), [1; 16], 8)],
+            removed: vec![(AlertId(9), [2; 16])],
+            reasons: Vec::new(),
+        }),
+        Evidence(Box::new(super::evidence::changes())),
+        FailingPagers(super::evidence::failing()),
+        TimeoutsConfirmed(vec![AlertId(7)]),
+    )
 }

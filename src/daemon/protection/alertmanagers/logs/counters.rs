@@ -20,10 +20,20 @@ const MAX_SERIES: usize = 50_000;
 const MAX_REASONS: usize = 20;
 const MAX_REASON_BYTES: usize = 100;
 
-/// `None` if `/metrics` cannot be read, or [`parse`] rejects it.
-pub(super) async fn read(client: &Client) -> Option<Counters> {
-    let body = tokio::time::timeout(TIMEOUT, client.metrics()).await.ok()?.ok()?;
-    blocking(move || parse(&String::from_utf8_lossy(&body))).await.ok()?
+/// The error completes "GET /metrics …".
+pub(super) async fn read(client: &Client) -> Result<Counters, String> {
+    let body = match tokio::time::timeout(TIMEOUT, client.metrics()).await {
+        Ok(Ok(body)) => body,
+        Ok(Err(error)) => return Err(format!("failed ({error})")),
+        Err(_) => return Err(format!("timed out after {}s", TIMEOUT.as_secs())),
+    };
+    match blocking(move || parse(&String::from_utf8_lossy(&body))).await {
+        Ok(Some(counters)) => Ok(counters),
+        Ok(None) => {
+            Err(format!("returns no failure counters, or over {MAX_SERIES} series of them"))
+        }
+        Err(error) => Err(format!("failed ({})", error.cause())),
+    }
 }
 
 /// `None` if a counter is missing or malformed. Its next read would look like an increase.

@@ -24,6 +24,8 @@ pub(super) struct Source {
     /// The reload gauge for which the status is current. A restart changes it too.
     reloaded_at: Option<u64>,
     started_at: Option<Timestamp>,
+    /// The [`Counters::version`] of the last read.
+    version: Option<(u64, u64)>,
     pub(super) cluster_name: Option<String>,
 }
 
@@ -54,20 +56,34 @@ impl Source {
         if self.started_at.replace(status.started_at).is_some_and(|at| at != status.started_at) {
             counters = counters::read(client).await;
         }
+        let mut recount = None;
+        if let Ok(version) = counters.as_ref().map(Counters::version)
+            && self.version.replace(version) != Some(version)
+        {
+            recount = counters::read(client).await.ok();
+        }
         let state = self.read_state(client, reader, &status).await;
         if let Err(reason) = state.as_ref().map_err(NoLog::reason)
-            && counters.is_none()
+            && let Err(unreadable) = &counters
         {
             if let Err(error) = refreshed {
                 // Nothing has responded, so nothing shows that the configuration still applies.
                 self.plans.latest = None;
                 return Err(status_failed(&error));
             }
-            let cause = format!("{}, and GET /metrics returns no failure counters", reason.cause());
-            return Err(UnknownReason::new(cause, reason.fix()));
+            let cause = format!("{}, and GET /metrics {unreadable}", reason.cause());
+            let fix = format!("let tocsin read /metrics, or {}", reason.fix());
+            return Err(UnknownReason::new(cause, &fix));
         }
         let Status { started_at, plan, reports_time_mutes, .. } = status;
-        Ok(Reading { started_at, plan, reports_time_mutes, state, counters })
+        Ok(Reading {
+            started_at,
+            plan,
+            reports_time_mutes,
+            state,
+            counters: counters.ok(),
+            recount,
+        })
     }
 
     /// Skips the status while it is recent, and the reload gauge shows that it still applies.
@@ -75,9 +91,9 @@ impl Source {
         &mut self,
         client: &Client,
         statuses: &StatusReader,
-    ) -> (Option<Counters>, Result<(), String>) {
-        let gauge = |counters: &Option<Counters>| {
-            counters.as_ref().map(|read| read.reloaded_at).filter(|at| *at != 0)
+    ) -> (Result<Counters, String>, Result<(), String>) {
+        let gauge = |counters: &Result<Counters, String>| {
+            counters.as_ref().ok().map(|read| read.reloaded_at).filter(|at| *at != 0)
         };
         let (counters, refreshed) = if self.reloaded_at.is_none() {
             tokio::join!(counters::read(client), statuses.refresh(client))

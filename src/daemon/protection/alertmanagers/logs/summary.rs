@@ -181,19 +181,21 @@ impl Summary {
 
     fn log_failures(&self, before: &Self) {
         for failing in self.health.failing.iter().filter(|it| !before.is_failing(&it.pager)) {
+            let is = if failing.is_uncertain { "may be" } else { "is" };
             tracing::warn!(
                 component = "confirmation",
                 pager = failing.pager.name(),
                 reason = failing.reason.as_deref(),
-                "Alertmanager's pager is failing. See Alertmanager's log, and `tocsin check`"
+                "Alertmanager's pager {is} failing. See Alertmanager's log, and `tocsin check`"
             );
         }
         for was in before.health.failing.iter().filter(|it| !self.is_failing(&it.pager)) {
             if self.paging.is_pager(&was.pager) && self.is_routed(&was.pager) {
+                let has = if was.is_uncertain { "may have" } else { "has" };
                 tracing::info!(
                     component = "confirmation",
                     pager = was.pager.name(),
-                    "Alertmanager's pager has delivered again"
+                    "Alertmanager's pager {has} delivered again"
                 );
             }
         }

@@ -284,6 +284,7 @@ impl World {
         if *is_up {
             self.confirmer.configured(&from, ReadConfig::Understood(Arc::clone(plan)));
             let reading = Reading {
+                recount: None,
                 started_at: *started_at,
                 plan: Arc::clone(plan),
                 reports_time_mutes: !self.setup.is_old,

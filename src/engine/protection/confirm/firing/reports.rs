@@ -56,7 +56,7 @@ impl ForwardedFiring {
                 || health.request_failed_at > tracked.deadline.waiting_since
                 || known.is_some_and(|known| known.requests_failed);
             new.is_uncertain = if stage.round.by_counters {
-                !tracked.has_failing_pager()
+                !tracked.has_failing_pager() || health.is_sharing
             } else {
                 !stage.round.has_logs() && known.is_some_and(|known| known.is_uncertain)
             };
