@@ -1,13 +1,14 @@
 //! What tocsin requests, and its advice for responses that only a mock can give.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use serde_json::json;
 
 use crate::harness::{
     MockResponse, MockServer, RecordedRequest, Sink, Tocsin, TocsinBuilder, eventually, ok,
 };
-use crate::protection::{flags, paging, wait_for_check};
+use crate::protection::{flags, pages, paging, wait_for_check, wait_for_pages};
 
 const CONFIG: &str = "/api/v1/status/config";
 
@@ -235,4 +236,23 @@ async fn a_login_page_is_named() {
     let (proxy, sink) = (proxy.await, Sink::start().await);
     let tocsin = start_tocsin(&proxy, &sink).await;
     wait_for_check(&tocsin, 1, &["✗ Prometheus", "a login page", "Prometheus's own port"]).await;
+}
+
+#[tokio::test]
+async fn a_list_that_never_had_an_alertmanager_pages_once_prometheus_has_had_time_to_start() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    let began = tokio::time::Instant::now();
+    let tocsin = start_tocsin(&mock.server, &sink).await;
+    mock.change(|facts| facts.listed = vec![tocsin.address()]);
+    let alert = json!([{ "labels": { "alertname": "DiskFull", "severity": "critical" } }]);
+    assert_eq!(tocsin.push(&alert).await, Ok(200));
+    wait_for_pages(&sink, "/fallback", &["+DiskFull"]).await;
+    assert!(began.elapsed() >= Duration::from_secs(10));
+
+    // The first Alertmanager gets the alert, and the backup's incident stays open.
+    let alertmanager = start_alertmanager().await;
+    mock.change(|facts| facts.listed.push(alertmanager.address()));
+    alertmanager.wait_for(1).await;
+    mock.wait_for_polls(50).await;
+    assert_eq!(pages(&sink, "/fallback"), ["+DiskFull"]);
 }

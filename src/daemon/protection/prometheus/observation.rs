@@ -29,7 +29,7 @@ pub(super) struct State {
     pub(super) has_list: bool,
     pub(super) has_listed_tocsin: bool,
     pub(super) targets: Targets,
-    /// Whether the targets are forwarded to, or were until the list became empty.
+    /// Whether forwarding follows the list, which may have no Alertmanager.
     pub(super) is_adopted: bool,
     /// Whether one of them has accepted a request since `clients` gained an element.
     pub(super) has_accepted: bool,

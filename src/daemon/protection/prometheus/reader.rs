@@ -13,7 +13,7 @@ use super::metrics::Metrics;
 use super::observation::{ExpectedPush, List, Observation};
 use super::proof::Proof;
 use super::rules::{Rule, RuleHealth, RuleState};
-use super::targets::{Identity, Reply, with_api_v2};
+use super::targets::{Identity, Reply, empty_list_delay, with_api_v2};
 use crate::blocking::run_sized;
 use crate::daemon::clock;
 use crate::daemon::protection::alertmanagers::StatusReader;
@@ -48,6 +48,8 @@ pub(super) struct Reader {
     /// Since when each read of the rules has shown one that must cause pushes.
     firing_since: Option<Timestamp>,
     separate_since: Option<Instant>,
+    /// Since when each poll has read a list without an Alertmanager.
+    unlisted_since: Option<Instant>,
 }
 
 /// What Prometheus's metrics say about its configuration.
@@ -82,6 +84,7 @@ impl Reader {
             read_rules_at: now,
             firing_since: None,
             separate_since: None,
+            unlisted_since: None,
         }
     }
 
@@ -93,6 +96,7 @@ impl Reader {
         is_asked: bool,
     ) -> bool {
         let has_returned = self.observed.ready.is_err();
+        let unlisted_since = self.unlisted_since.take();
         self.read_readiness().await;
         if let Err(error) = &self.observed.ready {
             self.observed.list = List::Unreadable(error.clone());
@@ -122,6 +126,9 @@ impl Reader {
         }
         if matches!(self.observed.list, List::Empty | List::Read) {
             self.identify_targets(own_id, statuses, is_asked).await;
+            if !self.observed.state.targets.has_alertmanager_among(&self.listed) {
+                self.unlisted_since = unlisted_since.or(Some(now));
+            }
             self.update_targets();
         }
         let are_rules_new = has_returned || reload == Reload::Happened;
@@ -291,10 +298,13 @@ impl Reader {
         if !self.listed.is_empty() && state.targets.own().is_some() {
             state.has_listed_tocsin = true;
         }
+        let is_settled = self
+            .unlisted_since
+            .is_none_or(|since| since.elapsed() >= empty_list_delay(self.interval));
         if self.observed.settings.relabels_per_entry() {
             state.is_adopted = false;
             state.has_accepted = false;
-        } else if has_settings && state.targets.alertmanagers().next().is_some() {
+        } else if has_settings && is_settled {
             state.is_adopted = true;
         }
 

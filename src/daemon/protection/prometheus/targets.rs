@@ -15,7 +15,12 @@ use crate::model::{Alert, LabelSet, Timestamp};
 const API_V1: &str = "/api/v1/alerts";
 const REMOVAL_DELAY: Duration = Duration::from_mins(1);
 /// Prometheus's list is empty for about 5s after its startup, however often tocsin polls.
-const MAX_EMPTY_AT_STARTUP: Duration = Duration::from_secs(10);
+pub(crate) const MAX_EMPTY_AT_STARTUP: Duration = Duration::from_secs(10);
+
+/// How long a list without Alertmanagers must last before forwarding follows it.
+pub(super) fn empty_list_delay(poll_interval: Duration) -> Duration {
+    scaled(REMOVAL_DELAY, poll_interval).max(MAX_EMPTY_AT_STARTUP)
+}
 
 /// The scheme and host of a URL. Empty if it has none, or credentials.
 pub(super) fn origin(url: &str) -> &str {
@@ -129,11 +134,12 @@ impl Targets {
     /// at once if others are listed, because it would page for alerts that Prometheus does not send
     /// to it.
     pub(super) fn expire(&mut self, listed: &[String], now: Timestamp, poll_interval: Duration) {
-        let mut delay = scaled(REMOVAL_DELAY, poll_interval);
-        if listed.is_empty() {
-            delay = delay.max(MAX_EMPTY_AT_STARTUP);
-        }
-        let lists_others = self.alertmanagers().any(|url| listed.iter().any(|it| it == url));
+        let delay = if listed.is_empty() {
+            empty_list_delay(poll_interval)
+        } else {
+            scaled(REMOVAL_DELAY, poll_interval)
+        };
+        let lists_others = self.has_alertmanager_among(listed);
         self.0.retain(|url, target| {
             if listed.contains(url) {
                 target.omitted_since = None;
@@ -144,6 +150,10 @@ impl Targets {
             }
             now.since(*target.omitted_since.get_or_insert(now)) < delay
         });
+    }
+
+    pub(super) fn has_alertmanager_among(&self, listed: &[String]) -> bool {
+        self.alertmanagers().any(|url| listed.iter().any(|it| it == url))
     }
 
     /// There is no list, so no target counts as omitted.
