@@ -61,7 +61,14 @@ impl Audit {
             print_receivers(report);
         }
         let Some(suggestion) = &report.suggestion else { return };
-        print!("\nTo page a backup when Alertmanager does not, name one in fallback.yml, ");
+        println!("");
+        if suggestion.needs_receiver_names {
+            println!(
+                "So that tocsin can tell which receiver fails, restart Alertmanager (0.26+) with:"
+            );
+            println!("  --enable-feature=receiver-name-in-metrics");
+        }
+        print!("To page a backup when Alertmanager does not, name one in fallback.yml, ");
         if suggestion.needs_prometheus_file {
             print!("list the\nAlertmanagers in alerting.yml as in a prometheus.yml, ");
         }

@@ -129,3 +129,25 @@ async fn coverage_warns_of_needless_pages_and_of_case_but_not_of_an_excluded_nam
     ];
     wait_for_check(&site.tocsin, 1, &lines).await;
 }
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_audit_asks_for_receiver_names_only_if_shared_counters_would_decide() {
+    let feature = "--enable-feature=receiver-name-in-metrics";
+    let (off, on) =
+        ("--cluster.listen-address=", format!("--cluster.listen-address={}", free_addr()));
+    for (root, flags, is_asked) in [
+        ("db-sms", &[off][..], true),
+        ("db-sms", &[off, feature], false),
+        ("db-sms", &[on.as_str()], false),
+        ("chat", &[off], false),
+    ] {
+        let setup =
+            Setup::new(root, &["{matchers: [severity=critical], receiver: Phones (EU)}"], &RULES);
+        let flags = Vec::from_iter(flags.iter().map(ToString::to_string));
+        let alertmanager = Alertmanager::start_with(Release::Newest, &setup.config, &flags).await;
+        let prometheus = setup.prometheus(&[alertmanager.address()]).await;
+        let text = audit(&prometheus.address(), &[]).await.text;
+        assert_eq!(text.contains(feature), is_asked, "{flags:?}: {text}");
+    }
+}

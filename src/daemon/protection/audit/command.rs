@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::options::AuditOptions;
-use super::read::AuditedSetup;
+use super::read::{Alertmanager, AuditedSetup};
 use crate::config::PagerList;
 use crate::daemon::protection::check::{ON_CALL_SERVICES, RuleAnswer};
 use crate::engine::Paging;
@@ -17,6 +17,8 @@ pub(crate) struct Suggestion {
     pub(crate) command: String,
     /// Whether the server cannot use Prometheus's list of Alertmanagers.
     pub(crate) needs_prometheus_file: bool,
+    /// Whether an Alertmanager needs `--enable-feature=receiver-name-in-metrics`.
+    pub(crate) needs_receiver_names: bool,
 }
 
 impl Suggestion {
@@ -38,8 +40,22 @@ impl Suggestion {
         for name in &options.dead_mans_switches {
             words.push(flag("alerts.dead-mans-switch", name));
         }
-        Self { command: words.join(" "), needs_prometheus_file }
+        let needs_receiver_names =
+            setup.alertmanagers.iter().any(|it| !it.is_clustered && shares_counters(it, pagers));
+        Self { command: words.join(" "), needs_prometheus_file, needs_receiver_names }
     }
+}
+
+/// Returns true if it counts a pager's requests together with another receiver's.
+fn shares_counters(alertmanager: &Alertmanager, pagers: &PagerList) -> bool {
+    let Alertmanager { plan, counters: Ok(Some(counters)), .. } = alertmanager else {
+        return false;
+    };
+    let routed = || (0..plan.routes.iter().len()).flat_map(|route| plan.integrations_of(route));
+    counters.series.keys().all(|series| series.receiver.is_none())
+        && routed().filter(|id| pagers.contains(&id.receiver, &id.kind)).any(|pager| {
+            routed().any(|other| other.kind == pager.kind && other.receiver != pager.receiver)
+        })
 }
 
 /// The user's own flag, or else the on-call services that the rules reach, or else all that they

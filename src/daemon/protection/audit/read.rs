@@ -38,6 +38,7 @@ pub(crate) struct AuditedSetup {
 pub(super) struct Alertmanager {
     pub(super) url: String,
     pub(super) plan: Arc<Plan>,
+    pub(super) is_clustered: bool,
     pub(super) silences: Result<Vec<Silence>, ReadError>,
     pub(super) counters: Result<Option<Counters>, ReadError>,
 }
@@ -101,8 +102,8 @@ async fn alertmanager_urls(
 
 /// `None` for a tocsin sidecar.
 async fn read_alertmanager(client: Client) -> Result<Option<Alertmanager>, ReadError> {
-    let plan = match client.read("/api/v2/status", decode_status).await {
-        Ok(Some(plan)) => plan,
+    let Status { plan, is_clustered } = match client.read("/api/v2/status", decode_status).await {
+        Ok(Some(status)) => status,
         Ok(None) => return Ok(None),
         Err(error) if error.kind == ReadErrorKind::Denied && client.is_tocsin().await => {
             return Ok(None);
@@ -113,10 +114,15 @@ async fn read_alertmanager(client: Client) -> Result<Option<Alertmanager>, ReadE
         client.read("/api/v2/silences", decode_silences),
         client.read("/metrics", |body| Ok(parse_counters(&String::from_utf8_lossy(body)))),
     );
-    Ok(Some(Alertmanager { url: client.base, plan, silences, counters }))
+    Ok(Some(Alertmanager { url: client.base, plan, is_clustered, silences, counters }))
 }
 
-fn decode_status(body: &[u8]) -> Result<Option<Arc<Plan>>, String> {
+struct Status {
+    plan: Arc<Plan>,
+    is_clustered: bool,
+}
+
+fn decode_status(body: &[u8]) -> Result<Option<Status>, String> {
     let status: Value = serde_json::from_slice(body).unwrap_or_default();
     if Identity::of(&status) == Identity::Sidecar {
         return Ok(None);
@@ -124,9 +130,12 @@ fn decode_status(body: &[u8]) -> Result<Option<Arc<Plan>>, String> {
     let text = status["config"]["original"].as_str();
     let text = text.ok_or("the response is not an Alertmanager's status")?;
     let tocsin = DeliveryStatus::deserialize(&status["tocsin"]).ok();
-    compile_config(text, tocsin.as_ref()).map(Some).map_err(|error| {
-        format!("cannot parse the configuration: {}", error.lines().next().unwrap_or_default())
-    })
+    let is_clustered = status["cluster"]["name"].as_str().is_some_and(|name| !name.is_empty());
+    compile_config(text, tocsin.as_ref()).map(|plan| Some(Status { plan, is_clustered })).map_err(
+        |error| {
+            format!("cannot parse the configuration: {}", error.lines().next().unwrap_or_default())
+        },
+    )
 }
 
 fn decode_silences(body: &[u8]) -> Result<Vec<Silence>, String> {
