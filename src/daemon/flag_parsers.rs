@@ -50,13 +50,21 @@ impl TypedValueParser for ServerUrl {
         _flag: Option<&clap::Arg>,
         value: &std::ffi::OsStr,
     ) -> Result<Url, clap::Error> {
-        let url = Url::parse(&value.to_string_lossy()).ok().filter(|url| {
-            matches!(url.scheme(), "http" | "https")
-                && (url.username(), url.password()) == ("", None)
-                && (url.query(), url.fragment()) == (None, None)
-        });
+        let url = parse_server_url(&value.to_string_lossy());
         url.ok_or_else(|| clap::Error::raw(ErrorKind::ValueValidation, self.error))
     }
+}
+
+/// Accepts an address without a scheme, and drops the query and the fragment of a browser's URL.
+fn parse_server_url(text: &str) -> Option<Url> {
+    let parse =
+        |text: &str| Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    let host = text.split(['/', '?', '#']).next()?;
+    let is_host = !host.ends_with(':') && !host.chars().all(|it| it.is_ascii_digit());
+    let mut url = parse(text).or_else(|| parse(&format!("http://{text}")).filter(|_| is_host))?;
+    url.set_query(None);
+    url.set_fragment(None);
+    ((url.username(), url.password()) == ("", None)).then_some(url)
 }
 
 /// Parses `--heartbeat.url`. The usual error would repeat the secret.

@@ -59,7 +59,11 @@ impl HttpClientConfig {
     /// Reads a file that contains only HTTP client settings (amtool's `--http.config.file`).
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         read(path, &read_file(path)?, |root| {
-            root.resolving_paths(true).fields(|fields| Some(Self::decode(fields)))?
+            root.resolving_paths(true).fields(|fields| match fields.non_null("http_config") {
+                // It was copied from a receiver, with its heading.
+                Some(block) => block.fields(Self::decode),
+                None => Some(Self::decode(fields)),
+            })?
         })
     }
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{Setup, audit, rule};
+use super::{Setup, audit, rule, run};
 use crate::harness::{MockServer, TocsinBuilder, free_addr, ok};
 
 fn setup() -> Setup {
@@ -90,4 +90,41 @@ async fn each_server_gets_only_get_requests_with_its_own_credentials() {
         audit(&prometheus.address(), &["--alertmanager.url=http://a:hunter2@127.0.0.1:1"]).await;
     in_url.assert(2, &["Credentials go in --http.config.file"]);
     assert!(!printed.text.contains("hunter2") && !in_url.text.contains("hunter2"));
+}
+
+#[tokio::test]
+async fn pasted_addresses_and_files_work_and_a_prefix_may_be_named_like_a_page() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("http.yml");
+    std::fs::write(&file, "http_config:\n  authorization: {credentials_file: token}")
+        .expect("a file");
+    std::fs::write(directory.path().join("token"), "secret").expect("a file");
+    let file = format!("--prometheus.http.config.file={}", file.display());
+    let alertmanager = setup().alertmanager().await;
+    let pasted = format!("--alertmanager.url={}/#/alerts?silenced=false", alertmanager.address());
+    for (scheme, prefix, page) in [
+        ("", "", ""),
+        ("http://", "", "/graph?g0.expr=up"),
+        ("", "/prometheus", "/alerts"),
+        ("http://", "/alerts", ""),
+        ("http://", "/query", "/query?g0.expr=probe{url='http://a'}"),
+    ] {
+        let server =
+            MockServer::start(move |request| match request.uri.path().strip_prefix(prefix) {
+                _ if request.header("authorization") != "Bearer secret" => {
+                    (401, Vec::new(), String::new())
+                }
+                Some("/api/v1/rules") => {
+                    ok(json!({ "data": { "groups": [{ "rules": [rule("A")] }] } }).to_string())
+                }
+                _ => (404, Vec::new(), String::new()),
+            })
+            .await;
+        let root = format!("{}{prefix}", server.address());
+        let url = format!("--prometheus.url={scheme}{root}{page}");
+        run(&["audit", &url, &pasted, &file]).await.assert(0, &[&format!("url=http://{root} ")]);
+    }
+    for wrong in ["", "ftp://127.0.0.1:1", "a:b@127.0.0.1:1"] {
+        run(&["audit", &format!("--prometheus.url={wrong}")]).await.assert(2, &["must be like"]);
+    }
 }

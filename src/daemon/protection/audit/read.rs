@@ -49,6 +49,7 @@ impl AuditedSetup {
         let url = &options.prometheus_url;
         let client = Client::new(url, options.prometheus_http_config.as_deref())
             .context("--prometheus.http.config.file")?;
+        let client = client.at(client.root().await);
         let failed = |error: ReadError| prometheus_error(options, &client, &error);
         let settings = match client.settings().await {
             Ok(settings) => Some(Arc::new(settings)),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use http::Method;
@@ -26,6 +26,21 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Short, because a dead Alertmanager delays the list by this much.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
+/// The last path segments of the web UIs' pages.
+const UI_PAGES: [&str; 12] = [
+    "alertmanager-discovery",
+    "alerts",
+    "config",
+    "flags",
+    "graph",
+    "groups",
+    "query",
+    "rules",
+    "service-discovery",
+    "status",
+    "targets",
+    "tsdb-status",
+];
 
 /// Why a request did not return what tocsin asked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -114,6 +129,8 @@ impl ReadError {
 pub(crate) struct Client {
     /// Without a trailing slash.
     pub(crate) base: String,
+    /// See [`Self::root`].
+    root: Arc<OnceLock<String>>,
     configured: HttpClient,
     /// Prometheus's credentials must not reach the Alertmanagers.
     plain: HttpClient,
@@ -124,6 +141,7 @@ impl Client {
         let config = http_config.map(HttpClientConfig::load).transpose()?.unwrap_or_default();
         Ok(Self {
             base: url.as_str().trim_end_matches('/').to_owned(),
+            root: Arc::default(),
             configured: HttpClient::new(&config, ClientOptions::default())?,
             plain: HttpClient::new(&HttpClientConfig::default(), ClientOptions::default())?,
         })
@@ -131,7 +149,29 @@ impl Client {
 
     /// A client for another server, with the same credentials.
     pub(crate) fn at(&self, base: &str) -> Self {
-        Self { base: base.to_owned(), ..self.clone() }
+        Self { base: base.to_owned(), root: Arc::new(base.to_owned().into()), ..self.clone() }
+    }
+
+    /// The URL below which the API is. A path such as `/alerts` is a page of the web UI or a route
+    /// prefix, and only the server can tell which.
+    pub(crate) async fn root(&self) -> &str {
+        if let Some(root) = self.root.get() {
+            return root;
+        }
+        let parent = match self.base.rsplit_once('/') {
+            Some((parent, page)) if UI_PAGES.contains(&page) && !parent.ends_with('/') => parent,
+            _ => return &self.base,
+        };
+        for root in [&self.base, parent] {
+            let url = format!("{root}/api/v1/rules?type=alert&exclude_alerts=true");
+            let response = get(&self.configured, &url, TIMEOUT).await;
+            match response.and_then(|it| ReadError::check(&it)).map_err(|error| error.kind) {
+                Ok(()) => return self.root.get_or_init(|| root.to_owned()),
+                Err(ReadErrorKind::NotFound | ReadErrorKind::WebPage) => {}
+                Err(_) => return root,
+            }
+        }
+        &self.base
     }
 
     /// A tocsin reveals that even without credentials.
@@ -142,7 +182,8 @@ impl Client {
     }
 
     pub(super) async fn ready(&self) -> Result<(), ReadError> {
-        let response = get(&self.configured, &format!("{}/-/ready", self.base), TIMEOUT).await?;
+        let response =
+            get(&self.configured, &format!("{}/-/ready", self.root().await), TIMEOUT).await?;
         ReadError::check(&response)
     }
 
@@ -281,7 +322,8 @@ impl Client {
         decode: impl FnOnce(&[u8]) -> Result<T, String> + Send + 'static,
     ) -> Result<T, ReadError> {
         let read = async {
-            let response = get(&self.configured, &format!("{}{path}", self.base), TIMEOUT).await?;
+            let response =
+                get(&self.configured, &format!("{}{path}", self.root().await), TIMEOUT).await?;
             ReadError::check(&response)?;
             let decoded = spawn_blocking(move || decode(&response.body)).await;
             decoded.map_err(ReadError::other)?.map_err(ReadError::other)
