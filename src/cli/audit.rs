@@ -1,15 +1,13 @@
 //! `tocsin audit`: prints whom each alerting rule would notify.
 
 use std::collections::BTreeSet;
-use std::io::{self, BufWriter, Write};
 use std::process::ExitCode;
 
 use clap::Args;
-use serde::Serialize as _;
 
 use super::rule_table;
 use crate::daemon::{AuditOptions, AuditReport, AuditedSetup, Level, Outcome, count};
-use crate::model::{printable, printable_line};
+use crate::model::printable_line;
 
 // With these, the output fits on one screen.
 const MAX_PROBLEMS: usize = 7;
@@ -40,7 +38,7 @@ impl Audit {
         runtime.shutdown_background();
         let report = AuditReport::new(&self.options, &setup?)?;
         if self.json {
-            super::exit_unless_written(write_json(&report));
+            super::exit_unless_written(rule_table::write_json(&report));
         } else {
             self.print(&report);
         }
@@ -130,25 +128,4 @@ fn examples(names: &[&String]) -> String {
         shown.push(printable_line(name));
     }
     shown.join(", ")
-}
-
-/// Streams the report, whose JSON can be far larger than the report is in memory.
-fn write_json(report: &AuditReport) -> io::Result<()> {
-    let mut output = BufWriter::new(io::stdout().lock());
-    report.serialize(&mut serde_json::Serializer::with_formatter(&mut output, Printable))?;
-    writeln!(output)?;
-    output.flush()
-}
-
-/// Also escapes the control characters that JSON allows.
-struct Printable;
-
-impl serde_json::ser::Formatter for Printable {
-    fn write_string_fragment<W: Write + ?Sized>(
-        &mut self,
-        to: &mut W,
-        text: &str,
-    ) -> io::Result<()> {
-        to.write_all(printable(text).as_bytes())
-    }
 }

@@ -2,11 +2,13 @@
 
 use std::collections::HashSet;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
 use http::StatusCode;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -19,6 +21,8 @@ use crate::model::{parse_flag_duration, printable, printable_line};
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// The server needs up to 30s for a drill.
 const DRILL_TIMEOUT: Duration = Duration::from_secs(35);
+/// Each rule can have hundreds of other receivers, and decoded JSON takes much memory.
+const RULES_PER_REQUEST: usize = 50;
 
 /// Check that a page would arrive, and show what to change if not.
 ///
@@ -45,6 +49,17 @@ pub(super) struct Check {
     connection: Connection,
 }
 
+/// What `--json` prints.
+#[derive(Serialize)]
+struct Output<'a> {
+    #[serde(flatten)]
+    verdict: &'a Verdict,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    drill: Option<Vec<DrillResult>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rules: Option<Vec<RuleAnswer>>,
+}
+
 impl Check {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let began = Instant::now();
@@ -68,14 +83,9 @@ impl Check {
         let verdict =
             self.repeat(began, &mut progress, |verdict| verdict.protected || !is_delivered)?;
         if self.json {
-            let mut output = json!(verdict);
-            if self.drill {
-                output["drill"] = json!(results);
-            }
-            if self.rules {
-                output["rules"] = json!(self.read_rules()?);
-            }
-            println!("{}", printable(&output.to_string()));
+            let rules = self.rules.then(|| self.read_rules()).transpose()?;
+            let output = Output { verdict: &verdict, drill: self.drill.then_some(results), rules };
+            super::exit_unless_written(rule_table::write_json(&output));
         } else {
             print!("{}", printable(&render(&verdict)));
             if self.rules {
@@ -109,14 +119,23 @@ impl Check {
 
     fn read_rules(&self) -> anyhow::Result<Vec<RuleAnswer>> {
         let mut rules = Vec::new();
+        let mut shared = HashSet::new();
         loop {
-            let query = [("offset", rules.len().to_string())];
+            let query =
+                [("offset", rules.len().to_string()), ("limit", RULES_PER_REQUEST.to_string())];
             let (status, body) = self.connection.get("/api/v1/check/rules", &query)?;
             if let Some(reason) = body["unknown"].as_str() {
                 bail!("the rules are unknown: {reason}");
             }
             let total = body["total"].as_u64().unwrap_or_default();
-            let page: Vec<RuleAnswer> = self.decode((status, body), "/rules")?;
+            let mut page: Vec<RuleAnswer> = self.decode((status, body), "/rules")?;
+            for other in page.iter_mut().flat_map(|rule| &mut rule.other_receivers) {
+                if let Some(same) = shared.get(other) {
+                    *other = Arc::clone(same);
+                } else {
+                    shared.insert(Arc::clone(other));
+                }
+            }
             let is_last = page.is_empty() || (rules.len() + page.len()) as u64 >= total;
             rules.extend(page);
             if is_last {

@@ -1,7 +1,11 @@
-//! The table of `tocsin audit --rules` and `tocsin check --rules`.
+//! The table and the JSON of `tocsin audit --rules` and `tocsin check --rules`.
+
+use std::io::{self, BufWriter, Write};
+
+use serde::Serialize;
 
 use crate::daemon::{Level, RuleAnswer};
-use crate::model::printable_line;
+use crate::model::{printable, printable_line};
 
 /// A longer cell shifts only its own row.
 const MAX_COLUMN_WIDTH: usize = 56;
@@ -54,4 +58,25 @@ fn details(rule: &RuleAnswer) -> Vec<String> {
     lines.extend(rule.problem.iter().map(|it| format!("{} {}", mark(it.level), it.cause)));
     lines.extend(rule.evaluation_error.iter().map(|it| format!("Its evaluation fails: {it}")));
     lines.iter().map(|line| printable_line(line)).collect()
+}
+
+/// Streams the report, whose JSON can be far larger than the report is in memory.
+pub(super) fn write_json(report: &impl Serialize) -> io::Result<()> {
+    let mut output = BufWriter::new(io::stdout().lock());
+    report.serialize(&mut serde_json::Serializer::with_formatter(&mut output, Printable))?;
+    writeln!(output)?;
+    output.flush()
+}
+
+/// Also escapes the control characters that JSON allows.
+struct Printable;
+
+impl serde_json::ser::Formatter for Printable {
+    fn write_string_fragment<W: Write + ?Sized>(
+        &mut self,
+        to: &mut W,
+        text: &str,
+    ) -> io::Result<()> {
+        to.write_all(printable(text).as_bytes())
+    }
 }
