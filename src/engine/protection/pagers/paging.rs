@@ -80,6 +80,8 @@ pub struct Paging {
     flags: PagingFlags,
     entries: Vec<PagingEntry>,
     matches_nothing: bool,
+    /// Whether the followed configurations are known, and none of their routes leads to a pager.
+    lacks_pager_route: bool,
     /// False while the flag is more likely to be wrong than the routes.
     finds_misrouted: bool,
 }
@@ -100,6 +102,10 @@ impl Paging {
             let has_plan = paging.plans().next().is_some();
             paging.matches_nothing = has_plan && !has_pager;
             paging.finds_misrouted = has_pager || has_matched;
+            let has_route = paging.plans().any(|plan| {
+                (0..plan.routes.iter().len()).any(|route| paging.has_pager(plan, route))
+            });
+            paging.lacks_pager_route = paging.is_understood() && !has_route;
         } else {
             let has_integration = paging.integrations().next().is_some();
             paging.matches_nothing = has_integration && !has_pager;
@@ -189,11 +195,12 @@ impl Paging {
     }
 
     /// Returns true if the alert never pages, whatever its routes. A dead man's switch that reached
-    /// the backup would hide the outage.
+    /// the backup would hide the outage. `ProtectionLost` pages only if nothing else can.
     #[must_use]
     pub fn is_exempt(&self, labels: &LabelSet) -> bool {
         let Some(name) = labels.get("alertname") else { return false };
-        name == PROTECTION_LOST || self.flags.switch_names().any(|switch| switch == name)
+        (name == PROTECTION_LOST && !self.lacks_pager_route)
+            || self.flags.switch_names().any(|switch| switch == name)
     }
 
     #[must_use]
@@ -293,8 +300,9 @@ impl Paging {
         if is_followed && self.flags.fallback_on.iter().any(|trigger| trigger.matches(labels)) {
             return true;
         }
-        // Few configurations have a route for this alert.
-        if labels.get("alertname") == Some(RULE_ENGINE_SILENT)
+        // Few configurations have a route for these alerts.
+        let name = labels.get("alertname").unwrap_or_default();
+        if (name == RULE_ENGINE_SILENT || (name == PROTECTION_LOST && self.lacks_pager_route))
             && (is_followed || !self.flags.must_page.is_empty())
             && !routes(plans, received).any(|(plan, route)| discards_by_name(plan, route))
         {

@@ -163,3 +163,14 @@ fn failing_chat_is_a_warning_and_pages_no_one() {
     assert!(lines.contains("Alertmanager's slack notifications are failing"), "{lines}");
     assert!(world.paged.is_empty());
 }
+
+#[test]
+fn protection_lost_reaches_the_backup_only_once_no_route_leads_to_a_pager() {
+    let mut world = protected();
+    world.raise("ProtectionLost");
+    world.run(15);
+    assert!(world.paged.is_empty());
+    world.reload_alertmanager(&Route::to("none"));
+    world.run(11);
+    assert!(world.paged.contains("ProtectionLost"));
+}

@@ -207,6 +207,11 @@ impl World {
         self.firing_since = Some(self.now);
     }
 
+    pub(super) fn raise(&mut self, name: &'static str) {
+        self.setup.rules[0].labels.name = name;
+        self.fire_every_rule();
+    }
+
     pub(super) fn resolve_every_rule(&mut self) {
         self.push(self.now);
         self.firing_since = None;
