@@ -69,6 +69,8 @@ pub enum Event {
     /// The sender that `--prometheus.url` polls. The daemon decides when that one is silent, so the
     /// engine does not.
     PolledSender(Option<Box<str>>),
+    /// From here on, a sender is silent only if a dead man's switch with one of these names times out.
+    SwitchRequired(Vec<String>),
     /// An `alertmanager.yml` was loaded.
     PlanApplied(Arc<Plan>),
     /// The `alertmanager.yml` was removed, which ends local delivery. Silences and the notification

@@ -103,6 +103,10 @@ impl Engine {
                 let record = is_known.then(|| record::rejected(now, &destination, id, &reason));
                 Handled { record, ..Handled::default() }
             }
+            Event::SwitchRequired(names) => {
+                self.rule_engines.require_switch(names);
+                Handled::default()
+            }
             Event::PolledSender(name) => {
                 self.rule_engines.set_polled(name);
                 Handled::default()

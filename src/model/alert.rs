@@ -66,8 +66,8 @@ impl Alert {
     }
 
     /// Names a rule engine by the scheme and host of its `generatorURL`, such as
-    /// `http://prometheus-0:9090`. Without a host, the name is the path before `/graph`. `None` if
-    /// the URL has neither, or contains credentials.
+    /// `http://prometheus-0:9090`. Without a host, the name is the path before `/graph`, or else
+    /// its first segment. `None` if the URL has neither a host nor a path, or contains credentials.
     #[must_use]
     pub(crate) fn sender_of(url: &str) -> Option<&str> {
         const MAX_NAME_BYTES: usize = 256;
@@ -81,7 +81,10 @@ impl Alert {
                 &url[..scheme.len() + "://".len() + host.len()]
             }
             None if url == "/graph" => "/",
-            None => url.strip_suffix("/graph")?,
+            None => match url.strip_suffix("/graph") {
+                Some(prefix) => prefix,
+                None => &url[..=url.strip_prefix('/')?.split('/').next()?.len()],
+            },
         };
         if name.len() > MAX_NAME_BYTES || name.contains('@') {
             return None;

@@ -9,12 +9,13 @@
 //!
 //! - those that omit `generatorURL` or `endsAt`, and so need not resend;
 //! - the one that `--prometheus.url` polls, for which the daemon has better evidence;
+//! - beside a polled one, those without a dead man's switch, which may just have restarted;
 //! - those that have pushed only once;
 //! - those whose alerts another sender has taken over, as a replaced pod does.
 //!
 //! Only pushes since startup count, so none of this state is journaled.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,6 +53,8 @@ pub(crate) struct RuleEngines {
     known: BTreeMap<Box<str>, RuleEngine>,
     /// The one that never counts as silent here.
     polled: Option<Box<str>>,
+    /// Once one is polled: the names of the dead man's switches.
+    switches: Option<Vec<String>>,
 }
 
 #[derive(Debug)]
@@ -73,6 +76,10 @@ struct RuleEngine {
 impl RuleEngines {
     pub(crate) fn set_polled(&mut self, name: Option<Box<str>>) {
         self.polled = name;
+    }
+
+    pub(crate) fn require_switch(&mut self, names: Vec<String>) {
+        self.switches = Some(names);
     }
 
     /// Records a push. Returns the senders that were silent or unknown, whose `RuleEngineSilent`
@@ -155,6 +162,7 @@ impl RuleEngines {
                 && stored.alert.updated_at >= started_at
                 && is_resent(&stored.alert)
         });
+        let mut watched = BTreeSet::new();
         for stored in firing {
             let Some(name) = name(&stored.alert) else { continue };
             let valid_until = stored.valid_until();
@@ -167,8 +175,16 @@ impl RuleEngines {
                 let (count, last) = fired.entry(name).or_insert((0, Timestamp::ZERO));
                 *count += 1;
                 *last = valid_until.max(*last);
+                if self
+                    .switches
+                    .as_ref()
+                    .is_none_or(|all| all.iter().any(|it| it == stored.alert.name()))
+                {
+                    watched.insert(name);
+                }
             }
         }
+        fired.retain(|name, _| watched.contains(name));
         let mut silent = Vec::new();
         self.known.retain(|name, known| {
             if known.check_at > now {
@@ -309,13 +325,15 @@ mod tests {
             "http://a",
             "http://a:1/x",
             "http://a:1@b/x",
-            "/x",
+            "x",
             "http://a#z",
             "http://ab",
             "/a/graph?g0.expr=http://b",
             "/a/graph",
             "/a/b/graph",
             "/graph?x",
+            "/explore?left=1",
+            "/explore/a",
         ];
         let alerts = urls.map(|url| Alert {
             generator_url: url.into(),
@@ -323,6 +341,9 @@ mod tests {
         });
         let runs: Vec<_> = runs_by_name(&alerts).map(|(name, run)| (name, run.len())).collect();
         let hosts = [("http://a", 3), ("http://a:1", 1), ("http://a", 1), ("http://ab", 1)];
-        assert_eq!(runs, [&hosts[..], &[("/a", 2), ("/a/b", 1), ("/", 1)]].concat());
+        assert_eq!(
+            runs,
+            [&hosts[..], &[("/a", 2), ("/a/b", 1), ("/", 1), ("/explore", 2)]].concat()
+        );
     }
 }

@@ -15,7 +15,7 @@ fn push(sim: &mut Sim, url: &str, names: &[&str]) {
         let (name, is_resolved) =
             name.strip_prefix('-').map_or((*name, false), |name| (name, true));
         Alert {
-            labels: labels(&[("name", name)]),
+            labels: labels(&[(if name == "Watchdog" { "alertname" } else { "name" }, name)]),
             annotations: labels(&[]),
             starts_at: START,
             ends_at: if is_resolved { sim.now } else { sim.now + secs(240) },
@@ -227,4 +227,14 @@ fn invalid_generator_urls_and_those_with_passwords_are_not_watched() {
         sim.advance(secs(900));
         assert_eq!(silent(&sim), [], "{url}");
     }
+}
+
+#[test]
+fn beside_a_polled_sender_only_one_with_a_dead_mans_switch_can_be_silent() {
+    let mut sim = sim();
+    sim.handle(Event::SwitchRequired(vec!["Watchdog".to_owned()]));
+    repeat(&mut sim, OTHER, &["a"], 3);
+    repeat(&mut sim, "/explore?left=up", &["b", "Watchdog"], 3);
+    sim.advance(secs(1800));
+    assert_eq!(silent(&sim), [("/explore".to_owned(), 2)]);
 }

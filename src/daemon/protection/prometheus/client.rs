@@ -250,6 +250,7 @@ impl Client {
     ) -> Result<Vec<LabelSet>, ReadError> {
         #[derive(Deserialize)]
         struct List {
+            #[serde(alias = "Alerts")]
             alerts: Option<Vec<Alert>>,
         }
         #[derive(Deserialize)]

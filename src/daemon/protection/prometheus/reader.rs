@@ -40,6 +40,8 @@ pub(super) struct Reader {
     /// The last list and the last metrics that were read.
     listed: Vec<String>,
     metrics: Option<Metrics>,
+    /// Whether it has served its rules, although it has no `/-/ready`.
+    lacks_readiness: bool,
     identify_at: Instant,
     read_metrics_at: Instant,
     /// Applies only while Prometheus's metrics do not show that the settings are current.
@@ -78,6 +80,7 @@ impl Reader {
             listeners: listeners.to_vec(),
             listed: Vec::new(),
             metrics: None,
+            lacks_readiness: false,
             identify_at: now,
             read_metrics_at: now,
             read_settings_at: now,
@@ -146,7 +149,14 @@ impl Reader {
     }
 
     async fn read_readiness(&mut self) {
-        let ready = self.client.ready().await;
+        let mut ready = self.client.ready().await;
+        let is_missing = ready.as_ref().is_err_and(|error| error.kind == ReadErrorKind::NotFound);
+        if is_missing && self.lacks_readiness && self.observed.read_error().is_none() {
+            ready = Ok(());
+        } else if is_missing {
+            ready = self.client.rules(Arc::default(), Arc::default()).await.map(drop);
+        }
+        self.lacks_readiness = is_missing && ready.is_ok();
         if ready == self.observed.ready {
             return;
         }

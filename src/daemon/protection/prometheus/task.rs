@@ -61,6 +61,8 @@ pub(crate) struct PrometheusTask {
     /// What forwarding and the engine were last told.
     sent_groups: Option<Vec<TargetGroup>>,
     sent_sender: Option<Box<str>>,
+    /// The names of the dead man's switches, until the engine has them.
+    switches: Option<Vec<String>>,
     observed: watch::Sender<Observation>,
     own_rules: watch::Sender<Arc<IntakeRules>>,
     wake: Arc<Notify>,
@@ -91,6 +93,7 @@ impl PrometheusTask {
             file,
             sent_groups: None,
             sent_sender: None,
+            switches: Some(options.paging_flags().switch_names().map(str::to_owned).collect()),
             own_rules: watch::Sender::default(),
             wake: Arc::default(),
         }))
@@ -219,6 +222,10 @@ impl PrometheusTask {
         let pushes = daemon.pushes.matching(suffix);
         observed.record_pushes(&pushes);
         let is_watched = observed.state.ready_url == observed.url;
+        // With a wrong URL, timeouts are the only evidence about Prometheus too.
+        if is_watched && let Some(names) = self.switches.take() {
+            daemon.engine.send_event(Event::SwitchRequired(names)).await;
+        }
         let sender = if is_watched { observed.sender().map(Box::from) } else { None };
         if sender != self.sent_sender {
             self.sent_sender.clone_from(&sender);
