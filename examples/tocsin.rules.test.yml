@@ -29,6 +29,23 @@ tests:
               description: "Run `tocsin check` to see which link is broken."
               runbook: docs/runbooks.md#tocsinnotprotected
 
+  - name: a lasting risk is reported with its reason
+    interval: 1m
+    input_series:
+      - series: 'tocsin_pages_at_risk{job="tocsin", instance="a", reason="stale_pagers"}'
+        values: 1x10
+      - series: 'tocsin_pages_at_risk{job="tocsin", instance="a", reason="no_receiver"}'
+        values: 1 1 0x8
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: TocsinPagesAtRisk
+        exp_alerts:
+          - exp_labels: { job: tocsin, instance: a, reason: stale_pagers, severity: warning }
+            exp_annotations:
+              summary: "tocsin a has found a way to lose a page: stale_pagers"
+              description: "Run `tocsin check`, and read its warnings."
+              runbook: docs/runbooks.md#tocsinpagesatrisk
+
   - name: a fallback from minute 3 to minute 12, whose page waits for a whole group_interval
     interval: 1m
     input_series:

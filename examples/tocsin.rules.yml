@@ -29,6 +29,16 @@ groups:
           description: "Run `tocsin check` to see which link is broken."
           runbook: docs/runbooks.md#tocsinnotprotected
 
+      - alert: TocsinPagesAtRisk
+        expr: tocsin_pages_at_risk{job="tocsin"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "tocsin {{ $labels.instance }} has found a way to lose a page: {{ $labels.reason }}"
+          description: "Run `tocsin check`, and read its warnings."
+          runbook: docs/runbooks.md#tocsinpagesatrisk
+
       - alert: TocsinJournalNotDurable
         expr: tocsin_journal_durable{job="tocsin"} == 0
         for: 1m

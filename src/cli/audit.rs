@@ -10,8 +10,9 @@ use crate::daemon::{AuditOptions, AuditReport, AuditedSetup, Level, Outcome, cou
 use crate::model::printable_line;
 
 // With these, the output fits on one screen.
-const MAX_PROBLEMS: usize = 7;
-const MAX_RECEIVERS: usize = 6;
+const MAX_PROBLEMS: usize = 6;
+const MAX_RECEIVERS: usize = 5;
+const MAX_UNREACHED: usize = 2;
 const EXAMPLES_WIDTH: usize = 48;
 
 /// Show whom each alerting rule would notify, and which rules would reach no one.
@@ -47,12 +48,16 @@ impl Audit {
 
     fn print(&self, report: &AuditReport) {
         println!(
-            "Prometheus at {} has {}, and sends to {}.\n",
+            "Prometheus at {} has {}{} {}.\n",
             report.prometheus.trim_start_matches("http://"),
             count(report.rules.len(), "alerting rule"),
+            if report.alertmanagers_listed { ", and sends to" } else { ". Routes are from" },
             count(report.alertmanagers.len(), "Alertmanager"),
         );
         print_problems(report, if self.rules { usize::MAX } else { MAX_PROBLEMS });
+        if let Some(caveat) = &report.caveat {
+            println!("? {caveat}");
+        }
         if self.rules {
             rule_table::print(&report.rules);
         } else {
@@ -89,7 +94,9 @@ fn print_problems(report: &AuditReport, limit: usize) {
 }
 
 fn print_receivers(report: &AuditReport) {
-    let (shown, hidden) = report.receivers.split_at(report.receivers.len().min(MAX_RECEIVERS));
+    let (unreached, reached): (Vec<_>, Vec<_>) =
+        report.receivers.iter().partition(|one| one.rules.is_empty());
+    let (shown, hidden) = reached.split_at(reached.len().min(MAX_RECEIVERS));
     let mut rows = Vec::new();
     for one in shown {
         rows.push((printable_line(&one.receiver.to_string()), Vec::from_iter(&one.rules)));
@@ -106,13 +113,20 @@ fn print_receivers(report: &AuditReport) {
         rows.push((name.to_owned(), rules.map(|rule| &rule.name).collect()));
     }
     rows.retain(|(_, rules)| !rules.is_empty());
+    let mut names =
+        Vec::from_iter(unreached.iter().map(|one| printable_line(&one.receiver.to_string())));
+    if let more @ 1.. = names.len().saturating_sub(MAX_UNREACHED) {
+        names[MAX_UNREACHED - 1] += &format!(" and {more} more");
+    }
+    rows.extend(names.into_iter().take(MAX_UNREACHED).map(|name| (name, Vec::new())));
     if rows.is_empty() {
         return;
     }
     let width = rule_table::width("Receiver", rows.iter().map(|(name, _)| name.clone()));
     println!("\n{:width$}  Rules  For example", "Receiver");
     for (name, rules) in rows {
-        println!("{name:width$}  {:5}  {}", rules.len(), examples(&rules));
+        let row = format!("{name:width$}  {:5}  {}", rules.len(), examples(&rules));
+        println!("{}", row.trim_end());
     }
 }
 

@@ -1,5 +1,8 @@
 //! `tocsin audit`, and the same answers from a running sidecar.
 
+mod arrival;
+mod breaks;
+mod engines;
 mod first_minutes;
 mod problems;
 mod reading;
@@ -8,7 +11,7 @@ mod sidecar;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use crate::harness::{MockServer, ok};
+use crate::harness::{MockServer, ago, binary, ok};
 
 const RECEIVERS: &str = "receivers:
 - {name: nobody}
@@ -43,6 +46,11 @@ struct Setup {
     alerts: Vec<Value>,
     silences: Vec<Value>,
     metrics: &'static str,
+    /// Whether Alertmanager has no alerts, and whether Prometheus counts errors for it.
+    lacks_alerts: bool,
+    has_push_errors: bool,
+    /// In seconds, of Prometheus and of Alertmanager.
+    uptimes: [i64; 2],
 }
 
 impl Setup {
@@ -54,8 +62,13 @@ impl Setup {
     async fn alertmanager(&self) -> MockServer {
         let setup = self.clone();
         MockServer::start(move |request| match request.uri.path() {
-            "/api/v2/status" => ok(json!({ "config": { "original": setup.config } }).to_string()),
+            "/api/v2/status" => ok(
+                json!({ "config": { "original": setup.config }, "uptime": ago(setup.uptimes[1]) })
+                    .to_string(),
+            ),
             "/api/v2/silences" => ok(json!(setup.silences).to_string()),
+            "/api/v2/alerts" if setup.lacks_alerts => ok("[]"),
+            "/api/v2/alerts" => ok(json!(setup.alerts).to_string()),
             "/metrics" => ok(setup.metrics),
             _ => (404, Vec::new(), String::new()),
         })
@@ -63,13 +76,20 @@ impl Setup {
     }
 
     async fn prometheus(&self, targets: &[String]) -> MockServer {
-        let Self { rules, alerting, alerts, .. } = self.clone();
+        let Self { rules, alerting, alerts, has_push_errors, uptimes, .. } = self.clone();
+        let errors = format!(
+            "prometheus_notifications_errors_total{{alertmanager=\"http://am/api/v2/alerts\"}} {}",
+            u8::from(has_push_errors)
+        );
         let target = |address| json!({ "url": format!("http://{address}/api/v2/alerts") });
         let targets = Value::from_iter(targets.iter().map(target));
         let yaml = format!("global: {{external_labels: {{site: eu}}}}\nalerting: {{{alerting}}}");
         MockServer::start(move |request| {
             let data = match request.uri.path() {
                 "/-/ready" => return ok(""),
+                "/metrics" => return ok(errors.clone()),
+                "/api/v1/status/flags" => json!({}),
+                "/api/v1/status/runtimeinfo" => json!({ "startTime": ago(uptimes[0]) }),
                 "/api/v1/status/config" => json!({ "yaml": yaml }),
                 "/api/v1/rules" => json!({ "groups": [{ "rules": rules }] }),
                 "/api/v1/alerts" => json!({ "alerts": alerts }),
@@ -123,7 +143,7 @@ async fn audit(prometheus: &str, flags: &[&str]) -> Printed {
 /// Runs tocsin in an empty directory, which must stay empty.
 async fn run(arguments: &[&str]) -> Printed {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+    let mut command = Command::new(binary());
     command.args(arguments).current_dir(&directory).env("TOCSIN_URL", "http://127.0.0.1:1");
     let output = command.kill_on_drop(true).output().await.expect("the binary");
     assert_eq!(std::fs::read_dir(&directory).expect("a directory").count(), 0);

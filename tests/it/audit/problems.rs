@@ -57,15 +57,18 @@ alertmanager_notifications_failed_total{integration="slack",reason="serverError"
 ✗ Lag cannot fire. Prometheus reports: found duplicate series.
 ! 14 of 230 slack notifications have failed since Alertmanager started.
 ! DiskFull is silenced until 2100-03-01 ("migration").
+? Nothing shows that alerts reach Alertmanager. A firing Watchdog rule would.
 
-Receiver            Rules  For example
-oncall (pagerduty)      1  DiskFull
-chat (slack)            2  HighLoad, Lag
-no one                  1  BackupTooOld
-not notified            1  Watchdog
+Receiver                     Rules  For example
+oncall (pagerduty)               1  DiskFull
+chat (slack)                     2  HighLoad, Lag
+no one                           1  BackupTooOld
+not notified                     1  Watchdog
+Phones (EU) (webhook)            0
+db-sms (webhook) and 2 more      0
 
 To page a backup when Alertmanager does not, name one in fallback.yml, and run:
-  tocsin --prometheus.url=http://prometheus --config.file=fallback.yml --delivery.pagers=pagerduty
+  tocsin --prometheus.url=http://prometheus --config.file=fallback.yml --delivery.pagers=pagerduty --delivery.must-page=severity=critical
 "#;
     assert_eq!((printed.code, &*printed.text), (Some(1), expected));
 }
@@ -242,4 +245,42 @@ async fn a_shell_passes_on_the_suggested_flags_unchanged() {
     let script = format!("tocsin() {{ printf '%s\\n' \"$@\"; }}\n{command}");
     let output = Command::new("sh").args(["-c", &script]).output().await.expect("a shell");
     assert_eq!(Vec::from_iter(String::from_utf8_lossy(&output.stdout).lines().skip(2)), flags);
+}
+
+#[tokio::test]
+async fn the_suggestion_pages_for_urgent_rules_and_requires_only_what_already_pages() {
+    let urgent = "{matchers: [severity=critical], receiver: db-sms}";
+    let copy = "{receiver: chat, continue: true}";
+    let lab = "{matchers: [env=lab], receiver: chat}";
+    let rules = ["A severity=critical", "B severity=warning", "Watchdog severity=critical"];
+    let required = "pagers=db-sms/webhook --delivery.must-page=severity=critical\n";
+    for (routes, rules, end) in [
+        (&[urgent][..], &rules[..], required),
+        (&[copy, urgent], &rules, required),
+        (&[lab, urgent], &rules, "pagers=db-sms/webhook\n"),
+        (&[], &rules, "pagers=chat/slack --delivery.must-page=severity=critical\n"),
+        (&[urgent], &rules[1..], "pagers=slack\n"),
+    ] {
+        let text = Setup::new("chat", routes, rules).audit(&[]).await.text;
+        assert!(text.ends_with(end), "{routes:?}: {text}");
+    }
+}
+
+#[tokio::test]
+async fn a_selector_that_matches_no_rule_is_an_error_unless_a_series_could_match() {
+    let setup = Setup::new("oncall", &[], &["A severity=critical"]);
+    for (selector, code) in [("critical", 1), ("severity='critical'", 1), ("team=db", 0)] {
+        let flag = format!("--delivery.must-page={selector}");
+        setup.audit(&[&flag]).await.assert(code, &["no rule has labels that match"]);
+    }
+}
+
+#[tokio::test]
+async fn requests_that_all_fail_are_named_before_alertmanager_gives_up() {
+    let metrics = r#"alertmanager_notification_requests_failed_total{integration="pagerduty"} 13
+alertmanager_notification_requests_total{integration="pagerduty"} 13
+alertmanager_notifications_failed_total{integration="pagerduty",reason="serverError"} 0
+"#;
+    let setup = Setup { metrics, ..Setup::new("oncall", &[], &["A"]) };
+    setup.audit(&[]).await.assert(0, &["! Every pagerduty request (13 so far) has failed"]);
 }

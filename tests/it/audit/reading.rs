@@ -37,18 +37,38 @@ async fn the_list_of_alertmanagers_skips_sidecars_and_can_be_replaced() {
     let alertmanager = setup().alertmanager().await;
     let sidecar = TocsinBuilder::forwarding_to(&[]).start().await;
     let (up, down) = (alertmanager.address(), free_addr().to_string());
-    for (targets, code, part) in [
-        (vec![], 1, "✗ Prometheus has no Alertmanagers"),
-        (vec![down.clone()], 3, "--alertmanager.url="),
-        (vec![sidecar.address()], 3, "only tocsin sidecars"),
-        (vec![sidecar.address(), up.clone()], 0, "sends to 1 Alertmanager. ✓"),
-        (vec![down, up.clone()], 0, "! Cannot read an Alertmanager"),
-    ] {
+    let forwarder = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    let flag = format!("--alertmanager.url=http://{up}/");
+    let assert = async |targets: Vec<String>, code, part| {
         let prometheus = setup().prometheus(&targets).await;
-        audit(&prometheus.address(), &[]).await.assert(code, &[part]);
-        let flag = format!("--alertmanager.url=http://{up}/");
-        audit(&prometheus.address(), &[&flag]).await.assert(0, &["✓ No problems"]);
-    }
+        let (address, flags) = (prometheus.address(), [flag.as_str()]);
+        let (listed, replaced) = tokio::join!(audit(&address, &[]), audit(&address, &flags));
+        listed.assert(code, &[part]);
+        if code == 1 {
+            replaced.assert(1, &[part]);
+        } else {
+            replaced.assert(0, &["Routes are from 1 Alertmanager. ✓ No problems found. ? Nothing"]);
+        }
+    };
+    tokio::join!(
+        assert(vec![], 1, "✗ Prometheus has no Alertmanagers"),
+        assert(vec![sidecar.address()], 1, "✗ Prometheus has no Alertmanagers"),
+        assert(vec![down.clone()], 3, "--alertmanager.url="),
+        assert(vec![forwarder.address()], 3, "only tocsin sidecars"),
+        assert(vec![sidecar.address(), up.clone()], 0, "sends to 1 Alertmanager. ✓"),
+        assert(vec![down.clone(), up.clone()], 0, "! Cannot read an Alertmanager"),
+    );
+}
+
+#[tokio::test]
+async fn the_advice_fits_the_reason_why_the_routes_are_unknown() {
+    let newer = Setup::new("chat", &["{matchers: ['a <> b']}"], &["A"]);
+    newer.audit(&[]).await.assert(3, &["cannot parse the configuration", "Upgrade tocsin"]);
+    let newer = Setup { alerting: "alert_relabel_configs: [{future: 1}]", ..setup() };
+    newer.audit(&[]).await.assert(3, &["cannot parse the configuration", "Upgrade tocsin"]);
+    let other = MockServer::start(|_request| ok(r#"{"config": {"route": {}}}"#)).await;
+    let prometheus = setup().prometheus(&[other.address()]).await;
+    audit(&prometheus.address(), &[]).await.assert(3, &["Grafana are not supported"]);
 }
 
 #[tokio::test]
@@ -83,7 +103,11 @@ async fn each_server_gets_only_get_requests_with_its_own_credentials() {
     for (server, name) in [(&prometheus, "prometheus.http"), (&alertmanager, "http")] {
         for request in server.requests() {
             assert_eq!(request.method, "GET");
-            assert_eq!(request.header("authorization"), format!("Bearer hunter2-{name}"));
+            // This asks a listed target whether it is a sidecar.
+            let is_anonymous = request.uri.path() == "/api/v1/queues";
+            let expected =
+                if is_anonymous { String::new() } else { format!("Bearer hunter2-{name}") };
+            assert_eq!(request.header("authorization"), expected);
         }
     }
     let in_url =

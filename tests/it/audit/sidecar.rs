@@ -99,6 +99,7 @@ async fn an_item_that_matches_nothing_is_in_the_first_line_and_the_log() {
         wait_for_check(&site.tocsin, 0, &[&first, "! Pagers", &choices]).await;
         site.tocsin.wait_for_log(&["level=WARN", "matches no routed integration", item]).await;
         assert_eq!(site.tocsin.log().matches("An item of --delivery.pagers").count(), 1);
+        assert_eq!(site.tocsin.metric("tocsin_pages_at_risk", &["stale_pagers"]).await, Some(1.0));
     }
 }
 
@@ -114,6 +115,7 @@ async fn a_suggested_pair_works_and_a_new_on_call_service_is_noticed() {
     wait_for_check(&site.tocsin, 0, &["✓ Pagers         watching Phones (EU) (webhook)\n"]).await;
     site.reload_routes(&["{matchers: [team=db], receiver: dba}", phones]).await;
     wait_for_check(&site.tocsin, 0, &["! Pagers", "Add opsgenie to --delivery.pagers."]).await;
+    assert_eq!(site.tocsin.metric("tocsin_pages_at_risk", &["unwatched_service"]).await, Some(1.0));
 }
 
 #[tokio::test]

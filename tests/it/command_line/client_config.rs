@@ -96,8 +96,10 @@ impl Server {
             check(command, arguments, code).await;
         }
         // The audit reads this server as an Alertmanager, and takes its settings only from flags.
-        let rules = r#"{"data": {"groups": []}}"#.to_owned();
-        let prometheus = mock_prometheus(self.tocsin.address(), rules).await;
+        let rules = r#"{"data": {"groups": [{"name": "a", "interval": 60, "rules": [
+            {"type": "alerting", "name": "Disk", "labels": {}, "health": "ok", "state": "inactive"}
+        ]}]}}"#;
+        let prometheus = mock_prometheus(self.tocsin.address(), rules.to_owned()).await;
         let (from, to) = (prometheus.address(), &self.url);
         let urls = format!("--prometheus.url=http://{from} --alertmanager.url={to}");
         check("audit", &format!("{urls} --http.config.file=client.yml"), 0).await;

@@ -39,7 +39,7 @@ pub(crate) use namespace::{in_own_network, shell, spawn_logged};
 pub(crate) use peers::{Alertmanager, Prometheus};
 pub(crate) use releases::{Package, Release, alertmanagers, peers_directory, program};
 pub(crate) use sink::{Reply, Sink};
-pub(crate) use tocsin::{Tocsin, TocsinBuilder};
+pub(crate) use tocsin::{Tocsin, TocsinBuilder, binary};
 
 /// How long a test waits for a condition. It is generous, so that a loaded machine passes.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);

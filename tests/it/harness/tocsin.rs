@@ -119,7 +119,7 @@ impl TocsinBuilder {
 }
 
 /// The binary that was built with the tests, unless `TOCSIN_BINARY` names another.
-fn binary() -> String {
+pub(crate) fn binary() -> String {
     std::env::var("TOCSIN_BINARY").unwrap_or_else(|_| env!("CARGO_BIN_EXE_tocsin").to_owned())
 }
 

@@ -256,3 +256,17 @@ async fn a_list_that_never_had_an_alertmanager_pages_once_prometheus_has_had_tim
     mock.wait_for_polls(50).await;
     assert_eq!(pages(&sink, "/fallback"), ["+DiskFull"]);
 }
+
+#[tokio::test]
+async fn the_drill_fails_right_after_tocsin_has_replaced_the_alertmanager_in_the_list() {
+    let (mock, sink) = (Mock::start().await, Sink::start().await);
+    let alertmanager = start_alertmanager().await;
+    mock.change(|facts| facts.listed = vec![alertmanager.address()]);
+    let builder = TocsinBuilder::new(&paging(&sink, "/fallback"));
+    let tocsin =
+        builder.flag(format!("--prometheus.url=http://{}", mock.server.address())).start().await;
+    wait_for_check(&tocsin, 1, &["1 of 1 accept alerts"]).await;
+    mock.change(|facts| facts.listed = vec![tocsin.address()]);
+    let printed = tocsin.printed(&["check", "--drill"]).await;
+    assert!(printed.contains("✗ Alertmanagers  Prometheus has no Alertmanagers"), "{printed}");
+}

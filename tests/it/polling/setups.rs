@@ -67,6 +67,7 @@ async fn vmalert_needs_a_file_and_then_passes_once_it_has_pushed() {
     command.args([
         "-rule=rules.yml".to_owned(),
         "-evaluationInterval=1s".to_owned(),
+        "-configCheckInterval=1s".to_owned(),
         format!("-datasource.url={}", storage.api().url("")),
         format!("-notifier.url={}", site.tocsin.url("")),
         format!("-httpListenAddr={address}"),
@@ -81,6 +82,8 @@ async fn vmalert_needs_a_file_and_then_passes_once_it_has_pushed() {
     site.tocsin.set_file("forward.yml", &file);
     site.poll(&address, &["--config.file=forward.yml"]).await;
     prove(&site.tocsin).await;
+    std::fs::write(directory.path().join("rules.yml"), rules(&[IDLE])).expect("the rules");
+    wait_for_check(&site.tocsin, 0, &["has pushed nothing lately", "Watchdog"]).await;
     vmalert.kill().await.expect("a process to kill");
     wait_for_pages(&site.sink, "/alertmanager", &["+RuleEngineSilent"]).await;
     assert_eq!(

@@ -96,7 +96,8 @@ async fn the_audit_finds_a_rule_that_alertmanager_routes_to_no_pager() {
     assert_eq!(api.reload().await.0, 200);
     let tocsin = site.listed_tocsin(&[]).await;
     prove(&tocsin).await;
-    let warning = "! Coverage       Alertmanager sends DiskFull only to none (no integrations)";
+    let warning =
+        "! Coverage       DiskFull must page, but reaches no pager. The routes lead only to none";
     wait_for_check(&tocsin, 0, &[warning]).await;
 }
 

@@ -116,9 +116,9 @@ async fn must_page_rules_that_alertmanager_discards_fail_the_check() {
     let all = [("KubeAPIDown", "critical", false), ("TocsinDown", "critical", false)];
     let site = start(Release::Newest, edit, &rules(&all)).await;
     let tocsin = site.listed_with(&backup(&site.sink), &[PAGERS, MUST_PAGE]).await;
-    let cause = "✗ Coverage       no must-page rule reaches a pager: Alertmanager sends KubeAPIDown \
-                 only to none (no integrations)";
-    wait_for_check(&tocsin, 1, &[cause]).await;
+    let cause = "KubeAPIDown must page, but reaches no pager. The routes lead only to none";
+    wait_for_check(&tocsin, 1, &["✗ Coverage       no must-page rule reaches a pager", cause])
+        .await;
 }
 
 #[tokio::test]
@@ -230,7 +230,8 @@ async fn a_rule_that_pages_and_cannot_be_evaluated_is_named() {
             1,
         )
     };
-    let error = "Broken cannot be evaluated: vector contains metrics with the same labelset";
+    let error =
+        "Broken cannot fire. Prometheus reports: vector contains metrics with the same labelset";
     site.prometheus.set_rules(&broken(&[("DiskFull", "critical", false)])).await;
     wait_for_check(&tocsin, 0, &["! Coverage", error]).await;
     site.prometheus.set_rules(&broken(&[])).await;

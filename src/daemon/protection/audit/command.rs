@@ -6,9 +6,15 @@ use serde::Serialize;
 
 use super::options::AuditOptions;
 use super::read::{Alertmanager, AuditedSetup};
-use crate::config::PagerList;
-use crate::daemon::protection::check::{ON_CALL_SERVICES, RuleAnswer};
+use crate::config::{PagerList, PrometheusConfig};
+use crate::daemon::protection::check::common::OWN_RULES;
+use crate::daemon::protection::check::{
+    ON_CALL_SERVICES, Receiver, RuleAnswer, RuleJudge, URGENT_SEVERITIES,
+};
 use crate::engine::Paging;
+
+/// With more pairs than this, the command names their types.
+const MAX_PAIRS: usize = 20;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -22,7 +28,13 @@ pub(crate) struct Suggestion {
 }
 
 impl Suggestion {
-    pub(super) fn new(options: &AuditOptions, setup: &AuditedSetup, pagers: &PagerList) -> Self {
+    /// `severities` are those that [always page](paging_severities).
+    pub(super) fn new(
+        options: &AuditOptions,
+        setup: &AuditedSetup,
+        pagers: &PagerList,
+        severities: &BTreeSet<&str>,
+    ) -> Self {
         let needs_prometheus_file = options.http_config.is_some()
             || setup.settings.as_ref().is_none_or(|settings| settings.relabels_per_entry());
         let mut words = vec!["tocsin".to_owned(), flag("prometheus.url", &setup.url)];
@@ -36,6 +48,11 @@ impl Suggestion {
         words.push(flag("delivery.pagers", &pagers.to_string()));
         for selector in &options.must_page {
             words.push(flag("delivery.must-page", &selector.to_string()));
+        }
+        if options.must_page.is_empty() {
+            words.extend(
+                severities.iter().map(|it| flag("delivery.must-page", &format!("severity={it}"))),
+            );
         }
         for name in &options.dead_mans_switches {
             words.push(flag("alerts.dead-mans-switch", name));
@@ -58,8 +75,8 @@ fn shares_counters(alertmanager: &Alertmanager, pagers: &PagerList) -> bool {
         })
 }
 
-/// The user's own flag, or else the on-call services that the rules reach, or else all that they
-/// reach.
+/// The user's own flag, or else the on-call services that the rules reach, or else the receivers
+/// of the urgent rules, or else all types that the rules reach.
 pub(super) fn likely_pagers(
     options: &AuditOptions,
     paging: &Paging,
@@ -71,23 +88,78 @@ pub(super) fn likely_pagers(
     let rules = rules.iter().filter(|rule| !paging.is_exempt(&rule.labels.iter().collect()));
     let known = rules.clone().flat_map(|rule| &rule.receivers);
     let mut kinds = BTreeSet::from_iter(known.flat_map(|receiver| &receiver.integrations));
-    let others = rules.flat_map(|rule| &rule.other_receivers);
+    let others = rules.clone().flat_map(|rule| &rule.other_receivers);
     let possible = others.flat_map(|other| &other.receiver.integrations);
     if kinds.is_empty() {
         kinds.extend(possible.clone());
     }
     let is_on_call = |kind: &&String| ON_CALL_SERVICES.contains(&kind.as_str());
+    let mut items = Vec::new();
     if kinds.iter().any(is_on_call) {
         kinds.retain(is_on_call);
+    } else {
+        for receiver in urgent_receivers(&Vec::from_iter(rules)) {
+            let own = receiver.integrations.iter().filter(|kind| !is_on_call(kind));
+            items.extend(own.map(|kind| PagerList::item_for(&receiver.name, kind)));
+        }
+        if (1..=MAX_PAIRS).contains(&items.len()) {
+            kinds.clear();
+        } else {
+            items.clear();
+        }
     }
     // The check would at once ask for these.
     kinds.extend(possible.filter(is_on_call));
-    let items = Vec::from_iter(kinds.into_iter().map(|kind| PagerList::item_for_type(kind)));
+    items.extend(kinds.into_iter().map(|kind| PagerList::item_for_type(kind)));
     items.join(",").parse().ok()
 }
 
+fn urgent_severity(rule: &RuleAnswer) -> Option<&str> {
+    let severity = rule.labels.get("severity")?.as_str();
+    (URGENT_SEVERITIES.contains(&severity) && !rule.name.starts_with(OWN_RULES)).then_some(severity)
+}
+
+/// A receiver that also gets other severities is left out if it only gets a copy of a rule's alerts.
+fn urgent_receivers<'a>(rules: &[&'a RuleAnswer]) -> BTreeSet<&'a Receiver> {
+    let known =
+        |rule: &'a RuleAnswer| rule.receivers.iter().map(|it| &**it).filter(|it| it.notifies());
+    let lesser = rules.iter().filter(|rule| {
+        rule.labels.get("severity").is_some_and(|it| !URGENT_SEVERITIES.contains(&it.as_str()))
+    });
+    let shared = BTreeSet::from_iter(lesser.flat_map(|rule| known(rule)));
+    let mut receivers = BTreeSet::new();
+    for rule in rules.iter().filter(|rule| urgent_severity(rule).is_some()) {
+        let has_own = known(rule).any(|it| !shared.contains(it));
+        receivers.extend(known(rule).filter(|it| !has_own || !shared.contains(it)));
+        let possible = rule.other_receivers.iter().map(|other| &*other.receiver);
+        receivers.extend(possible.filter(|it| !shared.contains(it)));
+    }
+    receivers
+}
+
+/// The severities of the urgent rules, if each of those pages whatever its series' labels.
+pub(super) fn paging_severities<'a>(
+    paging: &Paging,
+    file: &PrometheusConfig,
+    rules: &'a [RuleAnswer],
+) -> BTreeSet<&'a str> {
+    let judge = RuleJudge::new(paging, Some(file));
+    let mut severities = BTreeSet::new();
+    for rule in rules {
+        let known = rule.labels.iter().collect();
+        let Some(severity) = urgent_severity(rule).filter(|_| !paging.is_exempt(&known)) else {
+            continue;
+        };
+        if !rule.notifies() || !judge.always_pages(&known) {
+            return BTreeSet::new();
+        }
+        severities.insert(severity);
+    }
+    severities
+}
+
 fn flag(name: &str, value: &str) -> String {
-    if value.chars().all(|it| it.is_ascii_alphanumeric() || "-_./:,".contains(it)) {
+    if value.chars().all(|it| it.is_ascii_alphanumeric() || "-_./:,=".contains(it)) {
         format!("--{name}={value}")
     } else {
         format!("--{name}='{}'", value.replace('\'', r"'\''"))

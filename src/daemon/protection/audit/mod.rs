@@ -4,11 +4,13 @@
 //! `read` sends the requests. `report` takes the rules through the check's own routing, `problems`
 //! finds what is wrong, and `command` suggests how to start the server.
 
+mod arrival;
 mod command;
 mod options;
 mod problems;
 mod read;
 mod report;
+mod samples;
 
 pub(crate) use self::options::AuditOptions;
 pub(crate) use self::read::AuditedSetup;

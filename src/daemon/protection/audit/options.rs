@@ -40,9 +40,9 @@ pub(crate) struct AuditOptions {
 }
 
 impl AuditOptions {
-    pub(super) fn paging_flags(&self) -> PagingFlags {
+    pub(super) fn paging_flags(&self, pagers: Option<&PagerList>) -> PagingFlags {
         let server = Options {
-            pagers: self.pagers.clone(),
+            pagers: pagers.cloned(),
             must_page: self.must_page.clone(),
             dead_mans_switches: self.dead_mans_switches.clone(),
             ..Options::default()

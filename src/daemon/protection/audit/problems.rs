@@ -1,61 +1,22 @@
 //! Finds the errors and warnings. Only a certain problem is an error, and problems with one cause
 //! are reported together.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde::Serialize;
-
+use super::arrival::Arrival;
 use super::read::AuditedSetup;
+use crate::daemon::protection::alertmanagers::logs::UNSUPPORTED;
 use crate::daemon::protection::check::{
-    Level, LinkStatus, Outcome, Router, RuleAnswer, URGENT_SEVERITIES, Watched, list_up_to,
+    Kind, Level, MAX_NAMED, Outcome, Problem, Problems, Router, RuleAnswer, URGENT_SEVERITIES,
+    Watched, common, list_up_to,
 };
+use crate::daemon::protection::prometheus::{FiringAlert, ReadErrorKind};
 use crate::engine::Paging;
 use crate::model::{LabelSet, Matcher, Silence, quote, truncate_for_display};
 
 const LONG_SILENCE: Duration = Duration::from_hours(24);
-/// How many rules or routes a message names.
-const MAX_NAMED: usize = 3;
-/// Prometheus's API has only the text of an evaluation's error.
-const TIMEOUTS: [&str; 3] = ["query timed out", "deadline exceeded", "query was canceled"];
-
-#[derive(Serialize)]
-pub(crate) struct Problem {
-    pub(crate) level: Level,
-    kind: Kind,
-    pub(crate) message: String,
-    /// The names of all the rules that it affects.
-    rules: BTreeSet<String>,
-}
-
-/// In the order in which problems of one level are listed.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "camelCase")]
-enum Kind {
-    NoAlertmanagers,
-    NoIntegrations,
-    /// The audit could not see everything.
-    Incomplete,
-    PagersFlag,
-    FiringAlert,
-    Routing,
-    Evaluation,
-    UnreachableRoute,
-    FailedNotifications,
-    Silence,
-}
-
-/// What is said of one rule, and of several.
-type Predicate = [&'static str; 2];
-
-const NOT_NOTIFIED: Predicate = ["is not notified.", "are not notified."];
-
-#[derive(Default)]
-struct Problems {
-    general: Vec<Problem>,
-    /// The names of rules, by their predicate and the rest of the message.
-    of_rules: BTreeMap<(Level, Kind, Predicate, String), BTreeSet<String>>,
-}
+const NOT_NOTIFIED: [&str; 2] = ["is not notified.", "are not notified."];
 
 pub(super) fn find(
     setup: &AuditedSetup,
@@ -63,23 +24,38 @@ pub(super) fn find(
     router: &Router<'_>,
     watched: &Watched<'_>,
     rules: &[RuleAnswer],
+    arrival: &Arrival,
 ) -> Vec<Problem> {
     let mut problems = Problems::default();
-    if setup.alertmanagers.is_empty() {
-        let message = "Prometheus has no Alertmanagers, so no alert reaches anyone. Check \
-                       alerting.alertmanagers in its configuration.";
-        problems.add(Level::Error, Kind::NoAlertmanagers, message);
-    } else if watched.is_empty() {
-        let message = "No route has a receiver with an integration, so no alert reaches anyone. \
-                       Add one to Alertmanager's configuration.";
-        problems.add(Level::Error, Kind::NoIntegrations, message);
+    if setup.lists_none {
+        problems.add_findings(Kind::NoAlertmanagers, [common::no_alertmanagers()]);
     } else {
-        problems.check_flag(watched);
+        problems.check_arrival(setup, arrival);
+    }
+    if rules.is_empty() {
+        problems.add_findings(Kind::NoRules, [common::no_rules()]);
+    } else {
+        problems.add_findings(
+            Kind::MustPageFlag,
+            common::unmatched_selectors(paging, &setup.rules, None),
+        );
+    }
+    if !watched.is_empty() {
+        problems.add_findings(Kind::PagersFlag, watched.findings());
         problems.check_routing(router, rules, setup.firing.as_deref().unwrap_or_default());
         problems.check_severities(rules);
         problems.check_route_order(router);
+    } else if !setup.alertmanagers.is_empty() {
+        let message = "No route has a receiver with an integration, so no alert reaches anyone. \
+                       Add one to Alertmanager's configuration.";
+        problems.add(Level::Error, Kind::NoIntegrations, message);
     }
-    problems.check_evaluation(rules);
+    for rule in rules {
+        if let Some(error) = &rule.evaluation_error {
+            problems.add_failing_rule(&rule.name, error);
+        }
+    }
+    problems.check_reloads(setup);
     problems.check_silences(setup, paging, rules);
     problems.check_counters(setup);
     problems.check_completeness(setup);
@@ -87,76 +63,55 @@ pub(super) fn find(
 }
 
 impl Problems {
-    fn add(&mut self, level: Level, kind: Kind, message: impl Into<String>) {
-        self.general.push(Problem { level, kind, message: message.into(), rules: BTreeSet::new() });
-    }
-
-    fn add_rule(&mut self, level: Level, kind: Kind, name: &str, what: Predicate, rest: &str) {
-        self.of_rules.entry((level, kind, what, rest.to_owned())).or_default().insert(name.into());
-    }
-
-    fn into_sorted(self) -> Vec<Problem> {
-        let mut all = self.general;
-        for ((level, kind, [one, several], rest), rules) in self.of_rules {
-            let predicate = if rules.len() == 1 { one } else { several };
-            let names = list_up_to(MAX_NAMED, rules.iter().cloned());
-            all.push(Problem {
-                level,
-                kind,
-                message: format!("{names} {predicate} {rest}"),
-                rules,
-            });
-        }
-        all.sort_by_key(|problem| (problem.level, problem.kind));
-        all
-    }
-
-    fn check_flag(&mut self, watched: &Watched<'_>) {
-        for finding in watched.findings() {
-            let level = match finding.status {
-                LinkStatus::Ok => continue,
-                LinkStatus::Warning | LinkStatus::Unknown => Level::Warning,
-                LinkStatus::Failed => Level::Error,
-            };
-            self.add(level, Kind::PagersFlag, format!("{}. {}", finding.message, finding.fix));
-        }
-    }
-
     /// A rule's error covers its firing alerts, and an alert's error replaces its rule's warning.
-    fn check_routing(&mut self, router: &Router<'_>, rules: &[RuleAnswer], firing: &[LabelSet]) {
+    fn check_routing(&mut self, router: &Router<'_>, rules: &[RuleAnswer], firing: &[FiringAlert]) {
         let has_error = |rule: &&RuleAnswer| rule.problem.iter().any(|it| it.level == Level::Error);
-        let broken = BTreeSet::from_iter(rules.iter().filter(has_error).map(|rule| &*rule.name));
-        let mut lost = BTreeSet::new();
-        for labels in firing {
-            let name = labels.get("alertname").unwrap_or("An unnamed alert");
-            if broken.contains(name) || lost.contains(name) {
-                continue;
+        let (broken, others): (Vec<_>, Vec<_>) = rules.iter().partition(has_error);
+        for rule in broken {
+            if let Some(problem) = &rule.problem {
+                self.add_lost_rule(&rule.name, &(rule.outcome, problem.cause.clone()));
             }
-            let (outcome, Some(problem)) = router.judge_alert(labels) else { continue };
-            let what = match outcome {
-                Outcome::NoOne => {
-                    ["is firing, and reaches no one.", "are firing, and reach no one."]
-                }
-                Outcome::NoPager => {
-                    ["is firing, and reaches no pager.", "are firing, and reach no pager."]
-                }
-                _ => continue,
-            };
-            lost.insert(name);
-            self.add_rule(problem.level, Kind::FiringAlert, name, what, &problem.cause);
         }
-        for rule in rules.iter().filter(|rule| !lost.contains(&*rule.name)) {
-            let Some(problem) = &rule.problem else { continue };
+        for alert in firing {
+            if let Some(error) = router.alert_error(&alert.labels) {
+                self.add_lost_alert(&alert.labels, &error);
+            }
+        }
+        for rule in others {
+            let Some(problem) = rule.problem.as_ref().filter(|_| !self.is_lost(&rule.name)) else {
+                continue;
+            };
             let what = match rule.outcome {
-                Outcome::NoOne => ["reaches no one.", "reach no one."],
-                Outcome::NoPager => {
-                    ["must page, but reaches no pager.", "must page, but reach no pager."]
-                }
                 Outcome::NotNotified => NOT_NOTIFIED,
                 _ if rule.notifies() => ["may miss a receiver."; 2],
                 _ => ["may reach no one."; 2],
             };
             self.add_rule(problem.level, Kind::Routing, &rule.name, what, &problem.cause);
+        }
+    }
+
+    /// Says where alerts are missing. See [`Arrival`].
+    fn check_arrival(&mut self, setup: &AuditedSetup, arrival: &Arrival) {
+        if arrival.lacking.is_empty() {
+            return;
+        }
+        let mut finding = common::not_arriving(
+            arrival.lacking.clone(),
+            &list_up_to(MAX_NAMED, arrival.lacking_at.clone()),
+        );
+        if let Some(errors) = common::push_errors(&setup.failed_targets) {
+            finding.fix = errors.sentences();
+        }
+        let level = if arrival.is_broken { Level::Error } else { Level::Warning };
+        self.add_naming(level, Kind::NotArriving, finding.sentences(), arrival.lacking.clone());
+    }
+
+    fn check_reloads(&mut self, setup: &AuditedSetup) {
+        if setup.metrics.as_ref().is_ok_and(|it| it.has_failed_reload) {
+            self.add_findings(Kind::FailedReload, [common::failed_reload("Prometheus")]);
+        }
+        if setup.alertmanagers.iter().any(|it| it.has_failed_reload) {
+            self.add_findings(Kind::FailedReload, [common::failed_reload("Alertmanager")]);
         }
     }
 
@@ -187,21 +142,6 @@ impl Problems {
         }
     }
 
-    fn check_evaluation(&mut self, rules: &[RuleAnswer]) {
-        for rule in rules {
-            let Some(error) = &rule.evaluation_error else { continue };
-            let (level, what) = if TIMEOUTS.iter().any(|timeout| error.contains(timeout)) {
-                (Level::Warning, "timed out at the last evaluation.")
-            } else {
-                (Level::Error, "cannot fire.")
-            };
-            // The series that follow differ from rule to rule.
-            let summary = error.split(" {").next().unwrap_or(error).trim_end_matches([':', '.']);
-            let rest = format!("Prometheus reports: {summary}.");
-            self.add_rule(level, Kind::Evaluation, &rule.name, [what; 2], &rest);
-        }
-    }
-
     fn check_silences(&mut self, setup: &AuditedSetup, paging: &Paging, rules: &[RuleAnswer]) {
         let all = setup.alertmanagers.iter().flat_map(|it| it.silences.iter().flatten());
         let long = all.filter(|silence| silence.ends_at.since(silence.starts_at) > LONG_SILENCE);
@@ -223,21 +163,25 @@ impl Problems {
 
     /// A request that failed and then succeeded on a retry is no failed notification.
     fn check_counters(&mut self, setup: &AuditedSetup) {
-        let mut totals: BTreeMap<_, (u128, u128)> = BTreeMap::new();
+        let mut totals: BTreeMap<_, (u128, u128, u128)> = BTreeMap::new();
         let counters = setup.alertmanagers.iter().flat_map(|it| it.counters.iter().flatten());
         for (series, counts) in counters.flat_map(|counters| &counters.series) {
-            let (failed, delivered) = totals.entry(series).or_default();
+            let (requests, failed, delivered) = totals.entry(series).or_default();
+            *requests += u128::from(counts.requests);
             *failed += counts.given_up.values().copied().map(u128::from).sum::<u128>();
             *delivered += u128::from(counts.requests.saturating_sub(counts.failed_requests));
         }
-        totals.retain(|_, (failed, _)| *failed > 0);
-        for (series, (failed, delivered)) in totals {
+        for (series, (requests, failed, delivered)) in totals {
             let to = series.receiver.as_ref().map(|name| format!(" to {name}")).unwrap_or_default();
-            let message = format!(
-                "{failed} of {} {} notifications{to} have failed since Alertmanager started.",
-                failed + delivered,
-                series.kind
-            );
+            let kind = &series.kind;
+            let what = match (requests, failed, delivered) {
+                (1.., _, 0) => format!("Every {kind} request{to} ({requests} so far) has"),
+                (_, 1.., _) => {
+                    format!("{failed} of {} {kind} notifications{to} have", failed + delivered)
+                }
+                _ => continue,
+            };
+            let message = format!("{what} failed since Alertmanager started.");
             self.add(Level::Warning, Kind::FailedNotifications, message);
         }
     }
@@ -252,8 +196,27 @@ impl Problems {
         gaps.extend(firing.map(|error| ("the firing alerts", error)));
         gaps.extend(silences.map(|error| ("the silences", error)));
         gaps.extend(counters.map(|error| ("the failure counters", error)));
+        let alerts = read().find_map(|it| Some(it.has_samples.as_ref().err()?.at(&it.url)));
+        gaps.extend(alerts.map(|error| ("Alertmanager's alerts", error)));
+        let metrics = setup.metrics.as_ref().err().filter(|it| it.kind != ReadErrorKind::NotFound);
+        gaps.extend(metrics.map(|error| ("Prometheus's metrics", error.at(&setup.url))));
+        gaps.extend(
+            setup.list_error.iter().map(|error| ("Prometheus's list", error.at(&setup.url))),
+        );
         for (what, error) in gaps {
             self.add(Level::Warning, Kind::Incomplete, format!("Cannot read {what}: {error}."));
+        }
+        if read().any(|it| {
+            !it.is_clustered
+                && it.counters.as_ref().is_err_and(|it| it.kind == ReadErrorKind::NotFound)
+        }) {
+            let message =
+                format!("A missed page would go unnoticed without /metrics. {UNSUPPORTED}.");
+            self.add(Level::Warning, Kind::Incomplete, message);
+        }
+        if let skipped @ 1.. = setup.skipped {
+            let message = format!("The audit has skipped {skipped} of the Alertmanagers.");
+            self.add(Level::Warning, Kind::Incomplete, message);
         }
         if setup.settings.as_ref().is_some_and(|settings| settings.entries().len() > 1) {
             let message = "The entries of alerting.alertmanagers relabel alerts differently. The \

@@ -2,22 +2,30 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow};
 use serde::Deserialize as _;
 use serde_json::Value;
+use tokio::time::{Instant, sleep};
 
 use super::options::AuditOptions;
+use super::samples::{self, Sample};
+use crate::daemon::clock;
 use crate::daemon::protection::alertmanagers::logs::{
-    DeliveryStatus, compile_config, parse_counters,
+    DeliveryStatus, UNSUPPORTED, compile_config, has_failed_reload, parse_counters,
 };
+use crate::daemon::protection::check::common;
 use crate::daemon::protection::prometheus::{
-    Client, Identity, ReadError, ReadErrorKind, Rule, Settings,
+    Client, FiringAlert, Identity, MAX_EMPTY_AT_STARTUP, Metrics, ReadError, ReadErrorKind, Rule,
+    Server, Settings,
 };
 use crate::engine::{Counters, Plan};
-use crate::model::{GettableSilence, LabelSet, Silence};
+use crate::model::{GettableSilence, Silence, Timestamp};
 
 const MAX_ALERTMANAGERS: usize = 100;
+const RELIST_INTERVAL: Duration = Duration::from_secs(1);
+const STATUS: &str = "/api/v2/status";
 const PASS_A_URL: &str = "Pass a reachable address, such as a port-forward: \
                           --alertmanager.url=http://localhost:9093";
 
@@ -27,8 +35,19 @@ pub(crate) struct AuditedSetup {
     /// `None` for a rule engine that does not serve its configuration, such as vmalert.
     pub(super) settings: Option<Arc<Settings>>,
     pub(super) rules: Arc<[Rule]>,
-    /// With the labels that Prometheus sends.
-    pub(super) firing: Result<Vec<LabelSet>, ReadError>,
+    pub(super) read_at: Timestamp,
+    pub(super) server: Server,
+    pub(super) metrics: Result<Metrics, ReadError>,
+    pub(super) firing: Result<Vec<FiringAlert>, ReadError>,
+    pub(super) samples: Arc<[Sample]>,
+    /// Whether Prometheus's list leads to no Alertmanager.
+    pub(super) lists_none: bool,
+    /// Why that list is unknown, unless the rule engine has none.
+    pub(super) list_error: Option<ReadError>,
+    /// The targets for which Prometheus has counted push errors, except for known sidecars.
+    pub(super) failed_targets: Vec<String>,
+    /// How many Alertmanagers exceed the limit.
+    pub(super) skipped: usize,
     /// Empty only if Prometheus lists none.
     pub(super) alertmanagers: Vec<Alertmanager>,
     /// The other Alertmanagers, by URL.
@@ -39,6 +58,10 @@ pub(super) struct Alertmanager {
     pub(super) url: String,
     pub(super) plan: Arc<Plan>,
     pub(super) is_clustered: bool,
+    pub(super) started_at: Option<Timestamp>,
+    pub(super) has_failed_reload: bool,
+    /// For each of the samples, whether it has that alert.
+    pub(super) has_samples: Result<Vec<bool>, ReadError>,
     pub(super) silences: Result<Vec<Silence>, ReadError>,
     pub(super) counters: Result<Option<Counters>, ReadError>,
 }
@@ -56,54 +79,103 @@ impl AuditedSetup {
             Err(error) if error.kind == ReadErrorKind::NotFound => None,
             Err(error) => return Err(failed(error)),
         };
-        let relabeling = settings.clone().unwrap_or_default();
-        let rules = client.rules(Arc::clone(&relabeling), Arc::default()).await.map_err(failed)?;
-
-        let urls = alertmanager_urls(options, &client).await?;
         let other =
             Client::new(url, options.http_config.as_deref()).context("--http.config.file")?;
-        let start = |url: &String| tokio::spawn(read_alertmanager(other.at(url)));
+        // This comes first, because it waits for a Prometheus that is starting.
+        let listed = read_list(&client).await;
+        let relabeling = settings.clone().unwrap_or_default();
+        let rules = client.rules(Arc::clone(&relabeling), Arc::default()).await.map_err(failed)?;
+        let urls = match &listed {
+            _ if !options.alertmanager_urls.is_empty() => {
+                options.alertmanager_urls.iter().map(|url| base(url.as_str())).collect()
+            }
+            Ok(listed) => listed.clone(),
+            Err(error) if error.kind == ReadErrorKind::NotFound => {
+                return Err(anyhow!(
+                    "{} does not list its Alertmanagers\n{PASS_A_URL}",
+                    client.base
+                ));
+            }
+            Err(error) => return Err(failed(error.clone())),
+        };
+        let (firing, metrics, server) =
+            tokio::join!(client.firing_alerts(relabeling), client.metrics(), client.server());
+        let (server, read_at) = (server.unwrap_or_default(), clock::now());
+        let alerts = firing.as_deref().unwrap_or_default();
+        let mut setup = Self {
+            samples: samples::pick(&rules, alerts, settings.as_deref(), &server, read_at).into(),
+            failed_targets: metrics.iter().flat_map(Metrics::failed_targets).map(base).collect(),
+            lists_none: listed.as_ref().is_ok_and(BTreeSet::is_empty),
+            list_error: listed.err().filter(|error| error.kind != ReadErrorKind::NotFound),
+            skipped: urls.len().saturating_sub(MAX_ALERTMANAGERS),
+            url: client.base,
+            settings,
+            rules,
+            read_at,
+            server,
+            metrics,
+            firing,
+            alertmanagers: Vec::new(),
+            unreadable: Vec::new(),
+        };
+        setup.read_alertmanagers(&other, &urls).await?;
+        if setup.alertmanagers.is_empty() && !urls.is_empty() {
+            return Err(alertmanager_error(options, &setup));
+        }
+        Ok(setup)
+    }
+
+    async fn read_alertmanagers(
+        &mut self,
+        client: &Client,
+        urls: &BTreeSet<String>,
+    ) -> anyhow::Result<()> {
+        let start = |url: &String| {
+            tokio::spawn(read_alertmanager(client.at(url), Arc::clone(&self.samples)))
+        };
         let reads = Vec::from_iter(urls.iter().take(MAX_ALERTMANAGERS).map(start));
-        let firing = client.firing_alerts(relabeling).await;
-        let (mut alertmanagers, mut unreadable) = (Vec::new(), Vec::new());
         for (url, read) in urls.iter().zip(reads) {
             match read.await? {
-                Ok(alertmanager) => alertmanagers.extend(alertmanager),
-                Err(error) => unreadable.push((url.clone(), error)),
+                Ok(Some(alertmanager)) => self.alertmanagers.push(alertmanager),
+                Ok(None) => self.failed_targets.retain(|failed| failed != url),
+                Err(error) => self.unreadable.push((url.clone(), error)),
             }
         }
-        if alertmanagers.is_empty() && !urls.is_empty() {
-            return Err(alertmanager_error(options, &unreadable));
+        Ok(())
+    }
+}
+
+/// Prometheus's targets. Empty if none leads to an Alertmanager, even after time for discovery.
+async fn read_list(prometheus: &Client) -> Result<BTreeSet<String>, ReadError> {
+    let deadline = Instant::now() + MAX_EMPTY_AT_STARTUP;
+    loop {
+        let is_last = Instant::now() >= deadline;
+        let listed =
+            BTreeSet::from_iter(prometheus.alertmanagers().await?.iter().map(|url| base(url)));
+        for url in listed.iter().take(MAX_ALERTMANAGERS) {
+            if !prometheus.at(url).forwards_nowhere().await {
+                return Ok(listed);
+            }
         }
-        Ok(Self { url: client.base, settings, rules, firing, alertmanagers, unreadable })
+        if is_last {
+            return Ok(BTreeSet::new());
+        }
+        sleep(RELIST_INTERVAL).await;
     }
 }
 
 /// Without the API's path or a trailing slash.
-async fn alertmanager_urls(
-    options: &AuditOptions,
-    prometheus: &Client,
-) -> anyhow::Result<BTreeSet<String>> {
-    let mut urls = Vec::from_iter(options.alertmanager_urls.iter().map(ToString::to_string));
-    if urls.is_empty() {
-        urls = match prometheus.alertmanagers().await {
-            Ok(listed) => listed,
-            Err(error) if error.kind == ReadErrorKind::NotFound => {
-                bail!("{} does not list its Alertmanagers\n{PASS_A_URL}", prometheus.base)
-            }
-            Err(error) => return Err(prometheus_error(options, prometheus, &error)),
-        };
-    }
-    let base = |url: &String| {
-        let url = url.trim_end_matches("/api/v2/alerts").trim_end_matches("/api/v1/alerts");
-        url.trim_end_matches('/').to_owned()
-    };
-    Ok(urls.iter().map(base).collect())
+fn base(url: &str) -> String {
+    let url = url.trim_end_matches("/api/v2/alerts").trim_end_matches("/api/v1/alerts");
+    url.trim_end_matches('/').to_owned()
 }
 
 /// `None` for a tocsin sidecar.
-async fn read_alertmanager(client: Client) -> Result<Option<Alertmanager>, ReadError> {
-    let Status { plan, is_clustered } = match client.read("/api/v2/status", decode_status).await {
+async fn read_alertmanager(
+    client: Client,
+    samples: Arc<[Sample]>,
+) -> Result<Option<Alertmanager>, ReadError> {
+    let status = match client.read(STATUS, decode_status).await {
         Ok(Some(status)) => status,
         Ok(None) => return Ok(None),
         Err(error) if error.kind == ReadErrorKind::Denied && client.is_tocsin().await => {
@@ -111,16 +183,32 @@ async fn read_alertmanager(client: Client) -> Result<Option<Alertmanager>, ReadE
         }
         Err(error) => return Err(error),
     };
-    let (silences, counters) = tokio::join!(
+    let plan = status.plan.map_err(|error| ReadError::not_understood(STATUS, &error))?;
+    let decode_metrics = |body: &[u8]| {
+        let text = String::from_utf8_lossy(body);
+        Ok((parse_counters(&text), has_failed_reload(&text)))
+    };
+    let (silences, metrics, has_samples) = tokio::join!(
         client.read("/api/v2/silences", decode_silences),
-        client.read("/metrics", |body| Ok(parse_counters(&String::from_utf8_lossy(body)))),
+        client.read("/metrics", decode_metrics),
+        samples::look_up(&client, &samples),
     );
-    Ok(Some(Alertmanager { url: client.base, plan, is_clustered, silences, counters }))
+    Ok(Some(Alertmanager {
+        url: client.base,
+        plan,
+        is_clustered: status.is_clustered,
+        started_at: status.started_at,
+        has_failed_reload: matches!(metrics, Ok((_, true))),
+        has_samples,
+        silences,
+        counters: metrics.map(|(counters, _)| counters),
+    }))
 }
 
 struct Status {
-    plan: Arc<Plan>,
+    plan: Result<Arc<Plan>, String>,
     is_clustered: bool,
+    started_at: Option<Timestamp>,
 }
 
 fn decode_status(body: &[u8]) -> Result<Option<Status>, String> {
@@ -131,12 +219,11 @@ fn decode_status(body: &[u8]) -> Result<Option<Status>, String> {
     let text = status["config"]["original"].as_str();
     let text = text.ok_or("the response is not an Alertmanager's status")?;
     let tocsin = DeliveryStatus::deserialize(&status["tocsin"]).ok();
-    let is_clustered = status["cluster"]["name"].as_str().is_some_and(|name| !name.is_empty());
-    compile_config(text, tocsin.as_ref()).map(|plan| Some(Status { plan, is_clustered })).map_err(
-        |error| {
-            format!("cannot parse the configuration: {}", error.lines().next().unwrap_or_default())
-        },
-    )
+    Ok(Some(Status {
+        plan: compile_config(text, tocsin.as_ref()),
+        is_clustered: status["cluster"]["name"].as_str().is_some_and(|name| !name.is_empty()),
+        started_at: status["uptime"].as_str().and_then(|at| Timestamp::parse(at).ok()),
+    }))
 }
 
 fn decode_silences(body: &[u8]) -> Result<Vec<Silence>, String> {
@@ -149,8 +236,8 @@ fn prometheus_error(options: &AuditOptions, client: &Client, error: &ReadError) 
     anyhow!("cannot read {}\n{fix}", error.at(&client.base))
 }
 
-fn alertmanager_error(options: &AuditOptions, unreadable: &[(String, ReadError)]) -> anyhow::Error {
-    let Some((url, error)) = unreadable.first() else {
+fn alertmanager_error(options: &AuditOptions, setup: &AuditedSetup) -> anyhow::Error {
+    let Some((url, error)) = setup.unreadable.first() else {
         return anyhow!("found only tocsin sidecars, and no Alertmanager\n{PASS_A_URL}");
     };
     let fix = match error.kind {
@@ -158,8 +245,20 @@ fn alertmanager_error(options: &AuditOptions, unreadable: &[(String, ReadError)]
             "Correct the credentials or the CA in --http.config.file."
         }
         ReadErrorKind::Denied => "Pass its credentials or its CA with --http.config.file.",
-        _ if options.alertmanager_urls.is_empty() => PASS_A_URL,
-        _ => "Check the host, the port and the path in --alertmanager.url.",
+        ReadErrorKind::NotUnderstood | ReadErrorKind::TooLarge => error.prometheus_fix(false),
+        _ if !options.alertmanager_urls.is_empty() => {
+            "Check the host, the port and the path in --alertmanager.url."
+        }
+        _ if setup.failed_targets.contains(url) => {
+            "Check that it runs at this address. If so, pass a reachable one in --alertmanager.url."
+        }
+        _ => PASS_A_URL,
     };
-    anyhow!("cannot read any Alertmanager: {}\n{fix}", error.at(url))
+    let mut lines = vec![format!("cannot read any Alertmanager: {}", error.at(url))];
+    lines.extend(common::push_errors(&setup.failed_targets).map(|it| it.sentences()));
+    lines.push(fix.to_owned());
+    if matches!(error.kind, ReadErrorKind::NotFound | ReadErrorKind::Invalid) {
+        lines.push(format!("{UNSUPPORTED}."));
+    }
+    anyhow!(lines.join("\n"))
 }

@@ -1,17 +1,19 @@
 //! The audit's result. The field names are those of `tocsin audit --json`.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::arrival::Arrival;
 use super::command::{self, Suggestion};
 use super::options::AuditOptions;
-use super::problems::{self, Problem};
+use super::problems;
 use super::read::AuditedSetup;
-use crate::daemon::protection::check::{Level, Receiver, Router, RuleAnswer, Watched};
-use crate::engine::Paging;
+use crate::config::PagerList;
+use crate::daemon::protection::check::{Level, Problem, Receiver, Router, RuleAnswer, Watched};
+use crate::engine::{Paging, Plan};
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -19,9 +21,14 @@ pub(crate) struct AuditReport {
     pub(crate) prometheus: String,
     /// Their URLs, including those that could not be read.
     pub(crate) alertmanagers: Vec<String>,
+    /// Whether those URLs are from Prometheus's list, and not from `--alertmanager.url`.
+    pub(crate) alertmanagers_listed: bool,
+    /// Set if nothing shows whether alerts arrive.
+    pub(crate) caveat: Option<String>,
     /// Errors first.
     pub(crate) problems: Vec<Problem>,
     /// Those that known labels reach. The likely pagers come first, and then the busiest.
+    /// Those that no rule can reach come last.
     pub(crate) receivers: Vec<ReceiverRules>,
     pub(crate) rules: Vec<RuleAnswer>,
     /// `None` if no rule can reach an integration.
@@ -44,11 +51,17 @@ impl AuditReport {
             }
         }
         let settings = setup.settings.clone().unwrap_or_default();
-        let paging = Paging::with_plans(options.paging_flags(), &settings.entries(), &plans)?;
+        let paging_with = |pagers: Option<&PagerList>| {
+            Paging::with_plans(options.paging_flags(pagers), &settings.entries(), &plans)
+        };
+        let paging = paging_with(options.pagers.as_ref())?;
         let router = Router::new(&paging, Some(&settings.config), None);
         let rules = router.answers(&setup.rules, None);
         let watched = Watched::new(&paging, options.pagers.as_ref());
         let pagers = command::likely_pagers(options, &paging, &rules);
+        let severities =
+            command::paging_severities(&paging_with(pagers.as_ref())?, &settings.config, &rules);
+        let suggestion = pagers.as_ref().map(|it| Suggestion::new(options, setup, it, &severities));
 
         let mut receivers = by_receiver(&rules);
         receivers.sort_by_cached_key(|ReceiverRules { receiver, rules }| {
@@ -56,6 +69,8 @@ impl AuditReport {
                 |kind: &String| pagers.iter().any(|it| it.contains(&receiver.name, kind));
             Reverse((receiver.integrations.iter().any(is_pager), rules.len()))
         });
+        receivers.extend(unreached(&plans, &rules));
+        let arrival = Arrival::of(setup);
         let read = setup.alertmanagers.iter().map(|alertmanager| &alertmanager.url);
         Ok(Self {
             prometheus: setup.url.clone(),
@@ -63,10 +78,12 @@ impl AuditReport {
                 .chain(setup.unreadable.iter().map(|(url, _)| url))
                 .cloned()
                 .collect(),
-            problems: problems::find(setup, &paging, &router, &watched, &rules),
+            alertmanagers_listed: options.alertmanager_urls.is_empty(),
+            caveat: arrival.caveat(setup),
+            problems: problems::find(setup, &paging, &router, &watched, &rules, &arrival),
             receivers,
             rules,
-            suggestion: pagers.map(|pagers| Suggestion::new(options, setup, &pagers)),
+            suggestion,
         })
     }
 
@@ -83,4 +100,27 @@ fn by_receiver(rules: &[RuleAnswer]) -> Vec<ReceiverRules> {
         }
     }
     names.into_iter().map(|(receiver, rules)| ReceiverRules { receiver, rules }).collect()
+}
+
+/// The receivers with integrations that no rule can reach, whatever its series' labels.
+fn unreached(plans: &[Arc<Plan>], rules: &[RuleAnswer]) -> Vec<ReceiverRules> {
+    let mut seen = HashSet::new();
+    for rule in rules {
+        let others = rule.other_receivers.iter().map(|other| &other.receiver);
+        seen.extend(rule.receivers.iter().chain(others).map(|receiver| &*receiver.name));
+    }
+    let mut unreached = Vec::new();
+    for plan in plans {
+        for name in plan.definition().receivers.iter().map(|receiver| &*receiver.name) {
+            let ids = plan.receiver(name).into_iter().flat_map(|receiver| &receiver.integrations);
+            let receiver = Receiver {
+                name: name.into(),
+                integrations: ids.map(|(id, _)| id.kind.to_string()).collect(),
+            };
+            if receiver.notifies() && seen.insert(name) {
+                unreached.push(ReceiverRules { receiver: Arc::new(receiver), rules: Vec::new() });
+            }
+        }
+    }
+    unreached
 }

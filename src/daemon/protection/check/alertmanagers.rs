@@ -1,8 +1,11 @@
 //! The link from tocsin to the Alertmanagers.
 
+use super::common;
 use super::verdict::Finding;
 use crate::config::{AlertmanagerConfig, Config};
-use crate::daemon::protection::prometheus::{List, Observation, is_implied, needs_credentials};
+use crate::daemon::protection::prometheus::{
+    List, Listed, Observation, ReadError, ReadErrorKind, is_implied, needs_credentials,
+};
 use crate::forward::QueueView;
 use crate::model::{Destination, Timestamp};
 
@@ -29,10 +32,23 @@ pub(super) fn alertmanager_findings(
     let link = Link { forwarding, observed, followed, is_fallback };
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
+    // Forwarding keeps the Alertmanagers of an earlier list for a while, which proves nothing.
+    match followed.or(observed.filter(|it| it.list == List::Empty)).map(|it| it.listed) {
+        Some(Listed::None) if forwarding.active.is_empty() => {
+            findings = vec![common::no_alertmanagers()]
+        }
+        Some(Listed::None) => findings.insert(0, common::no_alertmanagers()),
+        Some(Listed::NoneYet) => findings.push(Finding::warning(
+            "Prometheus lists none at the moment",
+            "That is normal for a few seconds after its startup or a reload.",
+        )),
+        Some(Listed::Some) | None => {}
+    }
+    findings.extend(observed.and_then(|it| common::push_errors(&it.failing_targets)));
     if let Some(error) = followed.and_then(|observed| observed.settings_error.as_ref()) {
         findings.push(Finding::warning(
             format!("tocsin uses an earlier copy of Prometheus's {}", error.message),
-            &format!("Make it readable again. Otherwise: {PASS_A_FILE}"),
+            &settings_fix(error),
         ));
     } else if let Some(observed) = observed
         && observed.list != List::Unsupported
@@ -70,10 +86,18 @@ fn unusable_list(observed: &Observation) -> Option<Finding> {
     match &observed.settings_error {
         Some(error) if !observed.has_settings() => Some(Finding::unknown(
             format!("cannot read Prometheus's {}", error.message),
-            PASS_A_FILE,
+            &settings_fix(error),
         )),
         _ => None,
     }
+}
+
+fn settings_fix(error: &ReadError) -> String {
+    let is_newer = error.kind == ReadErrorKind::NotUnderstood;
+    format!(
+        "{}. Otherwise: {PASS_A_FILE}",
+        if is_newer { "Upgrade tocsin" } else { "Make it readable" }
+    )
 }
 
 struct Link<'a> {

@@ -1,18 +1,23 @@
 //! The Coverage link: whether each alert that pages would reach an integration of the fallback.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use super::answers::{Outcome, Problems, Router, RoutingError};
+use super::common;
 use super::facts::{Facts, Rules};
 use super::fate::{Fate, Judge, is_timed};
 use super::routes::{Class, cases, describe};
-use super::tally::{Selected, Tally};
-use super::verdict::{Finding, list};
-use crate::engine::{Pagers, Paging, Plan, RULE_ENGINE_SILENT};
+use super::tally::Tally;
+use super::verdict::{Finding, Risk, count, list};
+use crate::engine::{PROTECTION_LOST, Pagers, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers, format_label_set};
 
-/// How many failing rules get a finding of their own.
-const MAX_FAILING: usize = 5;
+/// How many problems of rules get a finding of their own.
+const MAX_PROBLEMS: usize = 5;
+/// These report the check's own findings, and must not keep one alive.
+const OWN_ALERTS: [&str; 3] = [PROTECTION_LOST, RULE_ENGINE_SILENT, "TocsinPagesAtRisk"];
 
 /// The results for one version of the rules and routes. With 10,000 rules they take seconds.
 pub(super) struct RuleCoverage {
@@ -22,8 +27,10 @@ pub(super) struct RuleCoverage {
     pub(super) tally: Tally,
     /// The findings that do not depend on what is firing.
     standing: Vec<Finding>,
+    /// The errors that the audit would report for the rules.
+    problems: Problems,
     /// Of the alerts that were firing at the last check.
-    fates: HashMap<LabelSet, Fate>,
+    fates: HashMap<LabelSet, (Fate, Option<RoutingError>)>,
 }
 
 impl RuleCoverage {
@@ -46,8 +53,23 @@ impl RuleCoverage {
         let selectors = &judge.paging.flags().must_page;
         let mut standing: Vec<_> = selectors.iter().filter_map(|it| gap(judge, it)).collect();
         let mut tally = Tally::default();
+        let mut problems = Problems::default();
         if let Some((_, rules)) = facts.rules.known() {
             tally = Tally::new(judge, rules, &facts.prepared.config, relabels);
+            let file = facts.prepared.config.prometheus.as_deref();
+            let (router, relabeling) =
+                (Router::new(judge.paging, file, None), file.filter(|_| relabels));
+            for rule in rules {
+                if let Some(error) =
+                    rule.stored_labels(relabeling).and_then(|it| router.rule_error(&it.known))
+                {
+                    problems.add_lost_rule(&rule.name, &error);
+                }
+            }
+            for (name, error) in &tally.failing {
+                problems.add_failing_rule(name, error);
+            }
+            standing.extend(common::unmatched_selectors(judge.paging, rules, relabeling));
             standing.extend(rule_findings(&tally, judge.paging));
         }
         Self {
@@ -56,23 +78,40 @@ impl RuleCoverage {
             rules_version,
             tally,
             standing,
+            problems,
             fates: HashMap::new(),
         }
     }
 
-    pub(super) fn findings(&mut self, facts: &Facts) -> Vec<Finding> {
+    /// Adds the firing alerts to the results for the rules.
+    fn alert_findings(&mut self, facts: &Facts) -> Vec<Finding> {
         let judge = Judge { paging: &self.paging, fallback: &self.fallback };
-        let old = std::mem::take(&mut self.fates);
+        let router = LazyCell::new(|| Router::new(judge.paging, None, None));
+        let mut old = std::mem::take(&mut self.fates);
+        let mut problems = self.problems.clone();
         let mut unprotected =
             BTreeSet::from_iter(self.tally.unprotected.iter().map(String::as_str));
         for labels in &facts.firing {
-            let fate = old.get(labels).copied().unwrap_or_else(|| judge.fate(labels));
-            self.fates.insert(labels.clone(), fate);
+            let name = labels.get("alertname").unwrap_or("an unnamed alert");
+            let (fate, error) = old
+                .remove(labels)
+                .unwrap_or_else(|| (judge.fate(labels), router.alert_error(labels)));
             if fate == Fate::Unprotected {
-                unprotected.insert(labels.get("alertname").unwrap_or("an unnamed alert"));
+                unprotected.insert(name);
             }
+            if let Some(error) = error.as_ref().filter(|_| !OWN_ALERTS.contains(&name)) {
+                problems.add_lost_alert(labels, error);
+            }
+            self.fates.insert(labels.clone(), (fate, error));
         }
         let mut findings = Vec::from_iter(unprotected_finding(&unprotected, judge.paging));
+        findings.extend(problem_findings(problems));
+        findings
+    }
+
+    pub(super) fn findings(&mut self, facts: &Facts) -> Vec<Finding> {
+        let mut findings = self.alert_findings(facts);
+        let judge = Judge { paging: &self.paging, fallback: &self.fallback };
         findings.extend(self.standing.iter().cloned());
         if judge.in_fallback(&facts.silent) == Fate::Unprotected {
             let alert = format_label_set(&facts.silent);
@@ -154,9 +193,10 @@ fn gap(judge: Judge<'_>, selector: &Matchers) -> Option<Finding> {
 }
 
 fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
-    let mut findings = Vec::from_iter(selectors_finding(tally, &paging.flags().must_page));
-    findings.extend(misrouted_finding(tally, paging));
-    findings.extend(failing_findings(tally));
+    let mut findings = Vec::from_iter(misrouted_finding(tally, paging));
+    if tally.users.protected > 0 && tally.users.working == 0 {
+        findings.push(Finding::failed("Prometheus cannot evaluate any rule that pages", ""));
+    }
     findings.extend(evidence_finding(tally));
     let mut warn = |names: &BTreeSet<String>, what: &str, fix: &str| {
         if !names.is_empty() {
@@ -196,49 +236,28 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
     findings
 }
 
-/// Shows that each `--delivery.must-page` selects a rule.
-fn selectors_finding(tally: &Tally, selectors: &[Matchers]) -> Option<Finding> {
-    let selected = &tally.users.selected;
-    let unmatched = selectors.iter().zip(selected).filter(|(_, it)| **it <= Selected::BySeries);
-    let unmatched = list(unmatched.map(|(selector, _)| selector.to_string()));
-    if unmatched.is_empty() {
-        return None;
-    }
-    let message = format!("no rule has labels that match {unmatched}");
-    let fix = "Correct --delivery.must-page, or the labels of your rules.";
-    if selected.iter().all(|it| *it == Selected::Never) {
-        Some(Finding::failed(message, fix))
-    } else {
-        Some(Finding::warning(message, fix))
-    }
-}
-
 fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {
-    let sends = format!("Alertmanager sends {}", list(tally.misrouted.clone()));
     let fix = match paging.flags().pagers.flag() {
         Some(flag) => format!("Route these rules to a pager, or add their receiver to {flag}."),
         None => "Route these rules to a pager.".to_owned(),
     };
     let fix = fix + " If one feeds a dead man's switch, name it in --alerts.dead-mans-switch.";
     // A flag that matches nothing is the cause, and has its own finding.
-    if tally.users.must_page > 0 && tally.users.routed == 0 && !paging.matches_nothing() {
-        let cause = if tally.misrouted.is_empty() { "Alertmanager discards them" } else { &sends };
-        return Some(Finding::failed(format!("no must-page rule reaches a pager: {cause}"), &fix));
-    }
-    if tally.misrouted.is_empty() { None } else { Some(Finding::warning(sends, &fix)) }
+    (tally.users.must_page > 0 && tally.users.routed == 0 && !paging.matches_nothing())
+        .then(|| Finding::failed("no must-page rule reaches a pager", &fix))
 }
 
-fn failing_findings(tally: &Tally) -> Vec<Finding> {
+/// They are only warnings here, because the other rules are still protected.
+fn problem_findings(problems: Problems) -> Vec<Finding> {
+    let is_risk = problems.has(Outcome::NoOne);
+    let all = problems.into_sorted();
     let mut findings = Vec::new();
-    if tally.users.protected > 0 && tally.users.working == 0 {
-        findings.push(Finding::failed("Prometheus cannot evaluate any rule that pages", ""));
+    for problem in all.iter().take(MAX_PROBLEMS) {
+        let finding = Finding::warning(problem.message.trim_end_matches('.'), "");
+        findings.push(if is_risk { finding.risking(Risk::NoReceiver) } else { finding });
     }
-    for (name, error) in tally.failing.iter().take(MAX_FAILING) {
-        let message = format!("{name} cannot be evaluated: {error}");
-        findings.push(Finding::warning(message, "Correct the rule."));
-    }
-    if let more @ 1.. = tally.failing.len().saturating_sub(MAX_FAILING) {
-        findings.push(Finding::warning(format!("{more} more cannot be evaluated"), ""));
+    if let more @ 1.. = all.len().saturating_sub(MAX_PROBLEMS) {
+        findings.push(Finding::warning(count(more, "more problem"), "See `tocsin check --rules`."));
     }
     findings
 }
@@ -250,7 +269,7 @@ fn evidence_finding(tally: &Tally) -> Option<Finding> {
         return None;
     }
     if tally.rules == 0 {
-        return Some(Finding::failed("Prometheus has no alerting rules", "Check its rule_files."));
+        return Some(common::no_rules());
     }
     if !users.undetermined.is_empty() {
         let names = list(users.undetermined.clone());

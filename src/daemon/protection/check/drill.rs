@@ -85,8 +85,12 @@ impl Handle {
             tests.spawn(test.run(RESOLVE_DELAY.min(self.check.poll_interval)));
         }
         // The resolves are sent even if the client goes away.
-        let finished = tokio::spawn(async move { (tests.join_all().await, permit).0 }).await;
-        let finished = finished.map_err(|error| DrillError::Internal(error.to_string()))?;
+        let finished = tokio::spawn(async move { (tests.join_all().await, permit).0 });
+        // A drill usually follows a change to Prometheus's list, and its verdict ends the setup.
+        if let Some(prometheus) = &self.prometheus {
+            prometheus.settle().await;
+        }
+        let finished = finished.await.map_err(|error| DrillError::Internal(error.to_string()))?;
         let mut results: Vec<DrillResult> = finished.into_iter().flatten().collect();
         results.sort_by(|one, other| one.integration.cmp(&other.integration));
         Ok(results)

@@ -100,7 +100,7 @@ pub(super) struct Spread {
 }
 
 /// Examines many rules under one configuration.
-pub(super) struct RuleJudge<'a> {
+pub(crate) struct RuleJudge<'a> {
     paging: &'a Paging,
     /// The labels that the entries' `alert_relabel_configs` read.
     entry_inputs: BTreeSet<&'a str>,
@@ -109,7 +109,7 @@ pub(super) struct RuleJudge<'a> {
 }
 
 impl<'a> RuleJudge<'a> {
-    pub(super) fn new(paging: &'a Paging, file: Option<&'a PrometheusConfig>) -> Self {
+    pub(crate) fn new(paging: &'a Paging, file: Option<&'a PrometheusConfig>) -> Self {
         let of_plan = |plan: &Plan| -> Vec<bool> {
             (0..plan.routes.iter().len()).map(|route| paging.has_pager(plan, route)).collect()
         };
@@ -118,6 +118,10 @@ impl<'a> RuleJudge<'a> {
             pagers.push(entry.plans().iter().map(|plan| of_plan(plan)).collect());
         }
         Self { paging, entry_inputs: entry_inputs(file), pagers }
+    }
+
+    pub(crate) fn always_pages(&self, known: &LabelSet) -> bool {
+        self.spread(known).always_pages
     }
 
     pub(super) fn spread(&self, known: &LabelSet) -> Spread {

@@ -7,6 +7,7 @@
 mod alertmanagers;
 mod answers;
 mod checker;
+pub(super) mod common;
 mod confirmation;
 mod coverage;
 mod drill;
@@ -32,8 +33,12 @@ mod tests;
 mod verdict;
 mod watched;
 
-pub(crate) use self::answers::{Level, Outcome, Receiver, Router, RuleAnswer, URGENT_SEVERITIES};
+pub(crate) use self::answers::{
+    Kind, Level, MAX_NAMED, Outcome, Problem, Problems, Receiver, Router, RuleAnswer,
+    URGENT_SEVERITIES,
+};
 pub use self::drill::{DrillError, DrillResult};
+pub(crate) use self::fate::RuleJudge;
 pub(crate) use self::task::{CheckHandle, CheckTask};
 pub use self::verdict::{LinkStatus, Verdict};
 pub(crate) use self::verdict::{count, list_up_to};

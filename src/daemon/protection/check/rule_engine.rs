@@ -2,9 +2,13 @@
 
 use std::net::SocketAddr;
 
+use super::common;
 use super::verdict::{Finding, ago};
 use crate::daemon::Handle;
-use crate::daemon::protection::prometheus::{List, Observation, OwnTarget, error_of_all};
+use crate::daemon::protection::prometheus::{
+    List, Observation, OwnTarget, PUSH_PERIOD, error_of_all,
+};
+use crate::daemon::protection::timers::scaled;
 use crate::model::Timestamp;
 
 const TEMPORARY_RULE: &str = "Route `alertname=\"TocsinProbe\"` to an empty receiver in \
@@ -12,8 +16,10 @@ const TEMPORARY_RULE: &str = "Route `alertname=\"TocsinProbe\"` to an empty rece
                               and remove it after its first push.";
 const CANNOT_REACH: &str = "Check that Prometheus can reach tocsin at the listed address, with the \
                             right scheme, path_prefix and credentials. Its log has the error.";
-const NO_LIST: &str = "Check that it sends alerts to tocsin: -notifier.url in vmalert, or \
-                       --alertmanagers.url in Thanos Ruler.";
+const NO_LIST: &str =
+    "Check that tocsin is among its Alertmanagers, as in vmalert's -notifier.url.";
+const WATCHDOG: &str = "Add a rule named Watchdog with `expr: vector(1)`, and route it to an empty \
+                        receiver in Alertmanager.";
 
 /// `address` is where tocsin listens. `has_pushed` includes earlier runs.
 pub(super) fn findings(
@@ -49,7 +55,14 @@ pub(super) fn findings(
             "Free space on Prometheus's disk, or repair it. Its log has the error.",
         ));
     }
-    findings.push(polled(observed, address, now));
+    let link = polled(observed, address, now);
+    if link.status.passes() {
+        findings.extend(missing_pushes(daemon, observed, now));
+    }
+    findings.push(link);
+    if observed.ready.is_ok() && observed.has_failed_reload {
+        findings.push(common::failed_reload("Prometheus"));
+    }
     if let (Ok(()), Some(error)) = (&observed.ready, &observed.metrics_error) {
         findings.push(Finding::warning(
             format!("cannot read {}", error.message),
@@ -57,6 +70,17 @@ pub(super) fn findings(
         ));
     }
     findings
+}
+
+/// An earlier push, or another rule's, does not show that every alert arrives.
+fn missing_pushes(daemon: &Handle, observed: &Observation, now: Timestamp) -> Option<Finding> {
+    if !observed.lacking.is_empty() {
+        return Some(common::not_arriving(observed.lacking.clone(), "tocsin"));
+    }
+    let idle = now.since(observed.last_push_at.unwrap_or(daemon.started));
+    let is_idle = idle > scaled(PUSH_PERIOD, daemon.check.poll_interval);
+    let message = "it has pushed nothing lately, so nothing shows that it still sends to tocsin";
+    (is_idle && observed.list == List::Unsupported).then(|| Finding::warning(message, WATCHDOG))
 }
 
 fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -> Finding {
@@ -106,7 +130,7 @@ fn polled(observed: &Observation, address: Option<SocketAddr>, now: Timestamp) -
         Some(target) if observed.list != List::Unsupported => idle(observed, &target),
         _ => Finding::unknown(
             "ready, but has had no alert to push",
-            &format!("{NO_LIST} {TEMPORARY_RULE}"),
+            &format!("{NO_LIST} {WATCHDOG}"),
         ),
     }
 }

@@ -3,15 +3,13 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
+use super::common::OWN_RULES;
 use super::fate::{Fate, Judge, RuleJudge};
-use super::routes::Class;
 use crate::config::Config;
 use crate::daemon::protection::prometheus::{Rule, RuleLabels};
-use crate::engine::{Pages, Paging};
+use crate::engine::Paging;
 use crate::model::{LabelSet, Matchers};
 
-/// How the names of the rules that tocsin ships begin.
-const OWN_RULES: &str = "Tocsin";
 const CHAT: [&str; 8] =
     ["slack", "discord", "msteams", "msteamsv2", "mattermost", "rocketchat", "webex", "hipchat"];
 
@@ -26,8 +24,6 @@ pub(super) struct Tally {
     /// Undetermined, and unprotected unless a series or a template adds a label.
     pub(super) doubtful: BTreeSet<String>,
     pub(super) timed: BTreeSet<String>,
-    /// Rules that must page, as in `DiskFull only to chat (slack)`.
-    pub(super) misrouted: BTreeSet<String>,
     /// Rules that page and cannot be evaluated, each with Prometheus's error.
     pub(super) failing: BTreeSet<(String, String)>,
     /// They must page as written, but Prometheus's relabeling drops them.
@@ -54,18 +50,6 @@ pub(super) struct UserRules {
     pub(super) must_page: usize,
     /// How many of those that must page may reach a pager.
     pub(super) routed: usize,
-    /// The best match for each `--delivery.must-page`.
-    pub(super) selected: Vec<Selected>,
-}
-
-/// Whether a selector matches a rule, from worst to best.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Selected {
-    Never,
-    /// Only if a series has the label.
-    BySeries,
-    ByTemplate,
-    AsWritten,
 }
 
 impl Tally {
@@ -74,7 +58,6 @@ impl Tally {
         let file = config.prometheus.as_deref();
         let rule_judge = RuleJudge::new(judge.paging, file);
         let mut tally = Self { rules: rules.len(), ..Self::default() };
-        tally.users.selected = vec![Selected::Never; judge.paging.flags().must_page.len()];
         for rule in rules {
             if let Some(labels) = rule.stored_labels(file.filter(|_| relabels)) {
                 tally.add(judge, &rule_judge, rule, &labels);
@@ -110,7 +93,7 @@ impl Tally {
             self.failing.insert((name.clone(), error.to_owned()));
         }
         if must_page {
-            self.add_must_page(judge, name, known, spread.may_reach_pager);
+            self.add_must_page(judge, known);
         } else if flags.must_page.iter().any(|it| matches_in_lower_case(it, known)) {
             self.miscased.insert(name.clone());
         } else if flags.pagers.flag().is_none()
@@ -134,18 +117,10 @@ impl Tally {
         }
         self.users.must_page += usize::from(must_page);
         self.users.routed += usize::from(must_page && spread.may_reach_pager);
-        for (best, selector) in self.users.selected.iter_mut().zip(&judge.paging.flags().must_page)
-        {
-            *best = selects(judge.paging, selector, labels).max(*best);
-        }
     }
 
-    fn add_must_page(&mut self, judge: Judge<'_>, name: &str, known: &LabelSet, is_routed: bool) {
+    fn add_must_page(&mut self, judge: Judge<'_>, known: &LabelSet) {
         let paging = judge.paging;
-        if !is_routed && paging.of(known) == Pages::Misrouted {
-            let receivers = Vec::from_iter(paging.receivers(known)).join(" and ");
-            self.misrouted.insert(format!("{name} only to {receivers}"));
-        }
         for entry in paging.entries() {
             let Some(received) = entry.receives(known) else { continue };
             for plan in entry.plans() {
@@ -157,19 +132,6 @@ impl Tally {
                 }
             }
         }
-    }
-}
-
-fn selects(paging: &Paging, selector: &Matchers, labels: &RuleLabels) -> Selected {
-    let is_exempt = paging.is_exempt(&labels.known);
-    if is_exempt || Class::of(&labels.known).matches(selector) == Some(false) {
-        Selected::Never
-    } else if selector.matches(&labels.known) {
-        Selected::AsWritten
-    } else if selector.iter().any(|matcher| labels.templated.contains(matcher.name())) {
-        Selected::ByTemplate
-    } else {
-        Selected::BySeries
     }
 }
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use prometheus::{IntGauge, Registry};
+use prometheus::{IntGauge, IntGaugeVec, Registry};
 use tokio::sync::{Notify, Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
@@ -14,7 +14,7 @@ use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
 use super::flags;
 use super::heartbeat::Heartbeat;
-use super::verdict::{Finding, Link, Verdict};
+use super::verdict::{Finding, Link, Risk, Verdict};
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
 use crate::metrics::Instruments;
@@ -31,6 +31,7 @@ pub(crate) struct CheckHandle {
     requests: mpsc::Sender<oneshot::Sender<Arc<Verdict>>>,
     gauge: IntGauge,
     untested: IntGauge,
+    risks: IntGaugeVec,
     pub(super) rule_table: TableCache,
     /// Held by the drill that is running.
     pub(super) drill: Arc<Semaphore>,
@@ -94,6 +95,11 @@ impl CheckTask {
                 "tocsin_backup_untested",
                 "1 for up to a day while `tocsin check` fails only because a changed backup is untested.",
             )?,
+risks: Instruments(registry).gauges(
+"tocsin_pages_at_risk",
+"1 while `tocsin check` warns of a problem that can lose a page.",
+&["reason"],
+)?,
             rule_table: TableCache::default(),
             drill: Arc::new(Semaphore::new(1)),
             drilled: Arc::default(),
@@ -122,6 +128,9 @@ impl CheckTask {
             };
             checker = returned;
             daemon.check.gauge.set(verdict.protected.into());
+            for (risk, reason) in Risk::ALL {
+                daemon.check.risks.with_label_values(&[reason]).set(verdict.has_risk(risk).into());
+            }
             log_changes(previous.as_deref(), &verdict);
             match &mut self.heartbeat {
                 Some(heartbeat) if verdict.keeps_heartbeat() => {

@@ -27,6 +27,23 @@ impl LinkStatus {
     }
 }
 
+/// A cause of lost pages that does not fail the check. `tocsin_pages_at_risk` reports it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Risk {
+    StalePagers,
+    UnwatchedService,
+    NoReceiver,
+}
+
+impl Risk {
+    /// Each with its value of the label `reason`.
+    pub(super) const ALL: [(Self, &str); 3] = [
+        (Self::StalePagers, "stale_pagers"),
+        (Self::UnwatchedService, "unwatched_service"),
+        (Self::NoReceiver, "no_receiver"),
+    ];
+}
+
 /// One statement about a link.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Finding {
@@ -37,17 +54,28 @@ pub struct Finding {
     /// Whether the heartbeat continues although this does not pass.
     #[serde(skip)]
     keeps_heartbeat: bool,
+    #[serde(skip)]
+    risk: Option<Risk>,
 }
 
 impl Finding {
     fn new(status: LinkStatus, message: impl AsRef<str>, fix: &str) -> Self {
         let (message, fix) = (printable_line(message.as_ref()), printable_line(fix));
-        Self { status, message, fix, keeps_heartbeat: status.passes() }
+        Self { status, message, fix, keeps_heartbeat: status.passes(), risk: None }
     }
 
     /// Marks a lack of proof that is no reason to wake anyone.
     pub(super) fn keeping_heartbeat(self) -> Self {
         Self { keeps_heartbeat: true, ..self }
+    }
+
+    pub(super) fn risking(self, risk: Risk) -> Self {
+        Self { risk: Some(risk), ..self }
+    }
+
+    /// The message and the fix, as the audit prints them.
+    pub(crate) fn sentences(&self) -> String {
+        format!("{}. {}", self.message, self.fix)
     }
 
     pub(super) fn ok(message: impl AsRef<str>) -> Self {
@@ -164,6 +192,10 @@ impl Verdict {
 
     pub(super) fn keeps_heartbeat(&self) -> bool {
         self.links.iter().flat_map(|link| &link.findings).all(|finding| finding.keeps_heartbeat)
+    }
+
+    pub(super) fn has_risk(&self, risk: Risk) -> bool {
+        self.links.iter().flat_map(|link| &link.findings).any(|finding| finding.risk == Some(risk))
     }
 
     /// The first line of `tocsin check`.

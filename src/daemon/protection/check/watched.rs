@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::verdict::{Finding, list};
+use super::verdict::{Finding, Risk, list};
 use crate::config::PagerList;
 use crate::engine::{Pagers, Paging};
 
@@ -53,8 +53,11 @@ impl<'a> Watched<'a> {
                 let message = format!("{flag} matches no integration of the Alertmanagers");
                 return vec![Finding::failed(message, &self.choices())];
             }
-            findings.extend(self.stale().map(|message| Finding::warning(message, &self.choices())));
-            findings.extend(self.unmentioned_services(flag));
+            let stale = self.stale().map(|message| Finding::warning(message, &self.choices()));
+            findings.extend(stale.map(|it| it.risking(Risk::StalePagers)));
+            findings.extend(
+                self.unmentioned_services(flag).map(|it| it.risking(Risk::UnwatchedService)),
+            );
         }
         let mut parts = Vec::new();
         for (verb, pairs) in [("watching", &self.watched), ("not watching", &self.unwatched)] {

@@ -19,7 +19,7 @@ use super::settings::Settings;
 use super::targets::{Identity, Reply, with_api_v2};
 use crate::config::HttpClientConfig;
 use crate::forward::PeerInfo;
-use crate::model::{LabelSet, printable_line, truncate_for_display};
+use crate::model::{LabelSet, Timestamp, printable_line, truncate_for_display};
 use crate::net::{ClientOptions, HttpClient, Request, Response, SendError};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -58,7 +58,11 @@ pub(crate) enum ReadErrorKind {
     /// The server has no such endpoint.
     NotFound,
     TooLarge,
-    /// Nothing responds, the server has an error, or the response is invalid.
+    /// tocsin cannot parse the configuration that the server has loaded.
+    NotUnderstood,
+    /// The response is not what this API returns.
+    Invalid,
+    /// Nothing responds, or the server has an error.
     Other,
 }
 
@@ -69,6 +73,14 @@ impl ReadError {
 
     pub(super) fn other(message: impl ToString) -> Self {
         Self::new(ReadErrorKind::Other, message)
+    }
+
+    pub(crate) fn not_understood(path: &str, error: &str) -> Self {
+        let error = error.lines().next().unwrap_or_default();
+        Self::new(
+            ReadErrorKind::NotUnderstood,
+            format!("{path}: cannot parse the configuration: {error}"),
+        )
     }
 
     /// The message with the whole URL. `base` is that of the client.
@@ -92,7 +104,12 @@ impl ReadError {
                 "Check the port and the path in --prometheus.url. Behind a proxy, check that Prometheus runs."
             }
             ReadErrorKind::TooLarge => "tocsin cannot read a response of this size.",
-            ReadErrorKind::Other => "Check that Prometheus runs and responds at --prometheus.url.",
+            ReadErrorKind::NotUnderstood => {
+                "Upgrade tocsin, or change that part of the configuration."
+            }
+            ReadErrorKind::Invalid | ReadErrorKind::Other => {
+                "Check that Prometheus runs and responds at --prometheus.url."
+            }
         }
     }
 
@@ -123,6 +140,13 @@ impl ReadError {
             _ => Err(Self::other(response.status_text())),
         }
     }
+}
+
+pub(crate) struct FiringAlert {
+    /// As Prometheus sends them.
+    pub(crate) labels: LabelSet,
+    /// When it became pending.
+    pub(crate) active_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone)]
@@ -181,6 +205,17 @@ impl Client {
         response.is_ok_and(|response| PeerInfo::of(&response.headers).is_some())
     }
 
+    /// Returns true for a tocsin sidecar that has no Alertmanager. This sends no credentials.
+    pub(crate) async fn forwards_nowhere(&self) -> bool {
+        let response =
+            get(&self.plain, &format!("{}/api/v1/queues", self.base), STATUS_TIMEOUT).await;
+        let Ok(response) = response else { return false };
+        let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        let queues = &body["data"];
+        (queues["forwards"] == true || queues["shadow"] == true)
+            && queues["alertmanagers"].as_array().is_some_and(Vec::is_empty)
+    }
+
     pub(super) async fn ready(&self) -> Result<(), ReadError> {
         let response =
             get(&self.configured, &format!("{}/-/ready", self.root().await), TIMEOUT).await?;
@@ -203,17 +238,18 @@ impl Client {
         self.data("alertmanagers", urls).await
     }
 
-    pub(super) async fn metrics(&self) -> Result<Metrics, ReadError> {
+    pub(crate) async fn metrics(&self) -> Result<Metrics, ReadError> {
         self.read("/metrics", |body| Ok(Metrics::parse(&String::from_utf8_lossy(body)))).await
     }
 
     /// This is expensive for Prometheus, which serializes all its scrape jobs for each request.
     pub(crate) async fn settings(&self) -> Result<Settings, ReadError> {
-        self.data("status/config", Settings::from_status).await
+        let parsed = self.data("status/config", |status| Ok(Settings::from_status(status))).await?;
+        parsed.map_err(|error| ReadError::not_understood("/api/v1/status/config", &error))
     }
 
     /// `None` for a rule engine that does not report its flags.
-    pub(super) async fn server(&self) -> Option<Server> {
+    pub(crate) async fn server(&self) -> Option<Server> {
         let flags: Value = self.data("status/flags", Ok).await.ok()?;
         let runtime: Value = self.data("status/runtimeinfo", Ok).await.unwrap_or_default();
         Some(Server::new(&flags, &runtime))
@@ -243,11 +279,11 @@ impl Client {
         self.query_rules(&query, settings, previous).await
     }
 
-    /// The labels with which Prometheus sends the alerts that are firing.
+    /// The alerts that are firing, unless global relabeling drops them.
     pub(crate) async fn firing_alerts(
         &self,
         settings: Arc<Settings>,
-    ) -> Result<Vec<LabelSet>, ReadError> {
+    ) -> Result<Vec<FiringAlert>, ReadError> {
         #[derive(Deserialize)]
         struct List {
             #[serde(alias = "Alerts")]
@@ -256,13 +292,18 @@ impl Client {
         #[derive(Deserialize)]
         struct Alert {
             state: String,
+            #[serde(rename = "activeAt")]
+            active_at: Option<String>,
             labels: BTreeMap<String, String>,
         }
         let convert = move |list: List| {
             let rules = settings.intake_rules();
             let firing = list.alerts.iter().flatten().filter(|alert| alert.state == "firing");
-            let mut all = Vec::from_iter(firing.map(|alert| LabelSet::from_iter(&alert.labels)));
-            all.retain_mut(|labels| rules.relabel(labels).is_none());
+            let mut all = Vec::from_iter(firing.map(|alert| FiringAlert {
+                labels: LabelSet::from_iter(&alert.labels),
+                active_at: alert.active_at.as_deref().and_then(|at| Timestamp::parse(at).ok()),
+            }));
+            all.retain_mut(|alert| rules.relabel(&mut alert.labels).is_none());
             Ok(all)
         };
         self.data("alerts", convert).await
@@ -327,7 +368,9 @@ impl Client {
                 get(&self.configured, &format!("{}{path}", self.root().await), TIMEOUT).await?;
             ReadError::check(&response)?;
             let decoded = spawn_blocking(move || decode(&response.body)).await;
-            decoded.map_err(ReadError::other)?.map_err(ReadError::other)
+            decoded
+                .map_err(ReadError::other)?
+                .map_err(|it| ReadError::new(ReadErrorKind::Invalid, it))
         };
         let name = path.split('?').next().unwrap_or(path);
         read.await.map_err(|error: ReadError| ReadError {

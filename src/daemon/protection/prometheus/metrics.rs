@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 /// Each value is `None` if the server does not export it.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Metrics {
+pub(crate) struct Metrics {
     /// The size of the response.
     pub(super) bytes: usize,
     /// When the configuration was last loaded: the source of `lastConfigTime`.
     pub(super) config_loaded_at: Option<f64>,
-    /// False also if the server does not report it. A failed reload may have applied in part.
-    pub(super) is_config_loaded: bool,
+    /// A failed reload may have applied in part.
+    pub(crate) has_failed_reload: bool,
     pub(super) samples_appended: Option<u64>,
     pub(super) wal_writes_failed: Option<u64>,
     /// By push URL.
@@ -45,7 +45,7 @@ impl Metrics {
         let count = value as u64;
         match name {
             "config_last_reload_success_timestamp_seconds" => self.config_loaded_at = Some(value),
-            "config_last_reload_successful" => self.is_config_loaded = count == 1,
+            "config_last_reload_successful" => self.has_failed_reload = value == 0.0,
             "tsdb_wal_writes_failed_total" => self.wal_writes_failed = Some(count),
             // It has one series for each type of sample.
             "tsdb_head_samples_appended_total" => {
@@ -60,6 +60,13 @@ impl Metrics {
             }
             _ => {}
         }
+    }
+
+    /// The push URLs for which Prometheus has counted errors since its startup. The number means
+    /// little: some versions count requests, and others alerts.
+    pub(crate) fn failed_targets(&self) -> impl Iterator<Item = &str> {
+        let all = self.notifications.iter().flatten();
+        all.filter(|(_, counts)| counts.errors > 0).map(|(url, _)| url.as_str())
     }
 
     fn notifications_to(&mut self, labels: &str) -> &mut Notifications {

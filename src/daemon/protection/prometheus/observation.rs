@@ -65,6 +65,16 @@ pub(crate) enum List {
     Read,
 }
 
+/// Whether its present list has an Alertmanager, and not only sidecars.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Listed {
+    /// Also if there is no list.
+    Some,
+    /// Its discovery may still be starting.
+    NoneYet,
+    None,
+}
+
 /// A rule that must cause pushes.
 #[derive(Debug, Clone)]
 pub(crate) struct ExpectedPush {
@@ -82,6 +92,12 @@ pub(crate) struct Observation {
     pub(super) state: State,
     pub(crate) ready: Result<(), ReadError>,
     pub(crate) list: List,
+    pub(crate) listed: Listed,
+    pub(crate) has_failed_reload: bool,
+    /// The push URLs of the Alertmanagers for which it counts more and more errors.
+    pub(crate) failing_targets: Vec<String>,
+    /// The firing rules whose alerts tocsin should have received by now, and has not.
+    pub(crate) lacking: BTreeSet<String>,
     pub(super) server: Server,
     /// The last settings that were read, even before a restart.
     pub(super) settings: Arc<Settings>,
@@ -128,6 +144,10 @@ impl Observation {
             has_http_config,
             ready: Err(ReadError::other("no response yet")),
             list: List::Unreadable(ReadError::other(UNREAD)),
+            listed: Listed::Some,
+            has_failed_reload: false,
+            failing_targets: Vec::new(),
+            lacking: BTreeSet::new(),
             server: Server::default(),
             settings: Arc::new(Settings::parse(state.settings.clone()).unwrap_or_default()),
             settings_error: None,
@@ -197,6 +217,15 @@ impl Observation {
             List::Unsupported => self.rules_error.as_ref(),
             List::Empty | List::Read => None,
         }
+    }
+
+    /// See [`Rule::must_push`].
+    pub(super) fn pushing_rules(&self, period: Duration) -> impl Iterator<Item = &Rule> {
+        let is_relabeling_known = self.has_settings() || self.list == List::Unsupported;
+        let rules = self.rules.as_deref().unwrap_or_default().iter();
+        rules.filter(move |rule| {
+            is_relabeling_known && rule.must_push(&self.settings, &self.server, period)
+        })
     }
 
     /// Includes tocsin's earlier runs.

@@ -127,20 +127,18 @@ impl Proof {
         rising: Rising,
         now: Timestamp,
     ) -> bool {
-        let is_failing = |url: &&str| match self.target(url).and_then(|target| target.failures) {
-            Some((first, last)) => {
-                first < last
-                    && now.since(first) >= rising.lasting
-                    && now.since(last) <= rising.recent
-            }
-            None => false,
-        };
         match self.deliveries {
             _ if urls.is_empty() => true,
             Deliveries::Unread => false,
             Deliveries::Unreported => failures.iter().any(|reason| !needs_credentials(*reason)),
-            Deliveries::Reported(_) => urls.iter().all(is_failing),
+            Deliveries::Reported(_) => urls.iter().all(|url| self.is_failing(url, rising, now)),
         }
+    }
+
+    pub(super) fn is_failing(&self, url: &str, rising: Rising, now: Timestamp) -> bool {
+        self.target(url).and_then(|target| target.failures).is_some_and(|(first, last)| {
+            first < last && now.since(first) >= rising.lasting && now.since(last) <= rising.recent
+        })
     }
 
     fn target(&self, url: &str) -> Option<&Target> {

@@ -10,10 +10,10 @@ use tokio::time::Instant;
 use super::client::{Client, ReadError, ReadErrorKind};
 use super::fault::error_of_all;
 use super::metrics::Metrics;
-use super::observation::{ExpectedPush, List, Observation};
+use super::observation::{ExpectedPush, List, Listed, Observation};
 use super::proof::Proof;
-use super::rules::{Rule, RuleHealth, RuleState};
-use super::targets::{Identity, Reply, empty_list_delay, with_api_v2};
+use super::rules::{PUSH_PERIOD, Rule};
+use super::targets::{Identity, MAX_EMPTY_AT_STARTUP, Reply, empty_list_delay, with_api_v2};
 use crate::blocking::run_sized;
 use crate::daemon::clock;
 use crate::daemon::protection::alertmanagers::StatusReader;
@@ -100,6 +100,7 @@ impl Reader {
     ) -> bool {
         let has_returned = self.observed.ready.is_err();
         let unlisted_since = self.unlisted_since.take();
+        self.observed.listed = Listed::Some;
         self.read_readiness().await;
         if let Err(error) = &self.observed.ready {
             self.observed.list = List::Unreadable(error.clone());
@@ -130,7 +131,9 @@ impl Reader {
         if matches!(self.observed.list, List::Empty | List::Read) {
             self.identify_targets(own_id, statuses, is_asked).await;
             if !self.observed.state.targets.has_alertmanager_among(&self.listed) {
-                self.unlisted_since = unlisted_since.or(Some(now));
+                let since = *self.unlisted_since.insert(unlisted_since.unwrap_or(now));
+                let is_new = now - since < MAX_EMPTY_AT_STARTUP;
+                self.observed.listed = if is_new { Listed::NoneYet } else { Listed::None };
             }
             self.update_targets();
         }
@@ -220,11 +223,12 @@ impl Reader {
             Reload::Unknown
         } else if metrics.config_loaded_at != previous.and_then(|it| it.config_loaded_at) {
             Reload::Happened
-        } else if metrics.is_config_loaded {
-            Reload::None
-        } else {
+        } else if metrics.has_failed_reload {
             Reload::Unknown
+        } else {
+            Reload::None
         };
+        self.observed.has_failed_reload = metrics.has_failed_reload;
         // After a failed write, the next read shows whether samples are still stored.
         let has_failed =
             previous.is_some_and(|it| it.wal_writes_failed < metrics.wal_writes_failed);
@@ -369,33 +373,19 @@ impl Reader {
     /// Finds out whether the rules must cause pushes.
     fn expect_pushes(&mut self) {
         let observed = &mut self.observed;
-        let is_relabeling_known = observed.has_settings() || observed.list == List::Unsupported;
-        let is_sent = |rule: &&Rule| {
-            rule.state == RuleState::Firing
-                && rule.labels.as_ref().is_some_and(|labels| observed.settings.sends_all(labels))
+        let mut rules = observed.rules.as_deref().unwrap_or_default().iter();
+        observed.has_alerts_to_push = rules.any(|rule| rule.has_alerts_to_push(&observed.settings));
+        let period = scaled(PUSH_PERIOD, self.interval);
+        let Some(rule) = observed.pushing_rules(period).next().map(|rule| rule.name.clone()) else {
+            self.firing_since = None;
+            observed.expected_push = None;
+            return;
         };
-        let mut sent =
-            observed.rules.as_deref().unwrap_or_default().iter().filter(is_sent).peekable();
-        let has_alerts_to_push = sent.peek().is_some();
-        // Prometheus resends an alert at the first successful evaluation after the resend delay.
-        let period = scaled(READ_PERIOD, self.interval);
-        let resend_delay = observed.server.resend_delay;
-        let resent = sent.find(|rule| rule.health == RuleHealth::Ok && rule.interval <= period / 2);
-        let name = resent.map(|rule| rule.name.clone());
-        observed.has_alerts_to_push = has_alerts_to_push;
-        match name {
-            Some(rule) if is_relabeling_known && resend_delay <= period => {
-                let now = clock::now();
-                let window_start = now - period.max(resend_delay + period / 2);
-                let is_due = *self.firing_since.get_or_insert(now) <= window_start;
-                let due_since = if is_due { Some(window_start) } else { None };
-                observed.expected_push = Some(ExpectedPush { rule, due_since });
-            }
-            _ => {
-                self.firing_since = None;
-                observed.expected_push = None;
-            }
-        }
+        let now = clock::now();
+        let window_start = now - period.max(observed.server.resend_delay + period / 2);
+        let is_due = *self.firing_since.get_or_insert(now) <= window_start;
+        observed.expected_push =
+            Some(ExpectedPush { rule, due_since: is_due.then_some(window_start) });
     }
 }
 

@@ -6,9 +6,13 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use super::rule_labels::RuleLabels;
+use super::server::Server;
 use super::settings::Settings;
 use crate::config::PrometheusConfig;
 use crate::model::{LabelSet, Timestamp, truncate_for_display};
+
+/// A rule that [must push](Rule::must_push) does so about this often, or more often.
+pub(crate) const PUSH_PERIOD: Duration = Duration::from_mins(5);
 
 /// An alerting rule.
 #[derive(Debug, Clone)]
@@ -68,10 +72,29 @@ impl Rule {
         }
     }
 
+    /// Returns true if it is firing, and every entry of `alertmanagers` gets its alerts.
+    pub(super) fn has_alerts_to_push(&self, settings: &Settings) -> bool {
+        self.state == RuleState::Firing
+            && self.labels.as_ref().is_some_and(|it| settings.sends_all(it))
+    }
+
+    /// Returns true if those alerts are also resent regularly. Prometheus resends an alert at the first
+    /// successful evaluation after the resend delay.
+    pub(crate) fn must_push(&self, settings: &Settings, server: &Server, period: Duration) -> bool {
+        self.has_alerts_to_push(settings)
+            && self.health == RuleHealth::Ok
+            && self.interval <= period / 2
+            && server.resend_delay <= period
+    }
+
+    /// The `alertname` that Prometheus sends, if that is known.
+    pub(super) fn sent_name(&self) -> Option<&str> {
+        self.labels.as_ref()?.known.get("alertname")
+    }
+
     /// Returns true if the rule has this name, or relabeling gives it to the rule's alerts.
     pub(super) fn is_named(&self, name: &str) -> bool {
-        let sent_as = self.labels.as_ref().and_then(|labels| labels.known.get("alertname"));
-        self.name == name || sent_as == Some(name)
+        self.name == name || self.sent_name() == Some(name)
     }
 
     /// Returns true if the two differ at most in their state and their timing.

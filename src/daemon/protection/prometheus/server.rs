@@ -4,16 +4,17 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::model::{Alert, parse_duration};
+use crate::model::{Alert, Timestamp, parse_duration};
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Server {
+pub(crate) struct Server {
     /// How the name under which it pushes ends. That tells its pushes from another replica's.
     pub(super) sender_suffix: String,
     /// Prometheus reports its host name since 3.2.
     pub(super) host: Option<String>,
     /// `--rules.alert.resend-delay`
     pub(super) resend_delay: Duration,
+    pub(crate) started_at: Option<Timestamp>,
 }
 
 impl Server {
@@ -28,6 +29,7 @@ impl Server {
                 host,
             ),
             host: host.map(str::to_owned),
+            started_at: runtime["startTime"].as_str().and_then(|at| Timestamp::parse(at).ok()),
             resend_delay: parse_duration(flag("rules.alert.resend-delay")).unwrap_or_default(),
         }
     }

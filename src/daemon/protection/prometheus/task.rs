@@ -10,10 +10,13 @@ use tokio::time::{Instant, sleep, timeout};
 use super::client::Client;
 use super::direct::DirectWatch;
 use super::implied::is_implied;
-use super::observation::{Observation, State};
+use super::lacking::Lacking;
+use super::observation::{Listed, Observation, State};
 use super::proof::Rising;
 use super::reader::Reader;
 use super::rule_engine_silent::Outage;
+use super::rules::PUSH_PERIOD;
+use super::targets::MAX_EMPTY_AT_STARTUP;
 use super::timeouts::{QuietTimeouts, TimedOut};
 use crate::daemon::protection::timers::scaled;
 use crate::daemon::reload::delivery::DeliverySwitch;
@@ -47,12 +50,25 @@ impl PrometheusHandle {
         let refreshed = observed.wait_for(|observed| observed.refreshed_at >= Some(asked));
         drop(timeout(REFRESH_TIMEOUT, refreshed).await);
     }
+
+    /// If Prometheus has just lost its Alertmanagers, waits to see whether that lasts.
+    pub(crate) async fn settle(&self) {
+        let settled = async {
+            self.refresh().await;
+            while self.observed.borrow().listed == Listed::NoneYet {
+                sleep(MIN_PAUSE).await;
+                self.refresh().await;
+            }
+        };
+        drop(timeout(MAX_EMPTY_AT_STARTUP + REFRESH_TIMEOUT, settled).await);
+    }
 }
 
 pub(crate) struct PrometheusTask {
     reader: Reader,
     direct: DirectWatch,
     outage: Outage,
+    lacking: Lacking,
     timeouts: QuietTimeouts,
     interval: Duration,
     /// `--delivery.fallback-after`
@@ -87,6 +103,7 @@ impl PrometheusTask {
             reader: Reader::new(client, observed, interval, listeners),
             direct: DirectWatch::new(interval, clock::now()),
             outage: Outage::new(interval),
+            lacking: Lacking::default(),
             timeouts: QuietTimeouts::default(),
             interval,
             fallback_after: options.fallback_after,
@@ -145,6 +162,7 @@ impl PrometheusTask {
             }
             self.outage.judge(&daemon, &mut self.reader.observed).await;
             self.confirm_timeouts(&daemon, has_read_rules).await;
+            self.judge_pushes(&daemon, has_read_rules).await;
 
             let observed = &mut self.reader.observed;
             if has_read_rules || is_asked {
@@ -213,6 +231,23 @@ impl PrometheusTask {
         let rising =
             Rising { lasting: self.fallback_after, recent: scaled(ERROR_RETENTION, self.interval) };
         state.has_accepted || proof.is_outage(&urls, &failures, rising, clock::now())
+    }
+
+    async fn judge_pushes(&mut self, daemon: &Handle, has_read_rules: bool) {
+        let Reader { observed, proof, .. } = &mut self.reader;
+        let rising =
+            Rising { lasting: Duration::ZERO, recent: scaled(ERROR_RETENTION, self.interval) };
+        observed.failing_targets = observed
+            .state
+            .targets
+            .alertmanagers()
+            .filter(|url| proof.is_failing(url, rising, clock::now()))
+            .map(String::from)
+            .collect();
+        if has_read_rules {
+            observed.lacking =
+                self.lacking.update(daemon, observed, scaled(PUSH_PERIOD, self.interval)).await;
+        }
     }
 
     /// Finds Prometheus's pushes, and tells the engine to leave that sender to the [`Outage`].

@@ -69,6 +69,10 @@ pub(crate) fn parse(text: &str) -> Option<Counters> {
     if found.len() == COUNTERS.len() { Some(counters) } else { None }
 }
 
+pub(crate) fn has_failed_reload(text: &str) -> bool {
+    text.lines().any(|line| line == "alertmanager_config_last_reload_successful 0")
+}
+
 /// Parses the labels and the value that follow a metric's name.
 fn parse_sample(text: &str) -> Option<(BTreeMap<&str, String>, f64)> {
     let (mut pairs, rest) = match text.strip_prefix('{') {

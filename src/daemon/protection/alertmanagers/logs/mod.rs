@@ -16,7 +16,7 @@ mod task;
 
 use std::sync::Arc;
 
-pub(crate) use self::counters::parse as parse_counters;
+pub(crate) use self::counters::{has_failed_reload, parse as parse_counters};
 pub use self::status::DeliveryStatus;
 pub(crate) use self::status::compile as compile_config;
 pub(crate) use self::summary::Summary;
@@ -24,6 +24,10 @@ pub(crate) use self::task::ConfirmTask;
 use crate::config::{Config, Coordinator};
 use crate::daemon::Options;
 use crate::engine::UnknownReason;
+
+/// They hide their log and their counters, or accept no pushes.
+pub(crate) const UNSUPPORTED: &str =
+    "The Alertmanagers built into Mimir, Cortex and Grafana are not supported";
 
 /// Rejects flags that cannot work with the configuration.
 pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {

@@ -2,6 +2,7 @@
 //! and the web UI all show these answers.
 
 mod answer;
+mod problems;
 mod routed;
 mod router;
 mod table;
@@ -9,6 +10,7 @@ mod tree;
 mod typos;
 
 pub(crate) use self::answer::{Level, Outcome, Receiver, RuleAnswer};
+pub(crate) use self::problems::{Kind, MAX_NAMED, Problem, Problems};
 pub(crate) use self::routed::URGENT_SEVERITIES;
-pub(crate) use self::router::Router;
+pub(crate) use self::router::{Router, RoutingError};
 pub(super) use self::table::TableCache;

@@ -18,6 +18,8 @@ use crate::model::LabelSet;
 const QUIET_SEVERITIES: [&str; 3] = ["info", "none", "debug"];
 const QUIET_NAME: &str = "InfoInhibitor";
 
+/// [`Outcome::NoOne`] or [`Outcome::NoPager`], and its cause.
+pub(crate) type RoutingError = (Outcome, String);
 type Judgment = (Outcome, Option<RoutingProblem>);
 /// Thousands of rules may have the same hundreds of other receivers, so they share them.
 type Shared = HashSet<Arc<OtherReceiver>>;
@@ -62,9 +64,25 @@ impl<'a> Router<'a> {
         answers
     }
 
-    /// Judges an alert, all of whose labels are known.
-    pub(crate) fn judge_alert(&self, labels: &LabelSet) -> Judgment {
-        self.judge(labels, &self.route(labels), &Spread::default())
+    /// The error of an alert, all of whose labels are known.
+    pub(crate) fn alert_error(&self, labels: &LabelSet) -> Option<RoutingError> {
+        only_error(self.judge(labels, &self.route_if_suspect(labels)?, &Spread::default()))
+    }
+
+    /// The error in the answer for a rule, at a fraction of that answer's cost.
+    pub(crate) fn rule_error(&self, known: &LabelSet) -> Option<RoutingError> {
+        let mut routed = self.route_if_suspect(known)?;
+        for one in &mut routed {
+            one.possible = one.tree.possible_routes(&one.labels).collect();
+        }
+        only_error(self.judge(known, &routed, &self.judge.spread(known)))
+    }
+
+    /// `None` if these labels alone rule out an error.
+    fn route_if_suspect(&self, labels: &LabelSet) -> Option<Vec<Routed<'_>>> {
+        let routed = self.route(labels);
+        let is_misrouted = self.paging.must_page(labels) && self.paging.of(labels) != Pages::Routed;
+        (is_misrouted || !routed.iter().any(Routed::notifies)).then_some(routed)
     }
 
     /// The routes that no alert can reach, as in `route {team="db"} to dba (pagerduty)`, by the
@@ -169,6 +187,10 @@ impl<'a> Router<'a> {
             None => error(Outcome::NoOne, lost.dead_end()),
         }
     }
+}
+
+fn only_error((outcome, problem): Judgment) -> Option<RoutingError> {
+    Some((outcome, problem.filter(|it| it.level == Level::Error)?.cause))
 }
 
 fn error(outcome: Outcome, cause: String) -> Judgment {

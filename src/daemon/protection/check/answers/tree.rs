@@ -1,5 +1,6 @@
 //! One Alertmanager configuration, prepared for routing many rules.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -17,38 +18,43 @@ pub(super) struct Tree<'a> {
     /// By route.
     pub(super) receivers: Vec<Arc<Receiver>>,
     pub(super) vocabulary: Vocabulary<'a>,
-    /// The routes at which no alert can end.
-    unreachable: BTreeSet<usize>,
+    unreachable: OnceCell<BTreeSet<usize>>,
 }
 
 impl<'a> Tree<'a> {
     pub(super) fn new(plan: &'a Plan) -> Self {
-        let is_searched = plan.routes.iter().len() <= MAX_SEARCHED_ROUTES;
         let mut receivers = Vec::new();
-        let mut unreachable = BTreeSet::new();
         for (index, route) in plan.routes.iter().enumerate() {
             receivers.push(Arc::new(Receiver {
                 name: Arc::clone(&route.options.receiver),
                 integrations: plan.integrations_of(index).map(|id| id.kind.to_string()).collect(),
             }));
-            if is_searched && !ends_of_alerts_for(plan, index).contains(&index) {
-                unreachable.insert(index);
-            }
         }
-        Self { plan, receivers, vocabulary: Vocabulary::new(plan), unreachable }
+        Self { plan, receivers, vocabulary: Vocabulary::new(plan), unreachable: OnceCell::new() }
+    }
+
+    /// The routes at which no alert can end.
+    fn unreachable(&self) -> &BTreeSet<usize> {
+        self.unreachable.get_or_init(|| {
+            let routes = 0..self.receivers.len();
+            if routes.len() > MAX_SEARCHED_ROUTES {
+                return BTreeSet::new();
+            }
+            routes.filter(|route| !ends_of_alerts_for(self.plan, *route).contains(route)).collect()
+        })
     }
 
     /// The routes at which an alert with at least the `known` labels may end.
     pub(super) fn possible_routes(&self, known: &LabelSet) -> impl Iterator<Item = usize> {
         let routes = Class::of(known).reach(self.plan, &|_| true).routes;
-        routes.into_iter().filter(|route| !self.unreachable.contains(route))
+        routes.into_iter().filter(|route| !self.unreachable().contains(route))
     }
 
     /// The routes whose receiver gets none of the alerts that they are written for, each with the
     /// route that takes them.
     pub(super) fn shadowed_routes(&self) -> Vec<(usize, usize)> {
         let mut shadowed = Vec::new();
-        for &route in &self.unreachable {
+        for &route in self.unreachable() {
             let receiver = &self.receivers[route];
             let ends = ends_of_alerts_for(self.plan, route);
             if receiver.notifies() && ends.iter().all(|end| self.receivers[*end] != *receiver) {
