@@ -11,6 +11,7 @@ use super::routes::{always_shares_alerts, describe};
 use super::verdict::{Finding, list};
 use crate::daemon::Options;
 use crate::daemon::protection::alertmanagers::logs::Summary;
+use crate::daemon::protection::timers::scaled;
 use crate::engine::{NoLog, Paging, Plan, normal_deadline};
 use crate::model::{
     self, ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, format_duration,
@@ -22,6 +23,8 @@ const LONG_DEADLINE: Duration = Duration::from_mins(15);
 /// A lone Alertmanager keeps restarting if it has started this often within the window.
 const MAX_STARTUPS: usize = 3;
 const STARTUP_WINDOW: Duration = Duration::from_hours(1);
+/// That many startups within this time lose pages, if there is no other Alertmanager.
+const CRASH_LOOP_WINDOW: Duration = Duration::from_mins(5);
 /// The key of the gaps that belong to no single Alertmanager.
 const ALERTS: &str = "alerts";
 
@@ -81,7 +84,8 @@ impl Confirmation {
         findings.extend(failing::retrying(summary));
         findings.extend(failing::findings(&summary.health, facts));
         findings.extend(routes.slow(options.fallback_after));
-        findings.extend(self.restarting(summary, facts.now));
+        let window = scaled(CRASH_LOOP_WINDOW, options.prometheus_interval);
+        findings.extend(self.restarting(summary, window, facts.now));
         if up == 0 {
             findings.push(Finding::unknown("tocsin reaches no Alertmanager", ""));
         } else if logs > 0 {
@@ -117,7 +121,12 @@ impl Confirmation {
     }
 
     /// Startups postpone the deadlines, unless a replica keeps running.
-    fn restarting(&mut self, summary: &Summary, now: Timestamp) -> Vec<Finding> {
+    fn restarting(
+        &mut self,
+        summary: &Summary,
+        loop_window: Duration,
+        now: Timestamp,
+    ) -> Vec<Finding> {
         let all = &summary.alertmanagers;
         for one in all {
             let replicas = all.iter().filter(|other| other.destination.set == one.destination.set);
@@ -132,10 +141,18 @@ impl Confirmation {
         });
         let restarting = self.startups.iter().filter(|(_, all)| all.len() >= MAX_STARTUPS);
         let findings = restarting.map(|(url, startups)| {
-            Finding::warning(
-                format!("{url} has started {} times within an hour", startups.len()),
-                "Restarts delay the fallback. Find the cause in its log, or add a replica.",
-            )
+            let startups = Vec::from_iter(startups.iter().copied());
+            let is_looping = startups.windows(MAX_STARTUPS).any(|run| {
+                let last = run[MAX_STARTUPS - 1];
+                last.since(run[0]) <= loop_window && now.since(last) < loop_window
+            });
+            let message = format!("{url} has started {} times within an hour", startups.len());
+            let fix = "Restarts delay the fallback. Find the cause in its log, or add a replica.";
+            if is_looping && summary.logs.len() == 1 {
+                Finding::failed(message, fix)
+            } else {
+                Finding::warning(message, fix)
+            }
         });
         findings.collect()
     }

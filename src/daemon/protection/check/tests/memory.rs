@@ -174,3 +174,15 @@ fn protection_lost_reaches_the_backup_only_once_no_route_leads_to_a_pager() {
     world.run(11);
     assert!(world.paged.contains("ProtectionLost"));
 }
+
+#[test]
+fn a_crash_loop_of_the_only_alertmanager_stops_the_heartbeat_until_it_has_run_for_5m() {
+    let mut world = protected();
+    for is_protected in [true, false] {
+        world.restart_alertmanager();
+        world.run(2);
+        assert_eq!(world.verdict().keeps_heartbeat(), is_protected);
+    }
+    world.run(3);
+    assert_shows(&mut world, true, "has started 3 times");
+}
