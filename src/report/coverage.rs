@@ -174,7 +174,7 @@ fn deployment_notes(request: &Request, activity: &Activity) -> impl Iterator<Ite
         ),
         (
             request.rules.forwards() && !request.confirms,
-            "tocsin cannot see Alertmanager's notifications without --delivery.confirm.",
+            "tocsin cannot see Alertmanager's notifications without --delivery.pagers.",
         ),
         (
             request.confirms,

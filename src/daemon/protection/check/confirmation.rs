@@ -56,7 +56,13 @@ impl Confirmation {
         let Some(summary) = &facts.confirmation else {
             let message =
                 "off, so tocsin does not notice an alert that Alertmanager fails to deliver";
-            return vec![Finding::failed(message, "Set --delivery.confirm.")];
+            let is_turned_off = options.prometheus_url.is_some();
+            let fix = if is_turned_off {
+                "Remove --delivery.confirm=false."
+            } else {
+                "Name your pagers with --delivery.pagers."
+            };
+            return vec![Finding::failed(message, fix)];
         };
         let routes = WatchedRoutes { paging: &facts.paging, required: required_routes };
         let mut findings = Vec::from_iter(routes.unconfirmable(summary));

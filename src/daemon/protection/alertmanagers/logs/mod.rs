@@ -42,7 +42,7 @@ pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
             return Err(format!("{flag} needs --delivery.confirm").into());
         }
         if has_must_page && !is_enabled {
-            return Err("--delivery.must-page needs --delivery.confirm".into());
+            return Err("--delivery.must-page needs --delivery.pagers".into());
         }
         if is_enabled && config.prometheus.is_none() {
             let flag = if is_followed { "--delivery.pagers" } else { "--delivery.confirm" };

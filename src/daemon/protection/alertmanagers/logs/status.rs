@@ -119,7 +119,7 @@ fn check_tocsin(status: Option<&DeliveryStatus>) -> Result<(), UnknownReason> {
         )),
         Some(status) if status.notifies != "always" => Err(UnknownReason::new(
             "the target is a tocsin that does not itself notify of all alerts",
-            "set --delivery.confirm on the tocsin that forwards to the Alertmanagers",
+            "set --delivery.pagers on the tocsin that forwards to the Alertmanagers",
         )),
         Some(status) if status.relabels => Err(UnknownReason::new(
             "the target is a tocsin that changes the alerts' labels",
