@@ -75,6 +75,9 @@ impl Audit {
         if suggestion.needs_prometheus_file {
             print!("list the\nAlertmanagers in alerting.yml as in a prometheus.yml, ");
         }
+        if suggestion.needs_web_config {
+            print!("give tocsin a password\nin web.yml, ");
+        }
         println!("and run:\n  {}", printable_line(&suggestion.command));
     }
 }

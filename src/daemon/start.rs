@@ -238,7 +238,7 @@ async fn assemble(
     // The configuration comes first, so that a bad one fails before any state is touched.
     let (engine, commands) = EngineHandle::new();
     let prometheus = PrometheusTask::new(options, &listeners).await?;
-    let (check_handle, check) = CheckTask::new(options, listeners.first().copied(), registry)?;
+    let (check_handle, check) = CheckTask::new(options, &listeners, registry)?;
     let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
     wiring.delivery_switch.set_proven(prometheus.as_ref().is_some_and(PrometheusTask::is_proven));
     let reloader =

@@ -67,6 +67,11 @@ impl HttpClientConfig {
         })
     }
 
+    /// Returns true if requests carry a password, a token or a client certificate.
+    pub(crate) fn has_credentials(&self) -> bool {
+        self.authentication.is_some() || self.tls_config.certificate.is_some()
+    }
+
     /// Decodes the client settings from a mapping that may also have other keys.
     pub(crate) fn decode(fields: &mut Fields<'_>) -> Self {
         Self {

@@ -99,7 +99,7 @@ async fn each_server_gets_only_get_requests_with_its_own_credentials() {
     let alertmanager = setup().alertmanager().await;
     let prometheus = setup().prometheus(&[alertmanager.address()]).await;
     let printed = audit(&prometheus.address(), &[&flags[0], &flags[1]]).await;
-    printed.assert(0, &[&flags[0]]);
+    printed.assert(0, &[&flags[0], "--web.config.file=web.yml"]);
     for (server, name) in [(&prometheus, "prometheus.http"), (&alertmanager, "http")] {
         for request in server.requests() {
             assert_eq!(request.method, "GET");

@@ -265,11 +265,14 @@ after_permanent() {
   retry paged TargetDown ''
 }
 
-before_deployment() { before_getting_started; }
+before_deployment() {
+  before_getting_started
+  save /etc/prometheus/alertmanager.password secret
+}
 
 after_deployment() {
   shows alertmanager-1:9093/api/v2/alerts LowDisk
-  [ "$(notifications_of TocsinTestNotification)" = 4 ]
+  [ "$(notifications_of TocsinTestNotification)" = 6 ]
   shows localhost:9093/api/v2/receivers on-call
 }
 

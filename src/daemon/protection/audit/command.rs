@@ -23,6 +23,8 @@ pub(crate) struct Suggestion {
     pub(crate) command: String,
     /// Whether the server cannot use Prometheus's list of Alertmanagers.
     pub(crate) needs_prometheus_file: bool,
+    /// Whether the server would have Alertmanager's credentials, and so needs a password itself.
+    pub(crate) needs_web_config: bool,
     /// Whether an Alertmanager needs `--enable-feature=receiver-name-in-metrics`.
     pub(crate) needs_receiver_names: bool,
 }
@@ -44,6 +46,10 @@ impl Suggestion {
         if needs_prometheus_file {
             words.push(flag("config.file", "alerting.yml"));
         }
+        let needs_web_config = setup.has_credentials;
+        if needs_web_config {
+            words.push(flag("web.config.file", "web.yml"));
+        }
         words.push(flag("config.file", "fallback.yml"));
         words.push(flag("delivery.pagers", &pagers.to_string()));
         for selector in &options.must_page {
@@ -59,7 +65,12 @@ impl Suggestion {
         }
         let needs_receiver_names =
             setup.alertmanagers.iter().any(|it| !it.is_clustered && shares_counters(it, pagers));
-        Self { command: words.join(" "), needs_prometheus_file, needs_receiver_names }
+        Self {
+            command: words.join(" "),
+            needs_prometheus_file,
+            needs_web_config,
+            needs_receiver_names,
+        }
     }
 }
 

@@ -46,6 +46,8 @@ pub(crate) struct AuditedSetup {
     pub(super) list_error: Option<ReadError>,
     /// The targets for which Prometheus has counted push errors, except for known sidecars.
     pub(super) failed_targets: Vec<String>,
+    /// Whether `--http.config.file` has any.
+    pub(super) has_credentials: bool,
     /// How many Alertmanagers exceed the limit.
     pub(super) skipped: usize,
     /// Empty only if Prometheus lists none.
@@ -107,6 +109,7 @@ impl AuditedSetup {
             failed_targets: metrics.iter().flat_map(Metrics::failed_targets).map(base).collect(),
             lists_none: listed.as_ref().is_ok_and(BTreeSet::is_empty),
             list_error: listed.err().filter(|error| error.kind != ReadErrorKind::NotFound),
+            has_credentials: other.has_credentials,
             skipped: urls.len().saturating_sub(MAX_ALERTMANAGERS),
             url: client.base,
             settings,

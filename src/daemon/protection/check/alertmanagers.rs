@@ -182,7 +182,8 @@ impl Link<'_> {
         let is_rejected = reason.is_some_and(needs_credentials);
         let is_unproven = accepting == 0 && self.followed.is_some_and(|it| !it.is_proven);
         let fix = if self.followed.is_some() && is_rejected {
-            "Pass a prometheus.yml with its credentials and CA with --config.file."
+            "Pass a prometheus.yml with its credentials and CA with --config.file, and protect \
+             tocsin's own port with --web.config.file."
         } else if is_unproven {
             "If it runs, Prometheus may reach it in a way that tocsin cannot. Pass a prometheus.yml \
              with its address, proxy and credentials with --config.file."

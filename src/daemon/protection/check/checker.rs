@@ -28,6 +28,8 @@ pub(super) struct CheckMemory {
 pub(super) struct Checker {
     pub(super) options: Options,
     pub(super) evidence: CheckMemory,
+    /// Whether the last verdict warned of an open listener, which is logged once.
+    pub(super) was_open: bool,
     confirmation: Confirmation,
     /// `None` unless tocsin is a fallback.
     coverage: Option<RuleCoverage>,
@@ -35,7 +37,13 @@ pub(super) struct Checker {
 
 impl Checker {
     pub(super) fn new(options: Options, evidence: CheckMemory) -> Self {
-        Self { options, evidence, confirmation: Confirmation::default(), coverage: None }
+        Self {
+            options,
+            evidence,
+            was_open: false,
+            confirmation: Confirmation::default(),
+            coverage: None,
+        }
     }
 
     pub(super) fn verdict(&mut self, facts: &Facts) -> Verdict {

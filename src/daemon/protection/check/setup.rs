@@ -2,8 +2,11 @@
 //!
 //! `/-/ready?verbose` describes each component. Every problem that it shows there is a finding here.
 
+use std::net::SocketAddr;
+
 use super::flags;
 use super::verdict::Finding;
+use crate::config::{ClientAuth, PrometheusConfig, WebConfig};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::forward::QueueView;
@@ -37,6 +40,36 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
         findings.push(Finding::warning(problem, "Correct the escalation rule."));
     }
     findings
+}
+
+/// Warns if other hosts can use tocsin's credentials for an Alertmanager. This blocks.
+pub(super) fn open_listener(
+    file: Option<&PrometheusConfig>,
+    options: &Options,
+    listeners: &[SocketAddr],
+) -> Option<Finding> {
+    let address = listeners.iter().find(|address| !address.ip().to_canonical().is_loopback())?;
+    let mut entries = file?.alerting.alertmanagers.iter();
+    entries.find(|entry| entry.http_client.has_credentials() || entry.sigv4.is_some())?;
+    // With an invalid file, the server keeps its last settings.
+    let web = options
+        .web_config_file
+        .as_deref()
+        .map(WebConfig::load)
+        .transpose()
+        .ok()?
+        .unwrap_or_default();
+    if !web.users.is_empty()
+        || web.tls.is_some_and(|tls| tls.client_auth == ClientAuth::RequireAndVerify)
+    {
+        return None;
+    }
+    Some(Finding::warning(
+        format!(
+            "anyone who reaches {address} can push and silence with tocsin's credentials for Alertmanager"
+        ),
+        "Require a password or a client certificate with --web.config.file.",
+    ))
 }
 
 /// The problems of the Alertmanagers that make no request fail.
@@ -86,4 +119,37 @@ pub(super) fn peers(daemon: &Handle, options: &Options) -> Vec<Finding> {
         )];
     }
     vec![Finding::ok(format!("{count} in the cluster"))]
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn a_listener_is_open_beyond_loopback_if_only_alertmanager_requires_credentials() {
+        let login = "basic_auth: {username: a, password: b}";
+        let users = format!("basic_auth_users: {{a: '{}'}}", bcrypt::hash("b", 4).unwrap());
+        let web = tempfile::NamedTempFile::new().unwrap();
+        let options =
+            Options { web_config_file: Some(web.path().to_owned()), ..Options::default() };
+        for (entry, address, settings, is_open) in [
+            (login, "[::]:9095", "{}", true),
+            (login, "[::]:9095", users.as_str(), false),
+            (login, "[::1]:9095", "{}", false),
+            ("scheme: https", "[::]:9095", "{}", false),
+        ] {
+            std::fs::write(&web, settings).unwrap();
+            let text = format!("alerting: {{alertmanagers: [{{{entry}}}]}}");
+            let file =
+                PrometheusConfig::parse(Path::new("p.yml"), text.as_str(), &|_| None).unwrap();
+            let listeners = ["127.0.0.1:9095", address].map(|it| it.parse().unwrap());
+            assert_eq!(
+                open_listener(Some(&file), &options, &listeners).is_some(),
+                is_open,
+                "{entry} {address} {settings}"
+            );
+        }
+    }
 }

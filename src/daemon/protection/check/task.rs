@@ -12,9 +12,9 @@ use tokio::time::{Instant, timeout};
 use super::answers::TableCache;
 use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
-use super::flags;
 use super::heartbeat::Heartbeat;
 use super::verdict::{Finding, Link, Risk, Verdict};
+use super::{flags, setup};
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
 use crate::metrics::Instruments;
@@ -65,14 +65,14 @@ pub(crate) struct CheckTask {
     requests: mpsc::Receiver<oneshot::Sender<Arc<Verdict>>>,
     options: Options,
     /// Where tocsin listens.
-    address: Option<SocketAddr>,
+    listeners: Arc<[SocketAddr]>,
     heartbeat: Option<Heartbeat>,
 }
 
 impl CheckTask {
     pub(crate) fn new(
         options: &Options,
-        address: Option<SocketAddr>,
+        listeners: &[SocketAddr],
         registry: &Registry,
     ) -> anyhow::Result<(CheckHandle, Self)> {
         for mistake in flags::mistakes(options) {
@@ -106,7 +106,10 @@ risks: Instruments(registry).gauges(
             poll_interval: options.prometheus_interval,
         };
         let heartbeat = Heartbeat::new(options)?;
-        Ok((handle, Self { requests, options: options.clone(), address, heartbeat }))
+        Ok((
+            handle,
+            Self { requests, options: options.clone(), listeners: listeners.into(), heartbeat },
+        ))
     }
 
     /// Returns when the engine has stopped.
@@ -166,13 +169,27 @@ risks: Instruments(registry).gauges(
     ) -> Option<(Verdict, Checker)> {
         checker.evidence.has_pushed |= daemon.pushes.latest("").is_some();
         let has_pushed = checker.evidence.has_pushed;
-        let mut facts = Facts::collect(daemon, &self.options, self.address, has_pushed).await?;
+        let mut facts =
+            Facts::collect(daemon, &self.options, self.listeners.first().copied(), has_pushed)
+                .await?;
         if let Some(heartbeat) = &mut self.heartbeat {
             facts.observed.heartbeat.push(heartbeat.finding(facts.now));
         }
-        let handle = Arc::clone(daemon);
+        let (handle, listeners) = (Arc::clone(daemon), Arc::clone(&self.listeners));
         let mut job = spawn_blocking(move || {
             facts.read_files(&handle, &checker.options);
+            let file = facts.prepared.config.prometheus.as_deref();
+            let open = setup::open_listener(file, &checker.options, &listeners);
+            if !std::mem::replace(&mut checker.was_open, open.is_some())
+                && let Some(open) = &open
+            {
+                tracing::warn!(
+                    component = "web",
+                    reason = open.sentences(),
+                    "The port is unprotected"
+                );
+            }
+            facts.observed.configuration.extend(open);
             (checker.verdict(&facts), checker)
         });
         if let Ok(done) = timeout(MAX_INTERVAL, &mut job).await {

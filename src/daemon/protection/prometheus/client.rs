@@ -155,6 +155,7 @@ pub(crate) struct Client {
     pub(crate) base: String,
     /// See [`Self::root`].
     root: Arc<OnceLock<String>>,
+    pub(crate) has_credentials: bool,
     configured: HttpClient,
     /// Prometheus's credentials must not reach the Alertmanagers.
     plain: HttpClient,
@@ -166,6 +167,7 @@ impl Client {
         Ok(Self {
             base: url.as_str().trim_end_matches('/').to_owned(),
             root: Arc::default(),
+            has_credentials: config.has_credentials(),
             configured: HttpClient::new(&config, ClientOptions::default())?,
             plain: HttpClient::new(&HttpClientConfig::default(), ClientOptions::default())?,
         })
