@@ -17,7 +17,8 @@ const MAX_PROCESSES: usize = 8;
 /// A rolling update overlaps two processes only briefly, so the warning about that expires.
 const BALANCING_PERIOD: Duration = Duration::from_hours(1);
 const BALANCING_WARNING: &str = "The address balances over several Alertmanagers, so each gets only \
-    some of the alerts. List each one as a target, unless they replicate alerts as Mimir's do";
+    some of the pushes and can send false resolves. List each replica as a target, \
+    unless they replicate alerts as Mimir's do";
 
 /// Shared between the manager and the one task that runs for the target.
 #[derive(Debug, Clone)]

@@ -153,3 +153,24 @@ async fn the_audit_asks_for_receiver_names_only_if_shared_counters_would_decide(
         assert_eq!(text.contains(feature), is_asked, "{flags:?}: {text}");
     }
 }
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn an_unlisted_peer_and_a_failed_reload_are_warnings() {
+    let site = Site::start(&[CRITICAL], &RULES, &["--delivery.pagers=pagerduty"]).await;
+    prove(&site.tocsin).await;
+    wait_for_check(&site.tocsin, 0, &["✓ Alertmanagers"]).await;
+    let api = Api::new(site.alertmanager.port());
+    let status = api.json("/api/v2/status").await;
+    let address = status["cluster"]["peers"][0]["address"].as_str().expect("an address");
+    let flags =
+        [format!("--cluster.listen-address={}", free_addr()), format!("--cluster.peer={address}")];
+    let _peer = Alertmanager::start_with(Release::Newest, &config("nobody", &[]), &flags).await;
+    // The status is read again after a reload.
+    site.reload_routes(&[CRITICAL]).await;
+    site.alertmanager.set_config(&config("undefined", &[]));
+    assert_eq!(api.reload().await.0, 500);
+    let failed = "Alertmanager's last reload failed";
+    wait_for_check(&site.tocsin, 0, &["has 2 peers", "false resolves", failed]).await;
+    audit(&site.prometheus.address(), &[]).await.assert(0, &[failed]);
+}

@@ -110,7 +110,8 @@ impl Problems {
         if setup.metrics.as_ref().is_ok_and(|it| it.has_failed_reload) {
             self.add_findings(Kind::FailedReload, [common::failed_reload("Prometheus")]);
         }
-        if setup.alertmanagers.iter().any(|it| it.has_failed_reload) {
+        let mut counters = setup.alertmanagers.iter().flat_map(|it| it.counters.iter().flatten());
+        if counters.any(|it| it.has_failed_reload) {
             self.add_findings(Kind::FailedReload, [common::failed_reload("Alertmanager")]);
         }
     }

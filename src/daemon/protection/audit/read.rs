@@ -13,7 +13,7 @@ use super::options::AuditOptions;
 use super::samples::{self, Sample};
 use crate::daemon::clock;
 use crate::daemon::protection::alertmanagers::logs::{
-    DeliveryStatus, UNSUPPORTED, compile_config, has_failed_reload, parse_counters,
+    DeliveryStatus, UNSUPPORTED, compile_config, parse_counters,
 };
 use crate::daemon::protection::check::common;
 use crate::daemon::protection::prometheus::{
@@ -61,7 +61,6 @@ pub(super) struct Alertmanager {
     pub(super) plan: Arc<Plan>,
     pub(super) is_clustered: bool,
     pub(super) started_at: Option<Timestamp>,
-    pub(super) has_failed_reload: bool,
     /// For each of the samples, whether it has that alert.
     pub(super) has_samples: Result<Vec<bool>, ReadError>,
     pub(super) silences: Result<Vec<Silence>, ReadError>,
@@ -187,13 +186,9 @@ async fn read_alertmanager(
         Err(error) => return Err(error),
     };
     let plan = status.plan.map_err(|error| ReadError::not_understood(STATUS, &error))?;
-    let decode_metrics = |body: &[u8]| {
-        let text = String::from_utf8_lossy(body);
-        Ok((parse_counters(&text), has_failed_reload(&text)))
-    };
-    let (silences, metrics, has_samples) = tokio::join!(
+    let (silences, counters, has_samples) = tokio::join!(
         client.read("/api/v2/silences", decode_silences),
-        client.read("/metrics", decode_metrics),
+        client.read("/metrics", |body| Ok(parse_counters(&String::from_utf8_lossy(body)))),
         samples::look_up(&client, &samples),
     );
     Ok(Some(Alertmanager {
@@ -201,10 +196,10 @@ async fn read_alertmanager(
         plan,
         is_clustered: status.is_clustered,
         started_at: status.started_at,
-        has_failed_reload: matches!(metrics, Ok((_, true))),
+
         has_samples,
         silences,
-        counters: metrics.map(|(counters, _)| counters),
+        counters,
     }))
 }
 

@@ -4,8 +4,8 @@
 
 use std::net::SocketAddr;
 
-use super::flags;
 use super::verdict::Finding;
+use super::{common, flags};
 use crate::config::{ClientAuth, PrometheusConfig, WebConfig};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
@@ -90,6 +90,19 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
             findings.push(Finding::warning(format!("{}: {warning}", queue.alertmanager), ""));
         }
     }
+    if let Some(summary) = daemon.confirmation() {
+        findings.extend(summary.has_failed_reload.then(|| common::failed_reload("Alertmanager")));
+        let (peers, listed) = (summary.peers, summary.logs.len());
+        if peers > listed && !has_joined(daemon) {
+            findings.push(Finding::warning(
+                format!(
+                    "their cluster has {peers} peers, and tocsin knows the address of {listed}"
+                ),
+                "List each replica, and no load balancer. A replica that gets only some of the \
+                 pushes sends false resolves.",
+            ));
+        }
+    }
     for failure in daemon.discovery_failures.current() {
         let message = format!("discovery fails: {}: {}", failure.source, failure.error);
         findings.push(Finding::warning(message, ""));
@@ -100,11 +113,17 @@ pub(super) fn alertmanager_warnings(daemon: &Handle, queues: &[QueueView]) -> Ve
     findings
 }
 
+/// Returns true if tocsin is a peer of the Alertmanagers' cluster.
+fn has_joined(daemon: &Handle) -> bool {
+    let (Some(cluster), Some(summary)) = (daemon.cluster(), daemon.confirmation()) else {
+        return false;
+    };
+    cluster.members.iter().any(|(name, _)| summary.cluster_names.contains(name))
+}
+
 pub(super) fn peers(daemon: &Handle, options: &Options) -> Vec<Finding> {
     let Some(cluster) = daemon.cluster() else { return Vec::new() };
-    if let Some(summary) = daemon.confirmation()
-        && cluster.members.iter().any(|(name, _)| summary.cluster_names.contains(name))
-    {
+    if has_joined(daemon) {
         return vec![Finding::warning(
             "tocsin has joined the Alertmanagers' cluster, which can delay their notifications",
             "Give the tocsins a port of their own in --cluster.listen-address and --cluster.peer, \

@@ -13,6 +13,8 @@ use crate::model::{IntegrationId, Timestamp};
 pub struct Counters {
     /// The bits of `alertmanager_config_last_reload_success_timestamp_seconds`.
     pub reloaded_at: u64,
+    /// Only the audit and the check use this.
+    pub has_failed_reload: bool,
     pub series: BTreeMap<Series, SeriesCounts>,
 }
 
@@ -166,7 +168,7 @@ impl CounterHistory {
         fallback_after: Duration,
         now: Timestamp,
     ) {
-        let Counters { reloaded_at, series } = counters;
+        let Counters { reloaded_at, series, .. } = counters;
         let last = self.last.replace(LastRead { at: now, started_at, reloaded_at });
         let has_restarted = last.is_some_and(|last| last.started_at != started_at);
         let is_baseline = match last {

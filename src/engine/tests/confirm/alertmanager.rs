@@ -216,7 +216,7 @@ impl Alertmanager {
             sum.failed_requests += self.interrupted;
             *sum.given_up.entry("other".into()).or_default() += self.interrupted;
         }
-        Counters { reloaded_at: self.reloads, series }
+        Counters { reloaded_at: self.reloads, series, ..Counters::default() }
     }
 
     pub(super) fn list(&self, question: &Question) -> Result<Vec<ListedAlert>, UnknownReason> {

@@ -12,6 +12,7 @@ const REQUESTS: &str = "alertmanager_notification_requests_total";
 const FAILED_REQUESTS: &str = "alertmanager_notification_requests_failed_total";
 const GIVEN_UP: &str = "alertmanager_notifications_failed_total";
 const COUNTERS: [&str; 3] = [REQUESTS, FAILED_REQUESTS, GIVEN_UP];
+const RELOAD_SUCCEEDED: &str = "alertmanager_config_last_reload_successful";
 const RELOADED_AT: &str = "alertmanager_config_last_reload_success_timestamp_seconds";
 /// The log is read afterwards, and must not wait long.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,6 +46,7 @@ pub(crate) fn parse(text: &str) -> Option<Counters> {
         if name == RELOADED_AT {
             counters.reloaded_at = parse_sample(rest)?.1.to_bits();
         }
+        counters.has_failed_reload |= name == RELOAD_SUCCEEDED && rest.trim() == "0";
         if !COUNTERS.contains(&name) {
             continue;
         }
@@ -67,10 +69,6 @@ pub(crate) fn parse(text: &str) -> Option<Counters> {
         }
     }
     if found.len() == COUNTERS.len() { Some(counters) } else { None }
-}
-
-pub(crate) fn has_failed_reload(text: &str) -> bool {
-    text.lines().any(|line| line == "alertmanager_config_last_reload_successful 0")
 }
 
 /// Parses the labels and the value that follow a metric's name.
@@ -121,7 +119,14 @@ alertmanager_notifications_failed_total{integration="slack",reason="clientError"
         let given_up = [("clientError".into(), 1)].into();
         let counts = SeriesCounts { requests: 1_000_000, failed_requests: 2, given_up };
         let reloaded_at = 1_767_700_800_f64.to_bits();
-        assert_eq!(parse(TEXT), Some(Counters { reloaded_at, series: [(series, counts)].into() }));
+        assert_eq!(
+            parse(TEXT),
+            Some(Counters {
+                reloaded_at,
+                has_failed_reload: false,
+                series: [(series, counts)].into()
+            })
+        );
     }
 
     #[test]

@@ -16,7 +16,7 @@ mod task;
 
 use std::sync::Arc;
 
-pub(crate) use self::counters::{has_failed_reload, parse as parse_counters};
+pub(crate) use self::counters::parse as parse_counters;
 pub use self::status::DeliveryStatus;
 pub(crate) use self::status::compile as compile_config;
 pub(crate) use self::summary::Summary;

@@ -27,6 +27,8 @@ pub(super) struct Source {
     /// The [`Counters::version`] of the last read.
     version: Option<(u64, u64)>,
     pub(super) cluster_name: Option<String>,
+    pub(super) peers: usize,
+    pub(super) has_failed_reload: bool,
 }
 
 impl Source {
@@ -52,6 +54,8 @@ impl Source {
         self.plans = plans;
         let status = status?;
         self.cluster_name = status.member.as_ref().map(|member| member.name.clone());
+        self.peers = status.peers;
+        self.has_failed_reload = counters.iter().any(|it| it.has_failed_reload);
         // The previous process's counters would pass for new failures.
         if self.started_at.replace(status.started_at).is_some_and(|at| at != status.started_at) {
             counters = counters::read(client).await;

@@ -66,6 +66,8 @@ pub(super) struct Status {
     pub(super) started_at: Timestamp,
     /// `None` if clustering is off.
     pub(super) member: Option<Member>,
+    /// The size of its cluster.
+    pub(super) peers: usize,
     pub(super) plan: Arc<Plan>,
     pub(super) reports_time_mutes: bool,
     pub(super) is_tocsin: bool,
@@ -103,6 +105,7 @@ impl Status {
         let plan = plans.get((response.config.original, response.tocsin));
         Ok(Self {
             started_at: response.uptime.at,
+            peers: response.cluster.peers.as_ref().map_or(0, Vec::len),
             member: response.cluster.member(),
             plan: plan?,
             reports_time_mutes: has_muted_by(&response.version_info.version),

@@ -33,6 +33,10 @@ pub(crate) struct Summary {
     pub(crate) alertmanagers: Vec<AlertmanagerStatus>,
     /// Their names in their clusters.
     pub(crate) cluster_names: BTreeSet<String>,
+    /// The size of the largest of those clusters.
+    pub(crate) peers: usize,
+    /// Whether the last reload of one of them failed.
+    pub(crate) has_failed_reload: bool,
     /// When each integration last delivered a firing alert.
     pub(crate) last_pages: BTreeMap<IntegrationId, Timestamp>,
     pub(crate) health: PagerHealth,
@@ -61,6 +65,8 @@ impl Summary {
             unreceived: confirmer.unreceived(),
             alertmanagers: confirmer.alertmanagers(),
             cluster_names: BTreeSet::new(),
+            peers: 0,
+            has_failed_reload: false,
             last_pages: confirmer.last_pages(),
             health: confirmer.health(),
         }

@@ -176,7 +176,12 @@ impl ConfirmTask {
         .await?;
         self.record(decision).await;
         let names = self.sources.values().filter_map(|source| source.cluster_name.clone());
-        self.publish(Summary { cluster_names: names.collect(), ..summary });
+        self.publish(Summary {
+            cluster_names: names.collect(),
+            peers: self.sources.values().map(|source| source.peers).max().unwrap_or(0),
+            has_failed_reload: self.sources.values().any(|source| source.has_failed_reload),
+            ..summary
+        });
         Ok(confirmer)
     }
 

@@ -299,6 +299,7 @@ impl World {
                     Err(NoLog::ClusteringOff("clustering is off".into()))
                 },
                 counters: Some(Counters {
+                    has_failed_reload: false,
                     reloaded_at: (started_at.unix_seconds() as f64).to_bits(),
                     series: self.alertmanager.counters.clone(),
                 }),
