@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::decode::{decode, decode_silences};
 use super::port::ClusterPort;
 use super::status::{PlanCache, Status};
-use super::{blocking, counters};
+use super::{UNSUPPORTED, blocking, counters};
 use crate::daemon::protection::alertmanagers::{Client, StatusReader};
 use crate::engine::{ClusterState, Counters, NoLog, ReadConfig, Reading, UnknownReason};
 use crate::gossip::StateReader;
@@ -76,7 +76,7 @@ impl Source {
                 return Err(status_failed(&error));
             }
             let cause = format!("{}, and GET /metrics {unreadable}", reason.cause());
-            let fix = format!("let tocsin read /metrics, or {}", reason.fix());
+            let fix = format!("let tocsin read /metrics, or {}. {UNSUPPORTED}", reason.fix());
             return Err(UnknownReason::new(cause, &fix));
         }
         let Status { started_at, plan, reports_time_mutes, .. } = status;
