@@ -16,6 +16,7 @@ from dataclasses import asdict, dataclass
 from datetime import datetime
 from pathlib import Path
 
+from counter_proxy import CounterProxy
 from processes import Process, Response, free_address, listen_at, spawn, stop, wait_for
 
 Rule = dict[str, object]
@@ -29,13 +30,13 @@ inhibit_rules:
   - {source_matchers: [alertname=Watchdog], target_matchers: [muted=true]}
 receivers:
   - {name: chat, webhook_configs: [{url: 'URL/chat'}]}
-  - name: pager
-    pagerduty_configs:
-      - url: URL/pager
-        routing_key: a
-        class: >-
-          {{ range .Alerts.Firing }}{{ or .Labels.key .Labels.alertname }} {{ end }}
+  - {name: pager, PAGER}
 """
+KEYS = "{{ range .Alerts.Firing }}{{ or .Labels.key .Labels.alertname }} {{ end }}"
+PAGERS = {
+    "pagerduty": {"url": "URL/pager", "routing_key": "a", "class": KEYS},
+    "webhook": {"url": "URL/pager"},
+}
 # Debian's builds read their templates from there.
 SHARE = "/usr/share/prometheus"
 WITH_SHARE = f'mkdir -p {SHARE} && mount --bind "$0" {SHARE} && exec "$@"'
@@ -103,14 +104,15 @@ class Deployment:
         self.apis: dict[int, str] = {}
         self.peers: dict[int, str] = {}
         self.processes: dict[str, Process] = {}
-        self.flags: list[str] = []
+        self.pager_type = "pagerduty"
         self.fault: Fault | None = None
+        # Alertmanager's first request after each of these times gets a 429.
+        self.rate_limits: list[int] = []
+        self.has_inconsistent_reads = False
+        self.proxies: list[CounterProxy] = []
         self.messages: list[Message] = []
         # Each `startsAt` that a webhook has received, by alert.
         self.fired_at: dict[str, float] = {}
-        self.has_old_recipe = bool(program) and b" 0.5." in subprocess.check_output(
-            [program, "--version"]
-        )
         directory.mkdir(parents=True)
 
     def now(self) -> float:
@@ -128,16 +130,20 @@ class Deployment:
         return {key: it.at for it in messages for key in it.firing}
 
     async def respond(self, path: str, content: bytes) -> Response:
-        body, fault = json.loads(content), self.fault
-        if path != "/pager":
-            self.record(path[1:], body["groupKey"], self.read_webhook(content))
-            return 200, "", ""
-        if fault and fault.start <= self.now() < fault.end:
+        receiver, body, fault = path[1:], json.loads(content), self.fault
+        is_limited = self.rate_limits and self.rate_limits[0] <= self.now()
+        if receiver != "backup" and is_limited:
+            self.rate_limits.pop(0)
+            return 429, "", ""
+        if receiver == "pager" and fault and fault.start <= self.now() < fault.end:
             if fault.status is None:
                 await self.sleep_until(fault.end)
             return fault.status or 504, "", ""
+        if "groupKey" in body:
+            self.record(receiver, body["groupKey"], self.read_webhook(content))
+            return 200, "", ""
         keys = body["payload"].get("class", "").split()
-        self.record("pager", body["dedup_key"], keys)
+        self.record(receiver, body["dedup_key"], keys)
         return 202, "", '{"status":"success"}'
 
     def read_webhook(self, content: bytes) -> list[str]:
@@ -175,6 +181,11 @@ class Deployment:
             f"--cluster.listen-address={self.peers[number]}",
             *(f"--cluster.peer={it}" for n, it in self.peers.items() if n != number),
         )
+        if self.has_inconsistent_reads:
+            proxy = CounterProxy(self.apis[number], f"{self.directory.name}/{number}")
+            self.proxies.append(proxy)
+            self.apis[number] = free_address()
+            self.stack.callback((await proxy.listen_at(self.apis[number])).close)
         self.write("alertmanagers.json", [{"targets": list(self.apis.values())}])
 
     async def start_prometheus(self) -> None:
@@ -189,9 +200,8 @@ class Deployment:
             self.program,
             f"--prometheus.url=http://{self.prometheus_api}",
             "--config.file=fallback.yml",
-            "--delivery.pagers=pagerduty",
+            f"--delivery.pagers=pager/{self.pager_type}",
             "--storage.path=data",
-            *self.flags,
         )
 
     async def tocsin(self, *arguments: str) -> str:
@@ -203,12 +213,14 @@ class Deployment:
         return (await process.communicate())[0].decode()
 
     def configure(self, rules: list[Rule]) -> None:
-        """Follows the README of the sidecar's own release."""
+        """Follows the README."""
         url = f"http://{self.receivers}"
-        route = {"receiver": "backup", "group_by": ["alertname"]}
-        entry: dict[str, object] = {"static_configs": [{"targets": [self.tocsin_api]}]}
-        if not self.has_old_recipe:
-            route["group_interval"], entry["timeout"] = "1m", "2s"
+        route = {
+            "receiver": "backup",
+            "group_by": ["alertname"],
+            "group_interval": "1m",
+        }
+        entry = {"static_configs": [{"targets": [self.tocsin_api]}], "timeout": "2s"}
         backup = {"name": "backup", "webhook_configs": [{"url": f"{url}/backup"}]}
         found = {"file_sd_configs": [{"files": ["alertmanagers.json"]}]}
         prometheus = {
@@ -221,7 +233,8 @@ class Deployment:
         self.write("fallback.yml", {"route": route, "receivers": [backup]})
         self.write("prometheus.yml", prometheus)
         self.write("rules.yml", {"groups": [group]})
-        config = ALERTMANAGER.replace("URL", url)
+        pager = f"{self.pager_type}_configs: [{json.dumps(PAGERS[self.pager_type])}]"
+        config = ALERTMANAGER.replace("PAGER", pager).replace("URL", url)
         (self.directory / "alertmanager.yml").write_text(config)
 
     async def start(self, rules: list[Rule]) -> None:

@@ -79,6 +79,13 @@ async def wait_for(url: str) -> None:
     sys.exit(f"{url} does not respond")
 
 
+async def read_request(reader: asyncio.StreamReader) -> tuple[bytes, bytes]:
+    """The head and the body of the next request."""
+    head = await reader.readuntil(b"\r\n\r\n")
+    length = (head.lower() + b"content-length:0").split(b"content-length:")[1]
+    return head, await reader.readexactly(int(length.split()[0]))
+
+
 async def listen_at(
     address: str, respond: Callable[[str, bytes], Awaitable[Response]]
 ) -> asyncio.Server:
@@ -89,12 +96,9 @@ async def listen_at(
     ) -> None:
         with suppress(OSError, EOFError, asyncio.CancelledError):
             while True:
-                head = (await reader.readuntil(b"\r\n\r\n")).decode().lower()
-                length = int(
-                    (head + "content-length:0").split("content-length:")[1].split()[0]
-                )
-                content = await reader.readexactly(length)
-                status, header, body = await respond(head.split()[1], content)
+                head, content = await read_request(reader)
+                path = head.decode().lower().split()[1]
+                status, header, body = await respond(path, content)
                 header += f"Content-Length: {len(body)}\r\n"
                 writer.write(f"HTTP/1.1 {status} -\r\n{header}\r\n{body}".encode())
         writer.close()

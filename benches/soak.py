@@ -2,7 +2,8 @@
 """Count lost and needless pages: soak.py TOCSIN log|counters DIRECTORY [SETUP...].
 
 Seeded alerts fire for 35m. A firing should page if a separate, undisturbed Prometheus
-and Alertmanager page it. Only what the receivers get counts as delivered.
+and Alertmanager page it. Only what the receivers get counts as delivered. The pager
+and chat are both webhooks, so they share Alertmanager's counters.
 
 `log` runs two clustered Alertmanagers, and `counters` one with clustering off. With
 `none` for TOCSIN, there is no sidecar. The new DIRECTORY keeps each setup's logs,
@@ -28,13 +29,22 @@ UPGRADE_AT = 9 * MINUTE
 # An alert ends at the next evaluation, and a notification can be in flight then.
 END_SLACK = 45
 # A setup's name is also its seed. The pager's status while it is broken:
-BROKEN = {
-    f"{kind}-{number}": status
-    for kind, status in {"rejects": 403, "errors": 500, "hangs": None}.items()
-    for number in (1, 2)
-}
+FAULTS = {"rejects": 403, "errors": 500, "hangs": None}
+QUIET_CHAT = {f"{kind}-{n}": status for kind, status in FAULTS.items() for n in (1, 2)}
+BUSY_CHAT = {f"{kind}-busy": status for kind, status in FAULTS.items()}
+BROKEN = QUIET_CHAT | BUSY_CHAT
+# How many requests get a 429, 10m apart:
+ONE_429 = {f"one-429-{number}": 1 for number in (1, 2, 3)}
+THREE_429S = {"three-429s": 3}
 # The seconds that Prometheus needs to start after an upgrade, if there is one:
 CALM = {"calm": None, "upgrade": 20, "slow-upgrade": 210}
+TOTALS = {
+    "Broken pager, quiet chat": list(QUIET_CHAT),
+    "Broken pager, busy chat": list(BUSY_CHAT),
+    "One 429": list(ONE_429),
+    "Three 429s": list(THREE_429S),
+    "Calm": list(CALM),
+}
 
 
 @dataclass
@@ -82,6 +92,14 @@ def rules(setup: str, began: int) -> list[Rule]:
     ]
 
 
+def chatter(began: int) -> list[Rule]:
+    """Each minute, a new group for chat."""
+    return [
+        timed_rule("Chatter", began + at, began + 2 * END, namespace=f"chatter/{at}")
+        for at in range(0, END, MINUTE)
+    ]
+
+
 async def upgrade(site: Deployment, startup: int) -> None:
     """Roll the Alertmanagers and Prometheus's pod together, as a chart upgrade does."""
 
@@ -105,15 +123,16 @@ async def upgrade(site: Deployment, startup: int) -> None:
 
 
 async def run(site: Deployment, setup: str) -> None:
+    site.pager_type = "webhook"
+    start = random.Random(setup).randrange(4 * MINUTE, 8 * MINUTE)
     if setup in BROKEN:
-        start = random.Random(setup).randrange(4 * MINUTE, 8 * MINUTE)
         site.fault = Fault(BROKEN[setup], start, start + 18 * MINUTE)
-    startup = CALM.get(setup)
-    if startup and site.has_old_recipe:
-        # The Kubernetes examples of that release have this flag.
-        site.flags.append("--alerts.timeout-grace=15m")
-    await site.start(rules(setup, site.began))
-    if startup:
+        site.has_inconsistent_reads = True
+    count = (ONE_429 | THREE_429S).get(setup, 0)
+    site.rate_limits = [start + (5 + 10 * number) * MINUTE for number in range(count)]
+    chat = chatter(site.began) if setup in BUSY_CHAT else []
+    await site.start(rules(setup, site.began) + chat)
+    if startup := CALM.get(setup):
         await site.sleep_until(UPGRADE_AT)
         await upgrade(site, startup)
     await site.sleep_until(END)
@@ -176,11 +195,12 @@ async def observe(site: Deployment, setup: str, reference: Deployment) -> Result
     site.write("observed.json", {name: sorted(it) for name, it in keys.items()})
     counts = Counter({name: len(it) for name, it in keys.items()})
     counts["reopened incidents"] = reopened_incidents(site)
+    counts["inconsistent reads"] = sum(it.inconsistent_reads for it in site.proxies)
     return Result(counts, [backup[key] - site.fired_at[key] for key in first])
 
 
 async def main() -> None:
-    known = [*BROKEN, *CALM]
+    known = [setup for group in TOTALS.values() for setup in group]
     setups = sys.argv[4:] or known
     is_valid = len(sys.argv) >= 4 and sys.argv[2] in ("log", "counters")
     if not is_valid or not set(setups) <= set(known):
@@ -196,14 +216,15 @@ async def main() -> None:
             reference.start([rule for it in setups for rule in rules(it, began)]),
             *(run(site, setup) for setup, site in sites.items()),
         )
-        broken, calm = Result(), Result()
-        for setup, site in sites.items():
-            result = await observe(site, setup, reference)
-            print(f"{setup}: {result}")
-            total = broken if setup in BROKEN else calm
-            total.counts.update(result.counts)
-            total.delays += result.delays
-        print(f"All broken pagers: {broken}\nAll calm setups: {calm}", flush=True)
+        for title, group in TOTALS.items():
+            total = Result()
+            for setup in (it for it in group if it in sites):
+                result = await observe(sites[setup], setup, reference)
+                print(f"  {setup}: {result}")
+                total.counts.update(result.counts)
+                total.delays += result.delays
+            if total.counts:
+                print(f"{title}: {total}", flush=True)
 
 
 if __name__ == "__main__":
