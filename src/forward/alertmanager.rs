@@ -313,13 +313,13 @@ impl Alertmanager {
     /// Records a status that was read outside the manager. That used another connection, so a
     /// handshake verifies any change.
     pub(super) fn note_status(&mut self, status: StatusResponse) {
+        self.observed.record(&self.destination.url, status);
         match status.api {
-            Api::V2 { started_at } if Some(started_at) == self.started_at => {
-                self.observed.record(&self.destination.url, status);
-            }
+            Api::V2 { started_at } if Some(started_at) == self.started_at => return,
             Api::V2 { started_at } => self.has_new_process |= Some(started_at) > self.started_at,
-            Api::Other | Api::Missing | Api::Unknown => self.observed.expire(),
+            Api::Other | Api::Missing | Api::Unknown => {}
         }
+        self.observed.expire();
     }
 
     /// Records the start time of a process that has kept running while tocsin restarted.

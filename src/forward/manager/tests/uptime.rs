@@ -89,3 +89,16 @@ async fn a_resolve_finds_a_restart_behind_a_proxy_after_one_probe_interval() {
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert_eq!(rig.network.names("am").split_off(2), ["a", "b"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_older_process_in_another_tasks_status_shows_a_load_balancer() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.settle().await;
+    let to = Destination { set: [1; 16], url: "http://am:9093/api/v2/alerts".into() };
+    for second in [-60, 0] {
+        let api = Api::V2 { started_at: Timestamp::from_unix(second, 0) };
+        rig.manager.note_status(to.clone(), StatusResponse { api, clock_offset: None });
+    }
+    let warnings = rig.manager.queues().await.remove(0).warnings.concat();
+    assert!(warnings.contains("balances over several Alertmanagers"), "{warnings}");
+}
