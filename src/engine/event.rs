@@ -68,7 +68,11 @@ pub enum Event {
     },
     /// The sender that `--prometheus.url` polls. The daemon decides when that one is silent, so the
     /// engine does not.
-    PolledSender(Option<Box<str>>),
+    PolledSender {
+        name: Option<Box<str>>,
+        /// Whether it lists its Alertmanagers.
+        has_list: bool,
+    },
     /// From here on, a sender is silent only if a dead man's switch with one of these names times out.
     SwitchRequired(Vec<String>),
     /// An `alertmanager.yml` was loaded.

@@ -7,7 +7,7 @@ use super::persist::record;
 use super::report::Report;
 use super::store::alerts::StoredAlert;
 use super::store::ledger::RecordedOutcome;
-use super::store::ledger::backlog::Recipient;
+use super::store::ledger::recipient::Recipient;
 use crate::model::{
     Accepted, AlertId, Destination, LabelSet, PendingAlerts, RejectedAlert, Timestamp,
 };
@@ -24,35 +24,33 @@ impl Engine {
         has_restarted: bool,
         limit: usize,
     ) -> PendingAlerts {
-        if has_restarted && self.delivery.direct.listed.contains(&destination.url) {
-            self.skip_direct_resends(now, destination, works_since);
-        }
-        let to = Recipient { destination, works_since, direct: &self.delivery.direct };
         if has_restarted {
-            let coverage = self.delivery.coverage.as_ref();
-            let has_ended =
-                |stored: &StoredAlert| coverage.is_some_and(|it| it.evidence.has_ended(stored));
-            self.ledger.refill(now, to, self.delivery.grace, &self.alerts, has_ended);
+            self.refill(now, destination, works_since);
         }
+        let has_list = self.rule_engines.polled_has_list();
+        let to = Recipient::new(destination, works_since, &self.delivery.direct, has_list);
         self.ledger.backlog(now, to, has_restarted, self.delivery.grace, limit, &self.alerts)
     }
 
-    /// Leaves a restarted Alertmanager's direct alerts to Prometheus. A skipped resend counts as
-    /// accepted, or the fallback would page for it.
-    fn skip_direct_resends(
-        &mut self,
-        now: Timestamp,
-        destination: &Destination,
-        works_since: Timestamp,
-    ) {
-        // A replay fires the timers before it applies the record.
-        self.poll(now);
-        let to = Recipient { destination, works_since, direct: &self.delivery.direct };
-        let (skipped, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
-        self.track_accepted(now, destination, &skipped);
+    /// Decides what a restarted Alertmanager gets from tocsin. The pushes that tocsin skips or holds
+    /// back are excused, or the fallback would page for them.
+    fn refill(&mut self, now: Timestamp, destination: &Destination, works_since: Timestamp) {
+        if self.delivery.direct.sender.is_some() {
+            // A replay fires the timers before it applies the record.
+            self.poll(now);
+        }
+        let has_list = self.rule_engines.polled_has_list();
+        let to = Recipient::new(destination, works_since, &self.delivery.direct, has_list);
+        let (grace, coverage) = (self.delivery.grace, self.delivery.coverage.as_ref());
+        let has_ended =
+            |stored: &StoredAlert| coverage.is_some_and(|it| it.evidence.has_ended(stored));
+        let (mut excused, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
+        self.ledger.refill(now, to, grace, &self.alerts, has_ended);
+        excused.extend(self.ledger.hold_firings(now, to, grace.started_at, &self.alerts));
+        self.track_accepted(now, destination, &excused);
         self.report_forwarded(now, destination, &recorded);
         self.revision += u64::from(!recorded.is_empty());
-        self.unwritten_records.extend(record::outcomes(now, destination, &recorded, &skipped));
+        self.unwritten_records.extend(record::outcomes(now, destination, &recorded, &excused));
     }
 
     /// Makes rejected alerts due again, if they are still worth sending, and returns their ids.
@@ -69,8 +67,7 @@ impl Engine {
         ids: &[AlertId],
         works_since: Timestamp,
     ) -> Vec<Accepted> {
-        let to = Recipient { destination, works_since, direct: &self.delivery.direct };
-        self.ledger.batch(now, to, ids, &self.alerts)
+        self.ledger.batch(now, destination, works_since, ids, &self.alerts)
     }
 
     /// Returns true if the set of Alertmanagers changed.

@@ -107,8 +107,8 @@ impl Engine {
                 self.rule_engines.require_switch(names);
                 Handled::default()
             }
-            Event::PolledSender(name) => {
-                self.rule_engines.set_polled(name);
+            Event::PolledSender { name, has_list } => {
+                self.rule_engines.set_polled(name, has_list);
                 Handled::default()
             }
             Event::PlanApplied(plan) => {

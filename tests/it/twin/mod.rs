@@ -5,6 +5,7 @@
 //! nothing.
 
 mod firewall;
+mod long_vmalert;
 mod operations;
 mod setup;
 mod site;
@@ -15,7 +16,7 @@ use serde_json::json;
 
 use self::operations::{
     block_tocsin, change_backup, delete_rule_and_volume, kill_prometheus, move_to_another_cluster,
-    restart_both, roll_everything, suspend_tocsin,
+    restart_both, restart_with_an_inhibitor, roll_everything, suspend_tocsin,
 };
 use self::setup::{Setup, Timers};
 use self::site::Site;
@@ -58,6 +59,8 @@ async fn assert_harmless(setup: Setup, operation: impl AsyncFn(&mut Site)) {
 async fn assert_upgrades_harmless(setup: Setup) {
     let found = tokio::join!(
         differences(setup, restart_both),
+        // The grace keeps the missed firing valid, however long the restarts take.
+        differences(Setup { has_grace: true, ..setup }, restart_with_an_inhibitor),
         differences(setup, delete_rule_and_volume),
         differences(setup, move_to_another_cluster),
         differences(setup, roll_everything),

@@ -2,7 +2,7 @@
 
 use super::firewall::Firewall;
 use super::site::{Site, start_alertmanager};
-use crate::harness::{DEADLINE, eventually_within};
+use crate::harness::{DEADLINE, eventually, eventually_within};
 use crate::protection::wait_for_check;
 
 async fn wait_until_accepted(site: &Site, name: &str) {
@@ -25,6 +25,37 @@ pub(super) async fn restart_both(site: &mut Site) {
     site.prometheus.start_again().await;
     site.wait_minutes(5.0).await;
     wait_until_accepted(site, "Page").await;
+}
+
+/// An inhibited alert begins while the only Alertmanager is down.
+///
+/// Prometheus alone pages for it too, if it happens to resend it before its inhibitor. So
+/// Prometheus restarts as well, and gets the rule back only after it has resent the inhibitor.
+pub(super) async fn restart_with_an_inhibitor(site: &mut Site) {
+    let rules = site.rules_yml(&[("Page", 0), ("Inhibited", 0)]);
+    site.prometheus.set_rules(&rules).await;
+    site.fire("Page").await;
+    site.wait_minutes(1.0).await;
+    site.alertmanager.stop().await;
+    site.set_problem("Inhibited", true);
+    if let Some(tocsin) = &site.tocsin {
+        eventually("the missed firing", || async {
+            tocsin.get("/api/v2/alerts").await.filter(|alerts| alerts.contains("\"Inhibited\""))
+        })
+        .await;
+    }
+    site.prometheus.kill().await;
+    site.prometheus.write_rules(&site.rules_yml(&[("Page", 0)]));
+    site.alertmanager.start_again().await;
+    site.wait_minutes(1.0).await;
+    site.prometheus.start_again().await;
+    wait_until_accepted(site, "Page").await;
+    if site.tocsin.is_some() {
+        wait_until_accepted(site, "Inhibited").await;
+    }
+    site.prometheus.set_rules(&rules).await;
+    wait_until_accepted(site, "Inhibited").await;
+    site.wait_minutes(1.0).await;
 }
 
 /// A firing rule is deleted, and the Alertmanager is replaced without its volume.

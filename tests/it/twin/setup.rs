@@ -73,6 +73,8 @@ impl Setup {
   routes:
   - {{matchers: [severity=warning, alertname!=ProtectionLost], receiver: nobody}}
   - {{matchers: [alertname=Waiting], group_wait: {}}}
+inhibit_rules:
+- {{source_matchers: [alertname=Page], target_matchers: [alertname=Inhibited]}}
 receivers:
 - {{name: nobody}}
 - {{name: oncall, webhook_configs: [{{url: 'http://{sink}{path}'}}]}}

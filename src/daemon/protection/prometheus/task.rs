@@ -264,7 +264,8 @@ impl PrometheusTask {
         let sender = if is_watched { observed.sender().map(Box::from) } else { None };
         if sender != self.sent_sender {
             self.sent_sender.clone_from(&sender);
-            daemon.engine.send_event(Event::PolledSender(sender)).await;
+            let has_list = observed.state.has_list;
+            daemon.engine.send_event(Event::PolledSender { name: sender, has_list }).await;
         }
     }
 

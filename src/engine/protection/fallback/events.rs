@@ -11,7 +11,11 @@ use super::stranding::Stranding;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
 use crate::engine::store::direct_path::DirectPath;
+use crate::engine::store::ledger::held_firings::MAX_FIRING_HOLD;
 use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
+
+/// How long a firing that was held back has to reach its Alertmanager.
+const TIME_TO_SEND: Duration = Duration::from_secs(10);
 
 impl Engine {
     /// Starts, updates or stops the fallback after the delivery configuration or the list of
@@ -95,7 +99,8 @@ impl Engine {
         outcomes.filter(is_accepted).map(|reported| reported.id).collect()
     }
 
-    /// An Alertmanager has accepted the latest push of these alerts.
+    /// An Alertmanager has accepted the latest push of these alerts, or tocsin has kept it from a
+    /// restarted one. An alert that is still pending there is only held back, so it gets more time.
     pub(in crate::engine) fn track_accepted(
         &mut self,
         now: Timestamp,
@@ -109,12 +114,19 @@ impl Engine {
         let mut uncovered = Vec::new();
         for &id in ids {
             let Some(slot) = self.alerts.slot_of_id(id) else { continue };
-            self.ledger.set_accepted(index, slot);
+            let is_held = self.ledger.destinations()[index].is_pending(slot);
+            if !is_held {
+                self.ledger.set_accepted(index, slot);
+            }
             if self.bystanders(slot).contains(&by.set) {
                 continue;
             }
             let Some(coverage) = &mut self.delivery.coverage else { return };
-            coverage.remove_unaccepted(id);
+            if is_held {
+                coverage.postpone(id, now + MAX_FIRING_HOLD + TIME_TO_SEND);
+            } else {
+                coverage.remove_unaccepted(id);
+            }
             if coverage.is_stranded(id) || coverage.spared.get(id).is_some() {
                 uncovered.push(slot);
             }

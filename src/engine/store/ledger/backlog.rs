@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::state::{CHANGE_ACCEPTED, LOST_IN_RESTART, PENDING, STATE_UNSENT};
+use super::held_firings::GROUPING_DELAY;
+use super::recipient::Recipient;
+use super::state::{CHANGE_ACCEPTED, FIRING_HELD, LOST_IN_RESTART, PENDING, STATE_UNSENT};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
-use crate::engine::store::direct_path::DirectPath;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
     Accepted, AlertId, Change, Destination, Outcome, PendingAlerts, Sequence, Timestamp,
@@ -17,26 +18,6 @@ const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
 /// The longest that resolves are held back from a restarted Alertmanager.
 const MAX_HOLD: Duration = Duration::from_mins(15);
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The time between the last firing alert and the resolves. Alertmanager groups alerts concurrently
-/// and flushes an old alert's group at once, so a resolve can overtake a firing alert that arrived
-/// just before it.
-const GROUPING_DELAY: Duration = Duration::from_millis(300);
-
-/// A destination that is about to be sent alerts.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Recipient<'a> {
-    pub(crate) destination: &'a Destination,
-    /// No request to it has failed since this time.
-    pub(crate) works_since: Timestamp,
-    pub(crate) direct: &'a DirectPath,
-}
-
-impl Recipient<'_> {
-    /// Returns true if Prometheus itself resends the alert to it, if it still fires.
-    fn is_direct_firing(&self, stored: &StoredAlert) -> bool {
-        stored.phase == Change::Firing && self.direct.carries(&stored.alert, self.destination)
-    }
-}
 
 impl Ledger {
     /// Returns true if the alert's latest state must be sent to a destination.
@@ -49,7 +30,8 @@ impl Ledger {
         now: Timestamp,
     ) -> bool {
         let state = &self.destinations[index];
-        if state.flags(slot) & (PENDING | STATE_UNSENT) == 0 {
+        if state.flags(slot) & (PENDING | STATE_UNSENT) == 0 || state.flags(slot) & FIRING_HELD != 0
+        {
             return false;
         }
         let alert = &stored.alert;
@@ -113,7 +95,7 @@ impl Ledger {
             };
             has_lost_firing |= marks & LOST_IN_RESTART != 0;
             let state = &mut self.destinations[index];
-            state.set_flags(slot, state.flags(slot) & !LOST_IN_RESTART | marks);
+            state.set_flags(slot, state.flags(slot) & !(LOST_IN_RESTART | FIRING_HELD) | marks);
         }
         self.destinations[index].resolves_held_until = has_lost_firing.then_some(now + MAX_HOLD);
     }
@@ -166,6 +148,7 @@ impl Ledger {
                 || grace.is_restored(&stored.alert, now) && grace.is_firing(&stored.alert, now);
             state.flags(slot) & LOST_IN_RESTART != 0
                 && (may_be_resent()
+                    || state.flags(slot) & FIRING_HELD != 0
                     || to.is_direct_firing(stored)
                     || self.is_due(index, to.works_since, slot, stored, now))
         });
@@ -189,6 +172,7 @@ impl Ledger {
         let Some(index) = self.index_of(to.destination) else { return PendingAlerts::default() };
         // A hold usually ends with the refill, so the first check comes early.
         let interval = if has_restarted { GROUPING_DELAY } else { HOLD_CHECK_INTERVAL };
+        self.release_firings(now, index, to, alerts);
         let held_for = self.check_hold(now, index, to, grace, alerts);
         let ask_again = held_for.map(|held_for| held_for.min(interval));
         let mut due: Vec<(bool, Sequence, AlertId)> = (alerts.slots())
@@ -212,18 +196,19 @@ impl Ledger {
     pub(in crate::engine) fn batch(
         &self,
         now: Timestamp,
-        to: Recipient<'_>,
+        destination: &Destination,
+        works_since: Timestamp,
         ids: &[AlertId],
         alerts: &Alerts,
     ) -> Vec<Accepted> {
-        let Some(index) = self.index_of(to.destination) else { return Vec::new() };
+        let Some(index) = self.index_of(destination) else { return Vec::new() };
         let mut batch: Vec<Accepted> = ids
             .iter()
             .filter_map(|id| {
                 let slot = alerts.slot_of_id(*id)?;
                 let stored = alerts
                     .at(slot)
-                    .filter(|stored| self.is_due(index, to.works_since, slot, stored, now))?;
+                    .filter(|stored| self.is_due(index, works_since, slot, stored, now))?;
                 let pending = self.destinations[index].flags(slot) & PENDING != 0;
                 Some(Accepted {
                     id: stored.id,

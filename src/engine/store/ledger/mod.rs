@@ -25,19 +25,21 @@
 //! next one. Until it discovers its first, a destination with an empty URL holds the pending
 //! changes.
 
-pub(crate) mod backlog;
+mod backlog;
 mod discovery;
+pub(crate) mod held_firings;
+pub(crate) mod recipient;
 mod rejected;
 pub(crate) mod state;
 mod unnoticed;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use self::state::{
-    DestinationState, FIRING_ACCEPTED, FIRING_PENDING, LOST_IN_RESTART, PENDING, PUSH_UNACCEPTED,
-    RESOLVED_PENDING, STATE_UNSENT,
+    DestinationState, FIRING_ACCEPTED, FIRING_PENDING, FirstHold, LOST_IN_RESTART, PENDING,
+    PUSH_UNACCEPTED, RESOLVED_PENDING, STATE_UNSENT,
 };
 use self::unnoticed::Unnoticed;
 use super::alerts::{AlertSlot, Alerts, StoredAlert};
@@ -64,6 +66,8 @@ pub struct Ledger {
     gone: Balance,
     rejected: VecDeque<RejectedAlert>,
     unnoticed: Option<Unnoticed>,
+    /// By entry and alert. Not durable.
+    first_holds: BTreeMap<([u8; 16], AlertId), FirstHold>,
 }
 
 impl Ledger {
@@ -92,7 +96,7 @@ impl Ledger {
         gone: Balance,
         rejected: VecDeque<RejectedAlert>,
     ) -> Self {
-        let mut ledger = Self { destinations, gone, rejected, unnoticed: None };
+        let mut ledger = Self { destinations, gone, rejected, ..Self::default() };
         ledger.sort();
         ledger
     }

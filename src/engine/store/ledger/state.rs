@@ -1,7 +1,7 @@
 //! One destination's flags and balance.
 
 use crate::engine::store::alerts::AlertSlot;
-use crate::model::{Balance, Change, Destination, Outcome, Timestamp};
+use crate::model::{Balance, Change, Destination, Outcome, Sequence, Timestamp};
 
 /// The alert's firing is pending.
 pub(crate) const FIRING_PENDING: u8 = 1;
@@ -18,6 +18,8 @@ pub(super) const STATE_UNSENT: u8 = 16;
 pub(super) const LOST_IN_RESTART: u8 = 32;
 /// The latest push was not accepted by anything that notifies. Only the fallback sets it.
 pub(super) const PUSH_UNACCEPTED: u8 = 64;
+/// The pending firing waits for the other alerts that are `LOST_IN_RESTART`. Not durable.
+pub(super) const FIRING_HELD: u8 = 128;
 /// The flags that survive a restart.
 pub(crate) const DURABLE: u8 =
     FIRING_PENDING | RESOLVED_PENDING | CHANGE_ACCEPTED | FIRING_ACCEPTED | PUSH_UNACCEPTED;
@@ -31,11 +33,26 @@ pub(crate) struct DestinationState {
     pub(crate) flags: Vec<u8>,
     /// Set while resolves wait for the alerts that are `LOST_IN_RESTART`. Not durable.
     pub(super) resolves_held_until: Option<Timestamp>,
+    /// Set while an alert is `FIRING_HELD`. Not durable.
+    pub(super) firings_held_until: Option<Timestamp>,
+}
+
+/// When a firing was first held back from an entry. Further restarts do not extend its wait.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct FirstHold {
+    pub(super) firing: Sequence,
+    pub(super) at: Timestamp,
 }
 
 impl DestinationState {
     pub(crate) fn new(destination: Destination, balance: Balance) -> Self {
-        Self { destination, balance, flags: Vec::new(), resolves_held_until: None }
+        Self {
+            destination,
+            balance,
+            flags: Vec::new(),
+            resolves_held_until: None,
+            firings_held_until: None,
+        }
     }
 
     pub(super) fn flags(&self, slot: AlertSlot) -> u8 {

@@ -48,8 +48,25 @@ impl Sidecar {
             restarted: BTreeSet::new(),
             received: BTreeMap::new(),
         };
-        sidecar.sim.handle(Event::PolledSender(Some(PROMETHEUS.into())));
+        sidecar.sim.handle(Event::PolledSender { name: Some(PROMETHEUS.into()), has_list: true });
         sidecar.list(alertmanagers);
+        sidecar
+    }
+
+    /// The Alertmanager has accepted `rule`, is down from 30s on, and misses `new`.
+    fn miss_a_firing(mut self) -> Self {
+        self.push(&["rule"]);
+        self.run(30);
+        self.down.insert("a");
+        self.push(&["rule", "new"]);
+        self.run(90);
+        self
+    }
+
+    fn beside_vmalert() -> Self {
+        let mut sidecar = Self::new(&["a"]);
+        sidecar.sim.handle(Event::PolledSender { name: Some(PROMETHEUS.into()), has_list: false });
+        sidecar.poll(|path| path.listed.clear());
         sidecar
     }
 
@@ -163,6 +180,105 @@ fn a_missed_resend_is_skipped_and_pages_no_one_but_a_missed_firing_is_retried() 
     sidecar.run(600);
     assert_eq!(sidecar.received["a"], ["script", "new"]);
     assert_eq!(sidecar.sim.take_sent(), []);
+}
+
+#[test]
+fn a_missed_firing_follows_the_resends_and_precedes_the_resolves() {
+    for mut sidecar in [Sidecar::new(&["a"]), Sidecar::beside_vmalert()] {
+        sidecar.push(&["ended"]);
+        let mut sidecar = sidecar.miss_a_firing();
+        sidecar.push(&["-ended"]);
+        sidecar.restart("a");
+        sidecar.push(&["new", "later"]);
+        sidecar.run(160);
+        sidecar.push(&["rule"]);
+        sidecar.forward();
+        assert_eq!(sidecar.received["a"], ["later", "rule"]);
+        sidecar.run(190);
+        assert_eq!(sidecar.received["a"], ["later", "rule", "new", "-ended"]);
+        assert_eq!(sidecar.sim.take_sent(), []);
+    }
+}
+
+#[test]
+fn missed_firings_do_not_wait_for_each_other() {
+    let mut sidecar = Sidecar::new(&["a"]);
+    sidecar.down.insert("a");
+    sidecar.push(&["rule", "new"]);
+    sidecar.restart("a");
+    assert_eq!(sidecar.received["a"], ["rule", "new"]);
+}
+
+#[test]
+fn a_missed_firing_waits_2_minutes_however_often_alertmanager_restarts() {
+    let mut sidecar = Sidecar::new(&["a"]).miss_a_firing();
+    for second in [120, 160, 200] {
+        sidecar.restart("a");
+        sidecar.push(&["new"]);
+        sidecar.run(second);
+        assert_eq!(sidecar.received["a"], NOTHING);
+    }
+    sidecar.run(210);
+    assert_eq!(sidecar.received["a"], ["new"]);
+    sidecar.run(600);
+    assert_eq!(sidecar.sim.take_sent(), []);
+}
+
+#[test]
+fn a_held_firing_pages_the_backup_if_alertmanager_never_accepts_it() {
+    let mut sidecar = Sidecar::new(&["a"]).miss_a_firing();
+    for second in [150, 200, 260] {
+        sidecar.restart("a");
+        sidecar.down.insert("a");
+        sidecar.run(second);
+    }
+    assert_eq!(sidecar.sim.take_sent(), [sent(220, &["new"])]);
+}
+
+#[test]
+fn a_held_firing_stays_stranded_and_is_sent_before_it_times_out() {
+    let mut sidecar = Sidecar::new(&["a"]).miss_a_firing();
+    sidecar.run(180);
+    sidecar.restart("a");
+    sidecar.run(200);
+    assert_eq!(sidecar.received["a"], NOTHING);
+    assert_eq!(sidecar.sim.engine.delivery().coverage.as_ref().unwrap().stranded().len(), 1);
+    sidecar.run(210);
+    assert_eq!(sidecar.received["a"], ["new"]);
+}
+
+#[test]
+fn a_restart_of_tocsin_ends_the_wait_of_a_missed_firing() {
+    let mut sidecar = Sidecar::new(&["a"]).miss_a_firing();
+    sidecar.restart("a");
+    assert_eq!(sidecar.received["a"], NOTHING);
+    sidecar.sim.kill();
+    sidecar.restart("a");
+    assert_eq!(sidecar.received["a"], ["new"]);
+}
+
+#[test]
+fn the_resolve_of_a_held_firing_takes_its_place() {
+    let mut sidecar = Sidecar::new(&["a"]).miss_a_firing();
+    sidecar.restart("a");
+    sidecar.push(&["-new"]);
+    sidecar.run(250);
+    sidecar.push(&["rule"]);
+    sidecar.run(270);
+    assert_eq!(sidecar.received["a"], ["rule", "-new"]);
+    assert_eq!(sidecar.sim.take_sent(), []);
+}
+
+#[test]
+fn the_alerts_of_vmalert_are_not_replayed_but_page_in_any_outage() {
+    let mut sidecar = Sidecar::beside_vmalert();
+    sidecar.push(BOTH);
+    sidecar.restart("a");
+    assert_eq!(sidecar.received["a"], ["script"]);
+    sidecar.down.insert("a");
+    sidecar.poll(|path| path.is_ready = false);
+    sidecar.run(180);
+    assert!(sidecar.sim.take_sent().contains(&sent(120, &["rule"])));
 }
 
 #[test]
