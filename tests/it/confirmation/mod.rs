@@ -180,14 +180,24 @@ async fn wait_for_readiness(tocsin: &Tocsin, parts: &[&str]) {
     }
 }
 
-/// Waits for the result of a read that begins more than `delay` from now.
+/// Waits for a round that begins more than `delay` from now, and reads each Alertmanager's log or
+/// counters.
 async fn wait_for_read_after(tocsin: &Tocsin, delay: Duration) {
+    wait_for_round_after(tocsin, delay, |log| log["error"].is_null() || log["byCounters"] == true)
+        .await;
+}
+
+/// Waits for a round that begins more than `delay` from now, and has a wanted result for each
+/// Alertmanager.
+async fn wait_for_round_after(tocsin: &Tocsin, delay: Duration, is_wanted: fn(&Value) -> bool) {
     let wanted = Timestamp::now() + delay;
     tokio::time::sleep(delay).await;
     eventually("a later read", || async {
         let queues = tocsin.json("/api/v1/queues").await;
-        let read_at = queues["data"]["confirmation"]["readAt"].as_str()?.parse::<Timestamp>();
-        (read_at.expect("a time") > wanted).then_some(())
+        let round = &queues["data"]["confirmation"];
+        let read_at: Timestamp = round["readAt"].as_str()?.parse().expect("a time");
+        let logs = round["logs"].as_array().expect("the logs");
+        (read_at > wanted && logs.iter().all(is_wanted)).then_some(())
     })
     .await;
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use super::{fire, readiness, wait_for_read_after, wait_for_readiness};
+use super::{fire, readiness, wait_for_readiness, wait_for_round_after};
 use crate::harness::{MockServer, Sink, Tocsin, TocsinBuilder, eventually, in_own_network, ok};
 use crate::protection::paging;
 
@@ -82,7 +82,7 @@ impl Setup {
     /// Returns after a round that began after the change.
     async fn change(&self, change: impl FnOnce(&mut Backend)) {
         change(&mut self.backend.lock().expect("an unpoisoned lock"));
-        wait_for_read_after(&self.tocsin, Duration::ZERO).await;
+        wait_for_round_after(&self.tocsin, Duration::ZERO, |_| true).await;
     }
 
     fn requests(&self, path: &str) -> usize {

@@ -10,8 +10,8 @@ use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    ALERT_DEADLINE, Receivers, cluster_flags, fire, readiness, sidecar, wait_for_read_after,
-    wait_for_readiness,
+    ALERT_DEADLINE, Receivers, cluster_flags, fire, readiness, sidecar, wait_for_readiness,
+    wait_for_round_after,
 };
 use crate::harness::{MockServer, Release, Tocsin, TocsinBuilder, eventually, free_addr, ok};
 
@@ -32,7 +32,7 @@ async fn wait_for_reasons(tocsin: &Tocsin, reasons: &[(&str, &str)]) {
 async fn assert_never_overdue(receivers: &Receivers, tocsin: &Tocsin) {
     fire(tocsin, &["Broken"]).await;
     wait_for_readiness(tocsin, &["0 overdue, 1 unknown"]).await;
-    wait_for_read_after(tocsin, ALERT_DEADLINE).await;
+    wait_for_round_after(tocsin, ALERT_DEADLINE, |_| true).await;
     let ready = readiness(tocsin).await;
     assert!(ready.contains("0 overdue, 1 unknown") && !ready.contains("none missed"), "{ready}");
     assert_eq!(tocsin.metric("tocsin_confirmation_alerts", &["unknown"]).await, Some(1.0));
