@@ -8,9 +8,9 @@ use reqwest::Method;
 use serde_json::json;
 
 use super::lost_pages::reason;
-use super::site::{Clustering, Service, Site, config, send};
+use super::site::{Clustering, Service, Site, config, send, wait_for_failed_requests};
 use super::{Receivers, readiness, silence, wait_for_read_after, wait_for_readiness};
-use crate::harness::{Release, Reply, Tocsin, eventually};
+use crate::harness::{Release, Reply, Tocsin};
 
 const REVOKED: Service = Service { name: "revoked", kind: "pagerduty" };
 const RECOVERS: Service = Service { name: "recovers", kind: "victorops" };
@@ -25,9 +25,9 @@ const FLAGS: [&str; 3] = [
     "--delivery.fallback-after=16s",
     "--delivery.confirm-interval=2s",
 ];
-const BACKUP_TIMERS: &str = "group_wait: 0s, group_interval: 1s";
+pub(super) const BACKUP_TIMERS: &str = "group_wait: 0s, group_interval: 1s";
 /// A `group_interval` with which only the deadline of a failing pager can pass during a test.
-const NEVER: &str = "12h";
+pub(super) const NEVER: &str = "12h";
 const SOON: &str = "5s";
 /// With [`SOON`].
 const NORMAL_DEADLINE: Duration = Duration::from_secs(1 + 5 + 16);
@@ -48,23 +48,13 @@ async fn start(release: Release, clustering: Clustering) -> Site {
     Site::start(receivers, &config, release, clustering, "1s").await
 }
 
-async fn wait_for_failed_requests(site: &Site, service: Service, count: f64) {
-    let name = "alertmanager_notification_requests_failed_total";
-    for api in site.apis() {
-        eventually("a failed request", || async {
-            api.metric(name, &[service.kind]).await.filter(|failed| *failed >= count)
-        })
-        .await;
-    }
-}
-
 /// The pager never delivers afterwards, so no success can excuse either failure.
 async fn start_beside_old_failures_and_reload(site: &Site) -> Tocsin {
     site.set_reply(RELOADED, Reply::Status(403));
     for api in site.apis() {
         send(&api, RELOADED.alert("Old")).await;
     }
-    wait_for_failed_requests(site, RELOADED, 1.0).await;
+    wait_for_failed_requests(&site.apis(), RELOADED, 1.0).await;
     site.set_reply(RELOADED, Reply::Never);
     // A reload flushes the group again.
     for api in site.apis() {
@@ -79,7 +69,7 @@ async fn start_beside_old_failures_and_reload(site: &Site) -> Tocsin {
     for api in site.apis() {
         assert_eq!(api.reload().await.0, 200);
     }
-    wait_for_failed_requests(site, RELOADED, 2.0).await;
+    wait_for_failed_requests(&site.apis(), RELOADED, 2.0).await;
     tocsin.signal("CONT").await;
     wait_for_read_after(&tocsin, Duration::ZERO).await;
     tocsin

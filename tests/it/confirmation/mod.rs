@@ -3,6 +3,7 @@
 //!
 //! To show that an alert pages no one, a test waits for a read that began after its deadline.
 
+mod balancer;
 mod counters;
 mod failing_pagers;
 mod long_cost;
@@ -10,9 +11,11 @@ mod long_default_timers;
 mod long_failing_pagers;
 mod long_pauses;
 mod long_polling_cost;
+mod long_shared_counters;
 mod lost_pages;
 mod ports;
 mod reading;
+mod shared_counters;
 mod site;
 mod status;
 mod unknown;

@@ -30,6 +30,7 @@ impl Service {
             "pagerduty" => json!({ "url": url, "routing_key": "key" }),
             "opsgenie" => json!({ "api_url": url, "api_key": "key" }),
             "victorops" => json!({ "api_url": url, "api_key": "key", "routing_key": "team" }),
+            "slack" => json!({ "api_url": format!("{url}slack-webhook") }),
             "discord" => json!({ "webhook_url": url }),
             _ => json!({ "url": url }),
         };
@@ -37,10 +38,11 @@ impl Service {
         json!({ "name": self.name, format!("{}_configs", self.kind): [settings] })
     }
 
-    fn path(self) -> String {
+    pub(super) fn path(self) -> String {
         let suffix = match self.kind {
             "opsgenie" => "v2/alerts",
             "victorops" => "key/team",
+            "slack" => "slack-webhook",
             _ => "",
         };
         format!("/{}/{suffix}", self.name)
@@ -110,18 +112,31 @@ impl Site {
         Self { receivers, alertmanagers, clustering, name }
     }
 
-    /// Returns after the sidecar's first read. `timers` are fields of the fallback's route.
-    pub(super) async fn sidecar(&self, timers: &str, flags: &[&str]) -> Tocsin {
+    /// `timers` are fields of the fallback's route.
+    pub(super) async fn sidecar_for(
+        &self,
+        addresses: &[String],
+        timers: &str,
+        flags: &[&str],
+    ) -> Tocsin {
         let fallback = format!(
             "route: {{receiver: backup, group_by: [alertname], {timers}}}\n\
              receivers: [{{name: backup, webhook_configs: [{{url: 'http://{}/fallback'}}]}}]\n",
             self.receivers.0.address()
         );
-        let addresses = Vec::from_iter(self.alertmanagers.iter().map(Alertmanager::address));
-        let builder = TocsinBuilder::forwarding_to(&addresses)
+        let builder = TocsinBuilder::forwarding_to(addresses)
             .file("fallback.yml", fallback)
             .flag("--config.file=fallback.yml");
-        let tocsin = flags.iter().copied().fold(builder, TocsinBuilder::flag).start().await;
+        flags.iter().copied().fold(builder, TocsinBuilder::flag).start().await
+    }
+
+    pub(super) fn addresses(&self) -> Vec<String> {
+        self.alertmanagers.iter().map(Alertmanager::address).collect()
+    }
+
+    /// Returns after the sidecar's first read.
+    pub(super) async fn sidecar(&self, timers: &str, flags: &[&str]) -> Tocsin {
+        let tocsin = self.sidecar_for(&self.addresses(), timers, flags).await;
         let evidence = match self.clustering {
             Clustering::On => "2 of 2 notification logs are readable",
             Clustering::Off => "by Alertmanager's failure counters",
@@ -169,6 +184,16 @@ impl Site {
             // Each call copies all requests, and many scenarios wait at once.
             tokio::time::sleep(std::time::Duration::from_millis(200)).await;
             condition().then_some(())
+        })
+        .await;
+    }
+}
+
+pub(super) async fn wait_for_failed_requests(at: &[Api], service: Service, count: f64) {
+    let name = "alertmanager_notification_requests_failed_total";
+    for api in at {
+        eventually("a failed request", || async {
+            api.metric(name, &[service.kind]).await.filter(|failed| *failed >= count)
         })
         .await;
     }

@@ -225,6 +225,7 @@ async fn respond(
         Reply::Ok | Reply::Slow(_) | Reply::Held if path.ends_with("/api/v2/silences") => {
             (200, "[]")
         }
+        Reply::Ok | Reply::Slow(_) if path.ends_with("/slack-webhook") => (200, "ok"),
         Reply::Ok | Reply::Slow(_) | Reply::Held => (200, ""),
         Reply::Status(status) => (*status, "as wanted"),
         Reply::Never => (500, ""),
