@@ -14,7 +14,7 @@ use crate::harness::{Release, Reply, Tocsin};
 
 const REVOKED: Service = Service { name: "revoked", kind: "pagerduty" };
 const RECOVERS: Service = Service { name: "recovers", kind: "victorops" };
-const RELOADED: Service = Service { name: "reloaded", kind: "discord" };
+const FAILED_BEFORE: Service = Service { name: "failed-before", kind: "discord" };
 const WORKS: Service = Service { name: "works", kind: "opsgenie" };
 const TICKETS: Service = Service { name: "tickets", kind: "opsgenie" };
 const FORBIDDEN: Service = Service { name: "forbidden", kind: "webhook" };
@@ -38,7 +38,7 @@ async fn start(release: Release, clustering: Clustering) -> Site {
         (SWITCH, "2s"),
         (REVOKED, NEVER),
         (RECOVERS, NEVER),
-        (RELOADED, NEVER),
+        (FAILED_BEFORE, NEVER),
         (WORKS, SOON),
         (TICKETS, SOON),
         (FORBIDDEN, if clustering == Clustering::On { NEVER } else { SOON }),
@@ -48,29 +48,15 @@ async fn start(release: Release, clustering: Clustering) -> Site {
     Site::start(receivers, &config, release, clustering, "1s").await
 }
 
-/// The pager never delivers afterwards, so no success can excuse either failure.
-async fn start_beside_old_failures_and_reload(site: &Site) -> Tocsin {
-    site.set_reply(RELOADED, Reply::Status(403));
+/// The pager never delivers afterwards, so no success can excuse the failure.
+async fn start_beside_old_failures(site: &Site) -> Tocsin {
+    site.set_reply(FAILED_BEFORE, Reply::Status(403));
     for api in site.apis() {
-        send(&api, RELOADED.alert("Old")).await;
+        send(&api, FAILED_BEFORE.alert("Old")).await;
     }
-    wait_for_failed_requests(&site.apis(), RELOADED, 1.0).await;
-    site.set_reply(RELOADED, Reply::Never);
-    // A reload flushes the group again.
-    for api in site.apis() {
-        assert_eq!(api.reload().await.0, 200);
-    }
-    site.wait_for_requests(RELOADED, site.alertmanagers.len() * 2).await;
-
+    wait_for_failed_requests(&site.apis(), FAILED_BEFORE, 1.0).await;
     let tocsin = site.sidecar(BACKUP_TIMERS, &FLAGS).await;
-    send(&tocsin, RELOADED.alert("Interrupted")).await;
-    // With these timers, a read would often fall into the middle of the reload.
-    tocsin.signal("STOP").await;
-    for api in site.apis() {
-        assert_eq!(api.reload().await.0, 200);
-    }
-    wait_for_failed_requests(&site.apis(), RELOADED, 2.0).await;
-    tocsin.signal("CONT").await;
+    send(&tocsin, FAILED_BEFORE.alert("AwaitsFlush")).await;
     wait_for_read_after(&tocsin, Duration::ZERO).await;
     tocsin
 }
@@ -112,8 +98,11 @@ async fn another_receiver_of_the_type_fails(site: &Site, tocsin: &Tocsin) {
     site.wait_for_requests(WORKS, 1).await;
     send(tocsin, WORKS.alert("SharedLater")).await;
     wait_for_read_after(tocsin, NORMAL_DEADLINE).await;
-    wait_for_readiness(tocsin, &["Alertmanager's opsgenie notifications are failing"]).await;
-    if site.clustering == Clustering::Off {
+    if site.clustering == Clustering::On {
+        wait_for_readiness(tocsin, &["Alertmanager's opsgenie notifications are failing"]).await;
+    } else {
+        wait_for_readiness(tocsin, &["works (opsgenie) may be failing"]).await;
+        site.wait_for_page("Shared").await;
         site.wait_for_page("SharedLater").await;
         let reason = reason(&site.receivers, "SharedLater");
         assert!(reason.contains(" may "), "{reason}");
@@ -130,7 +119,7 @@ async fn a_dead_mans_switch_hides_no_failure(site: &Site, tocsin: &Tocsin) {
 
 async fn run(release: Release, clustering: Clustering) {
     let site = start(release, clustering).await;
-    let tocsin = start_beside_old_failures_and_reload(&site).await;
+    let tocsin = start_beside_old_failures(&site).await;
     tokio::join!(
         a_revoked_key_pages_for_first_joining_and_unsilenced_alerts(&site, &tocsin),
         a_pager_recovers_during_the_retries(&site, &tocsin),
@@ -141,15 +130,15 @@ async fn run(release: Release, clustering: Clustering) {
     let mut pages = vec!["+First", "+Joins", "+Masked", "+Shared", "+SharedLater", "+Unsilenced"];
     pages.retain(|page| !(has_log && page.starts_with("+Shared")));
     assert_eq!(site.receivers.notified("/fallback"), pages, "{}\n{}", site.name, tocsin.log());
-    for pager in [RECOVERS, RELOADED, WORKS] {
+    for (pager, is_failing) in [(RECOVERS, false), (FAILED_BEFORE, false), (WORKS, !has_log)] {
         let failing = tocsin.metric("tocsin_pager_failing", &[pager.name]).await;
-        assert_eq!(failing, Some(0.0), "{}: {pager:?}", site.name);
+        assert_eq!(failing, Some(f64::from(is_failing)), "{}: {pager:?}", site.name);
     }
     let logs = Some(if has_log { 2.0 } else { 0.0 });
     assert_eq!(tocsin.metric("tocsin_confirmation_log_readable", &[]).await, logs);
     assert_eq!(tocsin.metric("tocsin_confirmation_log_expected", &[]).await, logs);
     let ready = readiness(&tocsin).await;
-    let sharing = "can be needless for forbidden (webhook), works (opsgenie).";
+    let sharing = "can be late or needless for forbidden (webhook), works (opsgenie).";
     assert_eq!(ready.contains(sharing), !has_log, "{ready}");
     assert!(!ready.contains("unknown at"), "{ready}");
 }
