@@ -45,6 +45,10 @@ async fn start(release: Release, clustering: Clustering) -> Site {
     ];
     let mut config = config(&receivers, &services);
     config["route"]["routes"][0]["repeat_interval"] = "2s".into();
+    if clustering == Clustering::On {
+        // Its only failure exposes FORBIDDEN if the round that sees it began after the acceptance.
+        config["route"]["routes"][6]["group_wait"] = "8s".into();
+    }
     Site::start(receivers, &config, release, clustering, "1s").await
 }
 
