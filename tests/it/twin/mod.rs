@@ -59,8 +59,6 @@ async fn assert_harmless(setup: Setup, operation: impl AsyncFn(&mut Site)) {
 async fn assert_upgrades_harmless(setup: Setup) {
     let found = tokio::join!(
         differences(setup, restart_both),
-        // The grace keeps the missed firing valid, however long the restarts take.
-        differences(Setup { has_grace: true, ..setup }, restart_with_an_inhibitor),
         differences(setup, delete_rule_and_volume),
         differences(setup, move_to_another_cluster),
         differences(setup, roll_everything),
@@ -72,6 +70,14 @@ async fn assert_upgrades_harmless(setup: Setup) {
 #[ignore = "needs real peers"]
 async fn restarts_moves_and_upgrades_change_no_page() {
     assert_upgrades_harmless(Setup { compares_delays: false, ..Setup::USUAL }).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_restart_pages_for_no_inhibited_alert() {
+    // The grace keeps the missed firing valid, however long the restarts take.
+    let setup = Setup { traffic: &[], has_grace: true, compares_delays: false, ..Setup::USUAL };
+    assert_harmless(setup, restart_with_an_inhibitor).await;
 }
 
 #[tokio::test]
